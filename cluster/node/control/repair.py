@@ -8,6 +8,8 @@ one has an id of its own.
 
 from __future__ import annotations
 
+import asyncio
+from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 
@@ -196,26 +198,48 @@ class Repair:
         return GroupState(group.group, members, report.node, whole)
 
     async def _come_back(self) -> None:
-        """Nodes that were added, or are drained no more, get their share of replicas, one at a time."""
-        catalog, config = self._state.acting(), self._state.config
-        back = [drain.node for drain in catalog.drains.values() if drain.back]
+        """Nodes that were added, or are drained no more, get their share of replicas. A move is mostly round trips, so
+        a few go side by side, each of another group; the next ones begin when no replica is on its way."""
+        catalog = self._state.acting()
+        back = sorted(drain.node for drain in catalog.drains.values() if drain.back)
         if not back or any(group.swap is not None for group in catalog.groups.values()):
             return
         there = {candidate.node: candidate for candidate in self._state.candidates()}
-        serving = sorted(name for table in catalog.tables.values() for name in table.groups if name in catalog.groups)
-        for node in sorted(back):
-            waits = node not in there and node.startswith("storage")
-            for group in [catalog.groups[name] for name in serving] if node in there else ():
-                members = [m.candidate for m in group.members]
-                leaving = share(catalog.load(), members, there[node], config.capacity.weights)
-                if leaving is not None and self.can_move(group):
-                    added = any(peer.added and peer.name == node for peer in config.peers)
-                    why = "a node was added" if added else "a node is drained no more"
-                    await self.move(group, leaving.node, there[node], why)
-                    return
-                waits = waits or leaving is not None
+        moves: dict[str, tuple[str, Candidate]] = {}
+        for node in back:
+            waits = self._plan_share(there[node], moves) if node in there else node.startswith("storage")
             if not waits:
                 await self._state.commit(drop_drains=(node,))
+        made = (self._give(catalog.groups[name], source, target) for name, (source, target) in moves.items())
+        # Each is waited for, whatever becomes of the others: none may outlive this step.
+        for failure in await asyncio.gather(*made, return_exceptions=True):
+            if failure is not None:
+                raise failure
+
+    def _plan_share(self, target: Candidate, moves: dict[str, tuple[str, Candidate]]) -> bool:
+        """Add moves to a node, by group from where and to whom. Whether it lacks any of its share."""
+        catalog, weights = self._state.acting(), self._state.config.capacity.weights
+        load = Counter(catalog.load())
+        load.subtract(source for source, _ in moves.values())
+        lacks = False
+        for name in sorted(
+            name for table in catalog.tables.values() for name in table.groups if name in catalog.groups
+        ):
+            group = catalog.groups[name]
+            leaving = share(load, [m.candidate for m in group.members], target, weights)
+            if leaving is None:
+                continue
+            lacks = True
+            if len(moves) >= SWAPS_PER_STEP_MAX:
+                break
+            if name not in moves and self.can_move(group):
+                moves[name] = leaving.node, target
+                load.update({leaving.node: -1, target.node: 1})
+        return lacks
+
+    async def _give(self, group: GroupRecord, source: str, target: Candidate) -> None:
+        added = any(peer.added and peer.name == target.node for peer in self._state.config.peers)
+        await self.move(group, source, target, "a node was added" if added else "a node is drained no more")
 
     def can_move(self, group: GroupRecord) -> bool:
         """Whether a replica of a group may move for no better reason than balance."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import accumulate
+
 import pytest
 
 from cluster.core.capacity.limits import Capacity, CapacityBudget
@@ -60,6 +62,16 @@ def test_an_added_node_takes_its_share_while_every_request_is_served() -> None:
     assert {check.result for check in db.finish()} == {"ok"}
     assert not [op for op in db.history if op.status >= 500]
     assert max(op.answered_ns - op.invoked_ns for op in db.history) < 0.3e9
+
+
+def test_an_added_node_is_filled_four_replicas_at_a_time_and_no_further_than_its_share() -> None:
+    db = SimDatabase(7, partitions=20, nodes=peers(storage_per_zone=1))
+    grow(db.sim, db.run_node, db.configs, [NEW])
+    db.sim.run_until(lambda: db.sim.count("replacement-done") >= 10, 30)
+    db.sim.run_for(5)
+    steps = {"replacement-began": 1, "replacement-done": -1}
+    assert max(accumulate(steps.get(event["event"], 0) for event in db.sim.events)) == 4
+    assert held(db, "storage-b1", NEW.name) == [10, 10]
 
 
 def test_a_node_that_was_cut_off_hears_of_the_added_one_later() -> None:

@@ -26,6 +26,12 @@ def main() -> None:
     os.environ["PYTHONPATH"] = os.pathsep.join([place, inherited] if inherited else [place])
     # `python -m` would look into the directory that it was called from before it looks here.
     os.environ["PYTHONSAFEPATH"] = "1"
+    if sys.argv[1:2] == ["serve"]:
+        from chaos.commands.serving import plainly, serve
+        from chaos.exits import exit_code_of
+
+        if options := plainly(sys.argv[2:]):
+            sys.exit(exit_code_of(lambda: serve(options)))
     from chaos.cli import main as command
 
     command()

@@ -4,27 +4,20 @@ Commands are registered by name and imported only when called, because some of w
 1.4 s, locust 4 s on the reference machine); ``blackstart --help`` imports none of them. A command module offers a Typer
 application under the attribute named in :data:`COMMANDS`; with one command in it that command is the whole thing
 (``blackstart doctor``), with several they are subcommands (``blackstart cluster up``).
-
-Exit codes are :class:`chaos.errors.ExitCode`. An exception with an integer ``exit_code`` is printed as one clean error;
-anything else is a defect of ours: exit code 4, and the traceback with ``BLACKSTART_DEBUG=1``.
 """
 
 from __future__ import annotations
 
-import contextlib
-import errno
 import importlib
-import os
 import sys
-import traceback
 from collections.abc import Sequence
-from typing import Annotated, Any, NamedTuple, TextIO, cast
+from typing import Annotated, Any, NamedTuple
 
 import typer
 from typer.core import TyperCommand, TyperGroup
 
 from chaos.errors import ExitCode, InputError, Interrupted, PlatformError
-from chaos.unheard import WhileHeard
+from chaos.exits import exit_code_of
 
 
 class Registered(NamedTuple):
@@ -143,63 +136,9 @@ def root(
         raise typer.Exit(ExitCode.INPUT)
 
 
-NO_ROOM = (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
-"""What the machine says where it is no defect of ours that a file cannot be written."""
-
-
-def print_error(message: str) -> None:
-    """One error, on stderr, so that stdout stays one JSON object or nothing."""
-    colour = sys.stderr.isatty() and "NO_COLOR" not in os.environ
-    head = "\x1b[1;31merror:\x1b[0m" if colour else "error:"
-    print(f"{head} {message}", file=sys.stderr, flush=True)
-
-
-def explain(error: BaseException) -> int:
-    """Print ``error`` as the user should see it and return the exit code."""
-    code = getattr(error, "exit_code", None)
-    if isinstance(code, int):
-        format_message = getattr(error, "format_message", None)
-        text = format_message() if callable(format_message) else str(error)
-        usage = getattr(error, "ctx", None)
-        # Without a text: a group that was called without a command, and its help was the answer.
-        if usage is not None and text:
-            print(usage.get_usage(), file=sys.stderr)
-        if text:
-            print_error(text)
-        # A click error means wrong usage whatever code click gives it (a missing file is 1 there).
-        return int(ExitCode.INPUT) if callable(format_message) else int(code)
-    if isinstance(error, OSError) and error.errno in NO_ROOM:
-        print_error(f"nothing more can be written{f' to {error.filename}' if error.filename else ''}: {error.strerror}")
-        return int(ExitCode.PLATFORM)
-    if os.environ.get("BLACKSTART_DEBUG"):
-        traceback.print_exception(error, file=sys.stderr)
-    frame = traceback.extract_tb(error.__traceback__)[-1] if error.__traceback__ else None
-    place = f" ({os.path.relpath(frame.filename)}:{frame.lineno})" if frame else ""
-    print_error(f"Blackstart itself failed: {type(error).__name__}: {error}{place}")
-    print("This is a defect of the platform, not a finding. BLACKSTART_DEBUG=1 shows the traceback.", file=sys.stderr)
-    return int(ExitCode.PLATFORM)
-
-
 def run(argv: Sequence[str] | None = None) -> int:
     """Run the command line and return the exit code."""
-    results = cast(TextIO, WhileHeard(sys.stdout, progress=False))
-    people = cast(TextIO, WhileHeard(sys.stderr, progress=True))
-    with contextlib.redirect_stdout(results), contextlib.redirect_stderr(people):
-        return _run(argv)
-
-
-def _run(argv: Sequence[str] | None) -> int:
-    try:
-        result = app(args=argv, prog_name="blackstart", standalone_mode=False)
-        sys.stdout.flush()
-    except KeyboardInterrupt:
-        print_error("interrupted")
-        return int(ExitCode.INCONCLUSIVE)
-    except Exception as error:
-        if type(error).__name__ == "Abort":
-            return int(ExitCode.INCONCLUSIVE)
-        return explain(error)
-    return int(result) if isinstance(result, int) else int(ExitCode.PASSED)
+    return exit_code_of(lambda: app(args=argv, prog_name="blackstart", standalone_mode=False))
 
 
 def main() -> None:

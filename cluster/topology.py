@@ -11,35 +11,20 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Annotated, Any, Literal, NamedTuple
-
-from pydantic import (
-    BaseModel,
-    BeforeValidator,
-    ConfigDict,
-    Field,
-    ValidationInfo,
-    WithJsonSchema,
-    field_validator,
-    model_validator,
-)
+from typing import TYPE_CHECKING, Annotated, Any, Literal, NamedTuple
 
 from cluster.core.capacity.limits import PARTITION, Capacity, CapacityBudget
 from cluster.core.regions.versions import REGIONS_MAX
 from cluster.documents import source
 from cluster.documents.check import DocumentKind
+from cluster.documents.plain import Block, Bytes, Seconds, held_to, limited, setting
 from cluster.documents.problems import DocumentError, in_order, suggest
-from cluster.documents.units import (
-    DURATION_PATTERN,
-    DURATION_TEXT,
-    SIZE_PATTERN,
-    SIZE_TEXT,
-    as_schema,
-    parse_duration,
-    parse_size,
-)
 from cluster.documents.variables import Variables
+
+if TYPE_CHECKING:
+    from pydantic import ValidationInfo
 
 ROLES = ("storage", "router", "memds", "autoadmin", "gac", "identity")
 """In the order in which a rack is filled, and started."""
@@ -82,40 +67,31 @@ class TopologyError(DocumentError):
     """A topology that cannot be used; the text lists every problem with its line."""
 
 
-class _Model(BaseModel):
-    model_config = ConfigDict(extra="forbid", frozen=True)
-
-
-Seconds = Annotated[float, BeforeValidator(parse_duration), WithJsonSchema(as_schema(DURATION_PATTERN, DURATION_TEXT))]
-Bytes = Annotated[int, BeforeValidator(parse_size), WithJsonSchema(as_schema(SIZE_PATTERN, SIZE_TEXT))]
-
-
-class Timing(_Model):
+@dataclass(frozen=True, kw_only=True)
+class Timing(Block):
     """The lease between nodes, in seconds, and the bound on the drift between two boot clocks, as a fraction."""
 
-    lease: Seconds = Field(default=1.5, ge=0.1, le=60, description="how long a leader may serve without being renewed")
-    renewal: Seconds = Field(default=0.3, ge=0.02, le=20, description="between two renewals; at most half of the lease")
-    drift: float = Field(default=0.01, ge=0, le=0.5, description="how far two clocks may drift apart, as a fraction")
+    lease: Seconds = setting(1.5, ge=0.1, le=60, description="how long a leader may serve without being renewed")
+    renewal: Seconds = setting(0.3, ge=0.02, le=20, description="between two renewals; at most half of the lease")
+    drift: float = setting(0.01, ge=0, le=0.5, description="how far two clocks may drift apart, as a fraction")
 
-    @model_validator(mode="after")
-    def renewed_in_time(self) -> Timing:
+    def __post_init__(self) -> None:
         """A lease must survive one lost renewal."""
         if self.renewal * 2 > self.lease:
             raise ValueError(f"renewal ({self.renewal} s) must be at most half of the lease ({self.lease} s)")
-        return self
 
 
-class Disks(_Model):
+@dataclass(frozen=True, kw_only=True)
+class Disks(Block):
     """The size in bytes of the file system of each role that has one."""
 
-    storage: Bytes = Field(default=512 << 20, ge=32 << 20, le=64 << 30, description="of each storage node")
-    autoadmin: Bytes = Field(default=128 << 20, ge=32 << 20, le=64 << 30, description="of each autoadmin node")
-    archive: Bytes = Field(
-        default=512 << 20, ge=32 << 20, le=64 << 30, description="of the archive, where it is a node"
-    )
+    storage: Bytes = setting(512 << 20, ge=32 << 20, le=64 << 30, description="of each storage node")
+    autoadmin: Bytes = setting(128 << 20, ge=32 << 20, le=64 << 30, description="of each autoadmin node")
+    archive: Bytes = setting(512 << 20, ge=32 << 20, le=64 << 30, description="of the archive, where it is a node")
 
 
-class ArchiveSpec(_Model):
+@dataclass(frozen=True, kw_only=True)
+class ArchiveSpec(Block):
     """Where the log is archived, besides a node of the region's own.
 
     The region and the endpoint come from the usual settings of AWS's tools where they are not given, and the keys
@@ -123,114 +99,119 @@ class ArchiveSpec(_Model):
     below a segment (64 MiB).
     """
 
-    url: str = Field(
-        default="",
+    url: str = setting(
+        "",
         pattern=r"^(|(https?|file)://.+|s3://[^/]+/?)$",
         description="an S3 bucket elsewhere (s3://bucket, https://s3.eu-west-1.amazonaws.com/bucket) or a directory "
         "(file:///mnt/archive), instead of a node; AWS's usual settings have the keys",
     )
-    region: str = Field(default="", description="of the bucket")
-    endpoint: str = Field(
-        default="", pattern=r"^(|https?://[^/]+/?)$", description="of the service, for s3://, where it is not AWS"
+    region: str = setting("", description="of the bucket")
+    endpoint: str = setting(
+        "", pattern=r"^(|https?://[^/]+/?)$", description="of the service, for s3://, where it is not AWS"
     )
-    spool: float = Field(
-        default=0.5,
+    spool: float = setting(
+        0.5,
         ge=0,
         le=0.5,
         description="the share of its disk in which a node keeps log while the archive is away",
     )
-    hold: Bytes = Field(
-        default=32 << 20, ge=1 << 20, le=48 << 20, description="log that it keeps in memory once that is full"
+    hold: Bytes = setting(
+        32 << 20, ge=1 << 20, le=48 << 20, description="log that it keeps in memory once that is full"
     )
 
 
-class ScrubSpec(_Model):
+@dataclass(frozen=True, kw_only=True)
+class ScrubSpec(Block):
     """The scrub in the background of every storage node."""
 
-    rate: Bytes = Field(default=256 << 10, ge=0, le=1 << 30, description="read from each disk in a second; 0: no scrub")
-    every: Seconds = Field(
-        default=60.0, ge=1, le=86400 * 30, description="between two comparisons of a group's replicas"
-    )
+    rate: Bytes = setting(256 << 10, ge=0, le=1 << 30, description="read from each disk in a second; 0: no scrub")
+    every: Seconds = setting(60.0, ge=1, le=86400 * 30, description="between two comparisons of a group's replicas")
 
 
-class SlowSpec(_Model):
+@dataclass(frozen=True, kw_only=True)
+class SlowSpec(Block):
     """When a slow replica is replaced as a dead one is."""
 
-    factor: float = Field(
-        default=10.0, ge=2, le=1000, description="how many times as long as its peers' a slow disk or link takes"
+    factor: float = setting(
+        10.0, ge=2, le=1000, description="how many times as long as its peers' a slow disk or link takes"
     )
-    after: Seconds = Field(default=300.0, ge=1, le=86400, description="how long it must be slow before it is replaced")
+    after: Seconds = setting(300.0, ge=1, le=86400, description="how long it must be slow before it is replaced")
 
 
-class FailedSpec(_Model):
+@dataclass(frozen=True, kw_only=True)
+class FailedSpec(Block):
     """When a cluster that was started by hand gets a new node for one of any role."""
 
-    after: Seconds = Field(
-        default=300.0, ge=0, le=86400, description="how long a node must be silent before it is replaced; 0s: never"
+    after: Seconds = setting(
+        300.0, ge=0, le=86400, description="how long a node must be silent before it is replaced; 0s: never"
     )
 
 
-class PartitionCapacity(_Model):
+@dataclass(frozen=True, kw_only=True)
+class PartitionCapacity(Block):
     """What one partition takes; DynamoDB's figures unless they are scaled down."""
 
-    reads: float = Field(default=PARTITION.reads, ge=1, le=1e6, description="read units a second")
-    writes: float = Field(default=PARTITION.writes, ge=1, le=1e6, description="write units a second")
-    size: Bytes = Field(default=PARTITION.bytes, ge=1 << 10, le=1 << 40, description="stored, before it is split")
+    reads: float = setting(PARTITION.reads, ge=1, le=1e6, description="read units a second")
+    writes: float = setting(PARTITION.writes, ge=1, le=1e6, description="write units a second")
+    size: Bytes = setting(PARTITION.bytes, ge=1 << 10, le=1 << 40, description="stored, before it is split")
 
 
-class NodeCapacity(_Model):
+@dataclass(frozen=True, kw_only=True)
+class NodeCapacity(Block):
     """What a storage node of weight 1 takes."""
 
-    reads: float = Field(default=0, ge=0, le=1e7, description="read units a second; 0: no limit")
-    writes: float = Field(default=0, ge=0, le=1e7, description="write units a second, as a follower too; 0: no limit")
-    size: Bytes = Field(default=0, ge=0, le=1 << 50, description="of all its replicas; 0: no limit")
+    reads: float = setting(0, ge=0, le=1e7, description="read units a second; 0: no limit")
+    writes: float = setting(0, ge=0, le=1e7, description="write units a second, as a follower too; 0: no limit")
+    size: Bytes = setting(0, ge=0, le=1 << 50, description="of all its replicas; 0: no limit")
 
 
-class CapacitySpec(_Model):
+@dataclass(frozen=True, kw_only=True)
+class CapacitySpec(Block):
     """The limits of partitions and storage nodes. Without this section, only whole tables are throttled."""
 
-    partition: PartitionCapacity = PartitionCapacity()
-    node: NodeCapacity = NodeCapacity()
-    weights: dict[str, Annotated[float, Field(ge=0.1, le=100)]] = Field(
-        default={}, description="storage nodes of another size: {storage-b2: 2} takes twice as much"
+    partition: PartitionCapacity = setting(PartitionCapacity())
+    node: NodeCapacity = setting(NodeCapacity())
+    weights: dict[str, Annotated[float, limited(ge=0.1, le=100)]] = setting(
+        {}, description="storage nodes of another size: {storage-b2: 2} takes twice as much"
     )
-    burst: Seconds = Field(default=300.0, ge=2, le=3600, description="for how long unused capacity is saved")
-    threshold: float = Field(
-        default=0.8, ge=0.1, le=1, description="the share of its limits above which replicas move away from a node"
+    burst: Seconds = setting(300.0, ge=2, le=3600, description="for how long unused capacity is saved")
+    threshold: float = setting(
+        0.8, ge=0.1, le=1, description="the share of its limits above which replicas move away from a node"
     )
-    peak_after: Seconds = Field(
-        default=1800.0, ge=1, le=86400, description="from a new peak of an on-demand table until it takes twice that"
+    peak_after: Seconds = setting(
+        1800.0, ge=1, le=86400, description="from a new peak of an on-demand table until it takes twice that"
     )
 
 
-class LinkSpec(_Model):
+@dataclass(frozen=True, kw_only=True)
+class LinkSpec(Block):
     """The way between two regions."""
 
-    between: list[str] = Field(min_length=2, max_length=2, description="the names of the two regions")
-    latency: Seconds = Field(default=LATENCY_S, ge=0, le=0.5, description="in each direction")
+    between: list[str] = setting(min_length=2, max_length=2, description="the names of the two regions")
+    latency: Seconds = setting(LATENCY_S, ge=0, le=0.5, description="in each direction")
 
 
-class EnginesSpec(_Model):
+def _are_engines(zones: dict[str, str]) -> dict[str, str]:
+    for place in zones.values():
+        if not re.fullmatch(r"\w[\w.+-]*|(ssh|tcp|unix)://[^\s-]\S*", place):
+            raise ValueError(f"'{place}' is no engine: write a Docker context, ssh://USER@HOST or tcp://HOST:PORT")
+    return zones
+
+
+@dataclass(frozen=True, kw_only=True)
+class EnginesSpec(Block):
     """The Docker engines that have the zones, in the place of this machine's."""
 
-    network: str = Field(
-        default="blackstart", pattern=r"^[a-zA-Z0-9][\w.-]*$", description="the attachable overlay that joins them"
+    network: str = setting(
+        "blackstart", pattern=r"^[a-zA-Z0-9][\w.-]*$", description="the attachable overlay that joins them"
     )
-    zones: dict[str, str] = Field(
+    zones: Annotated[dict[str, str], held_to(_are_engines)] = setting(
         description="each zone's engine: the name of a Docker context, ssh://USER@HOST, or tcp://HOST:PORT with TLS"
     )
 
-    @field_validator("zones")
-    @classmethod
-    def are_engines(cls, zones: dict[str, str]) -> dict[str, str]:
-        for place in zones.values():
-            if not re.fullmatch(r"\w[\w.+-]*|(ssh|tcp|unix)://[^\s-]\S*", place):
-                raise ValueError(f"'{place}' is no engine: write a Docker context, ssh://USER@HOST or tcp://HOST:PORT")
-        return zones
 
-
-RegionName = Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9-]{0,31}$")]
-Rack = dict[str, Annotated[int, Field(ge=0, le=RACK_NODES_MAX)]]
+RegionName = Annotated[str, limited(pattern=r"^[a-z0-9][a-z0-9-]{0,31}$")]
+Rack = dict[str, Annotated[int, limited(ge=0, le=RACK_NODES_MAX)]]
 Zone = dict[str, Rack]
 
 
@@ -244,64 +225,69 @@ class NodeSpec(NamedTuple):
     host: int
 
 
-class Topology(_Model):
+def _fits(zones: dict[str, Zone], info: ValidationInfo) -> dict[str, Zone]:
+    """The places exist in the address plan, and the roles exist at all."""
+    problems = [*_misnamed(zones), *_too_many(zones, 1 + len(info.data.get("regions", ())))]
+    if not problems and not any(rack.get("storage") for zone in zones.values() for rack in zone.values()):
+        problems.append("there is no storage node")
+    if problems:
+        raise ValueError("; ".join(problems))
+    return zones
+
+
+@dataclass(frozen=True, kw_only=True)
+class Topology(Block):
     """A checked topology. ``zones`` maps zone to rack to role to how many of it."""
 
-    version: Literal[1] = Field(default=1, description="of this format")
-    name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,31}$", description="lower-case letters, digits and -")
-    description: str = Field(default="", description="for people")
-    region: str = Field(default="local-1", pattern=r"^[a-z0-9][a-z0-9-]{0,31}$", description="what clients sign for")
-    strict_region: bool = Field(
-        default=False, description="whether requests signed for another region are refused, as AWS does"
+    version: Literal[1] = setting(1, description="of this format")
+    name: str = setting(pattern=r"^[a-z0-9][a-z0-9-]{0,31}$", description="lower-case letters, digits and -")
+    description: str = setting("", description="for people")
+    region: str = setting("local-1", pattern=r"^[a-z0-9][a-z0-9-]{0,31}$", description="what clients sign for")
+    strict_region: bool = setting(
+        False, description="whether requests signed for another region are refused, as AWS does"
     )
-    any_credentials: bool = Field(
-        default=False, description="whether every access key is let in, each as an account of its own"
+    any_credentials: bool = setting(
+        False, description="whether every access key is let in, each as an account of its own"
     )
-    describe_wait: Seconds = Field(
-        default=2.0,
+    describe_wait: Seconds = setting(
+        2.0,
         ge=0,
         le=2,
         description="how long descriptions wait for the end of a change of their table; 0s: not at all, as AWS does",
     )
-    regions: dict[RegionName, list[str]] = Field(
-        default={},
+    regions: dict[RegionName, list[str]] = setting(
+        {},
         max_length=REGIONS_MAX - 1,
         description="further regions with three zones each, for global tables: {local-2: [d, e, f]}; "
         "the first three zones are those of `region`",
     )
-    links: list[LinkSpec] = Field(default=[], description="between regions; without one they are 30ms apart")
-    zones: dict[str, Zone] = Field(
+    links: list[LinkSpec] = setting([], description="between regions; without one they are 30ms apart")
+    zones: Annotated[dict[str, Zone], held_to(_fits)] = setting(
         description="how many nodes of each role a rack has: {a: {a1: {storage: 1, router: 1}, a2: {...}}, b: ...}; "
         f"the roles are {', '.join(ROLES)}"
     )
-    regional: dict[Literal["archive"], Annotated[int, Field(ge=0, le=1)]] = Field(
-        default={}, description="{archive: 1} for a node, in no zone, that takes the archived log"
+    regional: dict[Literal["archive"], Annotated[int, limited(ge=0, le=1)]] = setting(
+        {}, description="{archive: 1} for a node, in no zone, that takes the archived log"
     )
-    added: list[str] = Field(
-        default=[], description="the rack of each storage node that came later; `cluster grow` notes them in its copy"
+    added: list[str] = setting(
+        [], description="the rack of each storage node that came later; `cluster grow` notes them in its copy"
     )
-    timing: Timing = Timing()
-    disks: Disks = Disks()
-    archive: ArchiveSpec = ArchiveSpec()
-    scrub: ScrubSpec = ScrubSpec()
-    slow: SlowSpec = SlowSpec()
-    failed: FailedSpec = FailedSpec()
-    capacity: CapacitySpec | None = Field(default=None, description="the limits of partitions and storage nodes")
-    engines: EnginesSpec | None = Field(default=None, description="for zones on several machines")
+    timing: Timing = setting(Timing())
+    disks: Disks = setting(Disks())
+    archive: ArchiveSpec = setting(ArchiveSpec())
+    scrub: ScrubSpec = setting(ScrubSpec())
+    slow: SlowSpec = setting(SlowSpec())
+    failed: FailedSpec = setting(FailedSpec())
+    capacity: CapacitySpec | None = setting(None, description="the limits of partitions and storage nodes")
+    engines: EnginesSpec | None = setting(None, description="for zones on several machines")
 
-    @field_validator("zones")
-    @classmethod
-    def fits(cls, zones: dict[str, Zone], info: ValidationInfo) -> dict[str, Zone]:
-        """The places exist in the address plan, and the roles exist at all."""
-        problems = [*_misnamed(zones), *_too_many(zones, 1 + len(info.data.get("regions", ())))]
-        if not problems and not any(rack.get("storage") for zone in zones.values() for rack in zone.values()):
-            problems.append("there is no storage node")
-        if problems:
-            raise ValueError("; ".join(problems))
-        return zones
+    def __post_init__(self) -> None:
+        self._regions_fit()
+        self.nodes()  # each added one has a rack with other nodes in it, and an address there
+        self._weighs_storage_nodes()
+        self._engines_fit()
 
-    @model_validator(mode="after")
-    def regions_fit(self) -> Topology:
+    def _regions_fit(self) -> None:
         """Each zone is in one region, and each link between two."""
         if self.region in self.regions:
             raise ValueError(f"regions: {self.region} is the first region; name only the further ones")
@@ -314,32 +300,21 @@ class Topology(_Model):
                 raise ValueError(
                     f"links: {' and '.join(link.between)} are not two of {', '.join(self.zones_by_region)}"
                 )
-        return self
 
-    @model_validator(mode="after")
-    def added_nodes_fit(self) -> Topology:
-        """Each has a rack with other nodes in it, and an address there."""
-        self.nodes()
-        return self
-
-    @model_validator(mode="after")
-    def weighs_storage_nodes(self) -> Topology:
+    def _weighs_storage_nodes(self) -> None:
         """A weight is that of a storage node, which may be one that is added later."""
         for name in self.capacity.weights if self.capacity is not None else ():
             if not re.fullmatch(rf"storage-[{''.join(self.azs)}][1-9]\d?", name):
                 raise ValueError(
                     f"capacity.weights: '{name}' is no name of a storage node, like storage-{self.azs[0]}1"
                 )
-        return self
 
-    @model_validator(mode="after")
-    def engines_fit(self) -> Topology:
+    def _engines_fit(self) -> None:
         """Each zone has one, and nothing needs a file system that all share."""
         if self.engines is not None and self.engines.zones.keys() != self.zones.keys():
             raise ValueError(f"engines.zones: name an engine for each of the zones {', '.join(self.azs)}, and no other")
         if self.engines is not None and self.archive.url.startswith("file:"):
             raise ValueError("archive.url: engines share no directory; take a bucket, or 'regional: {archive: 1}'")
-        return self
 
     @property
     def engine_places(self) -> list[str]:
@@ -402,7 +377,7 @@ class Topology(_Model):
 
     def grown(self, racks: Sequence[str]) -> Topology:
         """The same with one more storage node in each of these racks."""
-        return self.model_copy(update={"added": [*self.added, *racks]})
+        return replace(self, added=[*self.added, *racks])
 
     @property
     def archived(self) -> bool:
@@ -477,6 +452,19 @@ def _added_node(nodes: list[NodeSpec], rack: str, block: AddressBlock) -> NodeSp
     number = 1 + sum(node.role == "storage" and node.az == az for node in nodes)
     return NodeSpec(f"storage-{az}{number}", "storage", az, rack, beside[-1].host + 1)
 
+
+LEAN = Topology(
+    name="lean",
+    description="Three availability zones of two racks each; six storage nodes and one of every other role per zone.",
+    zones={
+        az: {
+            f"{az}1": {"storage": 1, "router": 1, "memds": 1, "identity": 1},
+            f"{az}2": {"storage": 1, "autoadmin": 1, "gac": 1},
+        }
+        for az in "abc"
+    },
+)
+"""What ``lean.yaml`` says. An embedded cluster has it unless it is told another, and then reads no file to start."""
 
 KIND = DocumentKind(
     name="topology",

@@ -57,9 +57,9 @@ def figures(runtime: str | None) -> dict[str, str]:
 
 @contextmanager
 def started(runtime: str | None, megabytes: int) -> Iterator[ApiClient]:
-    small = topology.load("small").model_dump()
+    small = topology.load("small").as_data()
     small["disks"] |= dict.fromkeys(("storage", "archive"), 2**30 + 4 * megabytes * 2**20)
-    cluster = choose(runtime).up(topology.Topology.model_validate(small))
+    cluster = choose(runtime).up(topology.Topology.from_data(small))
     try:
         yield ApiClient(cluster)
     finally:

@@ -74,14 +74,14 @@ class Kept:
     def topology(self) -> Topology | None:
         """That of whoever lives here. Letting anybody in is not part of it: that has to be asked for every time."""
         known = self._read()
-        return None if known is None else Topology.model_validate({**known.topology, "any_credentials": False})
+        return None if known is None else Topology.from_data({**known.topology, "any_credentials": False})
 
     def known(self, topology: Topology) -> KeptCluster | None:
         """Who lives here, if anybody does. Raises :class:`InputError` where it is a cluster of another topology."""
         known = self._read()
         if known is None:
             return None
-        made = Topology.model_validate(known.topology)
+        made = Topology.from_data(known.topology)
         if made.any_credentials != topology.any_credentials:
             how = "with" if made.any_credentials else "without"
             raise InputError(
@@ -89,7 +89,7 @@ class Kept:
                 hint=f"Start it {how} that option, or give another directory.",
             )
         wanted = known.grown(topology)
-        differing = [name for name, value in made if value != getattr(wanted, name)]
+        differing = [name for name, value in vars(made).items() if value != getattr(wanted, name)]
         # No disk depends on the figures. Tables do on whether there are any: their warm throughput is scaled by it.
         if "capacity" in differing and made.capacity is not None and wanted.capacity is not None:
             differing.remove("capacity")
@@ -105,7 +105,7 @@ class Kept:
 
     def keep(self, record: ClusterState) -> None:
         """Remember who lives here."""
-        topology = record.topology.model_dump(mode="json")
+        topology = record.topology.as_data()
         known = KeptCluster(record.id, record.key, record.access_key, record.secret_key, topology)
         state.write_private(self.path / IDENTITY, msgspec.json.encode(known))
 

@@ -155,7 +155,7 @@ def write_resolved(prepared: Prepared, run: RunDir) -> None:
     """Keep the playbook as resolved, and its topology where Blackstart does not come with it."""
     run.playbook.write_text(resolved_playbook(prepared), encoding="utf-8")
     if not isinstance(prepared.subject, Foreign) and not has_shipped_topology(prepared):
-        value = written(prepared.topology.model_dump(mode="json"))
+        value = written(prepared.topology.as_data())
         text = str(yaml.safe_dump(value, sort_keys=False, allow_unicode=True))
         run.path.joinpath(TOPOLOGY).write_text(text, encoding="utf-8")
 

@@ -1,4 +1,7 @@
-"""A text held against a model: the checked object, or every mistake in it at once."""
+"""A text held against a model: the checked object, or every mistake in it at once.
+
+YAML and pydantic are imported once a file is read: see :mod:`cluster.documents.plain`.
+"""
 
 from __future__ import annotations
 
@@ -6,16 +9,18 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any, Generic, TypeVar
-
-from pydantic import BaseModel, ValidationError
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from cluster.documents.problems import DocumentError, Path, dotted, suggest
 from cluster.documents.schema import Schema
-from cluster.documents.tree import Document, read_tree
-from cluster.documents.variables import Variables
 
-M = TypeVar("M", bound=BaseModel)
+if TYPE_CHECKING:
+    from pydantic import TypeAdapter
+
+    from cluster.documents.tree import Document
+    from cluster.documents.variables import Variables
+
+M = TypeVar("M")
 
 
 @dataclass(frozen=True)
@@ -34,15 +39,25 @@ class DocumentKind(Generic[M]):
     """Top-level fields that only another kind of file has, and what that is."""
 
     @cached_property
+    def _checker(self) -> TypeAdapter[M]:
+        from pydantic import TypeAdapter
+
+        return TypeAdapter(self.model)
+
+    @cached_property
     def schema(self) -> Schema:
         """What places in such a file want."""
-        return Schema(self.model.model_json_schema(by_alias=True, mode="validation"))
+        return Schema(self._checker.json_schema(by_alias=True, mode="validation"))
 
     def read(self, text: str, name: str, variables: Variables | None = None) -> tuple[M | None, Document]:
         """Parse and check ``text``; what is wrong is in the document's ``problems``.
 
         Raises :class:`DocumentError` for what cannot be read as such a file at all.
         """
+        from pydantic import ValidationError
+
+        from cluster.documents.tree import read_tree
+
         document = read_tree(text, name, self.schema, variables)
         if not isinstance(document.value, dict):
             raise DocumentError(name, [f"line {document.line_of(())}: {self.about}"])
@@ -50,7 +65,7 @@ class DocumentKind(Generic[M]):
             if key in document.value:
                 raise DocumentError(name, [f"line {document.line_of((key,))}: this is {what}, not a {self.name}"])
         try:
-            return self.model.model_validate(document.value), document
+            return self._checker.validate_python(document.value), document
         except ValidationError as error:
             for item in error.errors(include_url=False):
                 if not _follows(document, document.known(tuple(item["loc"])), item["type"]):
@@ -64,7 +79,7 @@ class DocumentKind(Generic[M]):
         kind, context, value = error["type"], error.get("ctx", {}), error["input"]
         if kind == "missing":
             return f"line {document.line_of(location)}: {dotted((*known, location[-1]))}: is required"
-        if kind == "extra_forbidden":
+        if kind in ("extra_forbidden", "unexpected_keyword_argument"):
             near = suggest(str(location[-1]), self.schema.fields(location[:-1]))
             meant = self.elsewhere.get(".".join([part for part in known if isinstance(part, str)][-2:]))
             return f"{document.where(known)}: unknown field{near}" + (f"; {meant}" if meant else "")
@@ -86,7 +101,7 @@ class DocumentKind(Generic[M]):
         return f"{where}: {self._should(kind, str(error['msg']), location)}, not {shorten(value)}"
 
     def _should(self, kind: str, message: str, location: Path) -> str:
-        if kind in ("model_type", "dict_type", "model_attributes_type"):
+        if kind in ("model_type", "dataclass_type", "dict_type", "model_attributes_type"):
             fields = ", ".join(self.schema.fields(location))
             return "should be a mapping" + (f" with {fields}" if fields else "")
         plain = {"list_type": "a list", "string_type": "a text", "bool_parsing": "true or false"}

@@ -366,7 +366,7 @@ class Cluster(ABC):
         """Start one more storage node in each of the racks, and those that an interrupted call left unstarted; their
         names. ``introduce`` makes one known to the nodes that run."""
         self.adopt(replace(add_nodes(self.id, racks, format), endpoints=self.state.endpoints))
-        first = {spec.name for spec in self.topology.model_copy(update={"added": []}).nodes()}
+        first = {spec.name for spec in replace(self.topology, added=[]).nodes()}
         names = [name for name, node in self.nodes.items() if name not in first and not says_ready(node.events, 0)]
         for name in names:
             introduce(name)

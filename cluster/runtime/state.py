@@ -184,7 +184,7 @@ class ClusterState:
         if not self.generations:
             del value["generations"]  # the first release could not read it
         value["schema"] = 1
-        value["topology"] = self.topology.model_dump()
+        value["topology"] = self.topology.as_data()
         value["nodes"] = {name: asdict(node) for name, node in self.nodes.items()}
         write_private(self.directory / RECORD, json.dumps(value, default=str, indent=1).encode())
 
@@ -280,7 +280,7 @@ def _parse(value: dict[str, Any], directory: Path) -> ClusterState:
             disk = Disk(Path(disk["image"]), disk["device"], disk["size"])
         nodes[name] = NodeRecord(**fields, disk=disk)
     plant_path = value.pop("plant_path")
-    topology = Topology.model_validate(value.pop("topology"))
+    topology = Topology.from_data(value.pop("topology"))
     command = tuple(value.pop("command"))
     return ClusterState(
         **value,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -28,7 +29,7 @@ KEYED = {
 @contextmanager
 def serving(home: Path, plant: Planted | None = None, **topology: Any) -> Iterator[EmbeddedCluster]:
     """A cluster that serves while this lasts. ``home`` is where it is remembered: XDG_STATE_HOME must name it."""
-    record = embedded.create(load("lean").model_copy(update=topology))
+    record = embedded.create(replace(load("lean"), **topology))
     ended = threading.Event()
     ready = threading.Event()
     failed: list[BaseException] = []

@@ -12,7 +12,8 @@ import typer
 
 from chaos.commands import whose
 from chaos.commands.cluster import deploy, formats
-from chaos.commands.cluster.up import described, show_observers
+from chaos.commands.cluster.reach import described
+from chaos.commands.cluster.up import show_observers
 from chaos.commands.whose import AsJson, ClusterId
 
 if TYPE_CHECKING:

@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import time
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from chaos.commands.cluster.reach import described, show_reach
 from chaos.commands.whose import AsJson
 from chaos.errors import InputError, Interrupted, PlatformError
 from chaos.unheard import hangup_interrupts
@@ -20,19 +22,6 @@ if TYPE_CHECKING:
 
 CALL_TIMEOUT_S = 2.0
 SERVING_TIMEOUT_S = 60.0
-
-SNIPPET = """\
-import boto3
-dynamodb = boto3.resource("dynamodb", endpoint_url="{url}", region_name="{region}",
-                          aws_access_key_id="{access_key}", aws_secret_access_key="{secret_key}")
-table = dynamodb.Table("hello")
-table in dynamodb.tables.all() or dynamodb.create_table(
-    TableName="hello", BillingMode="PAY_PER_REQUEST", KeySchema=[{{"AttributeName": "pk", "KeyType": "HASH"}}],
-    AttributeDefinitions=[{{"AttributeName": "pk", "AttributeType": "S"}}])
-table.wait_until_exists()
-table.put_item(Item={{"pk": "black", "start": 1}})
-print(table.get_item(Key={{"pk": "black"}}, ConsistentRead=True)["Item"])
-"""
 
 DataOption = Annotated[
     Path | None, typer.Option(help="Keep an embedded cluster in this directory, and go on with what is there.")
@@ -71,7 +60,7 @@ def up(
 
         observers.programs()
     kind, chosen = choose("embedded" if data else runtime, topology)
-    chosen = chosen.model_copy(update={"any_credentials": True} if anybody else {})
+    chosen = replace(chosen, any_credentials=True) if anybody else chosen
     plant_path = directory_of_plant(plant)
     begun = time.monotonic()
     with hangup_interrupts(), working(f"starting {chosen.name} on {kind.kind}") as status:
@@ -156,17 +145,6 @@ def show_observers(cluster_id: str) -> None:
         results().print("\n".join(lines), markup=False, highlight=False, soft_wrap=True)
 
 
-def show_reach(made: Cluster) -> None:
-    """Print how a cluster is reached, and a snippet that works when pasted. Without rich, for which
-    ``blackstart serve`` has no other use."""
-    for az, url in sorted(made.endpoints.items()):
-        print(f"  zone {az}  {url}" + (f"  {made.topology.region_of(az)}" if made.topology.regions else ""))
-    print("\nPaste into Python (pip install boto3):")
-    url = next(iter(made.endpoints.values()))
-    text = SNIPPET.format(url=url, region=made.region, access_key=made.access_key, secret_key=made.secret_key)
-    print(text, flush=True)
-
-
 def directory_of_plant(name: str | None) -> Path | None:
     """Where the planted bug of that name lives. Raises :class:`InputError` for one that does not exist."""
     if name is None:
@@ -174,23 +152,6 @@ def directory_of_plant(name: str | None) -> Path | None:
     from chaos.commands.plants import for_game_days
 
     return for_game_days(name).path
-
-
-def described(made: Cluster) -> dict[str, Any]:
-    """What ``cluster up --json`` prints."""
-    by_region: dict[str, list[str]] = {}
-    for az, url in sorted(made.endpoints.items()):
-        by_region.setdefault(made.topology.region_of(az), []).append(url)
-    return {
-        "schema": 1,
-        "cluster": made.id,
-        "runtime": made.kind,
-        "endpoints": [url for _, url in sorted(made.endpoints.items())],
-        "access_key": made.access_key,
-        "secret_key": made.secret_key,
-        "region": made.region,
-        **({"regions": by_region} if made.topology.regions else {}),
-    }
 
 
 def wait_serving(made: Cluster, timeout_s: float = SERVING_TIMEOUT_S) -> None:

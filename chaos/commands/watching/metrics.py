@@ -32,7 +32,7 @@ ListenOption = Annotated[
 
 def listening(port: int | None, address: str | None) -> socket.socket | None:
     """The socket of ``--metrics``; None without it. Raises :class:`InputError`."""
-    from chaos.commands.serve import only_here
+    from chaos.commands.serving import only_here
 
     if port is None:
         if address is not None:

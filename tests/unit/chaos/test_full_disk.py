@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos import cli
+from chaos import exits
 from reports.rundir import RunDir
 
 
@@ -23,6 +23,6 @@ def test_half_a_line_is_no_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_a_full_disk_is_no_defect_of_the_platform(capfd: pytest.CaptureFixture[str]) -> None:
-    assert cli.explain(OSError(errno.ENOSPC, "No space left on device", "/somewhere")) == 4
+    assert exits.explain(OSError(errno.ENOSPC, "No space left on device", "/somewhere")) == 4
     said = capfd.readouterr().err
     assert said == "error: nothing more can be written to /somewhere: No space left on device\n"

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos import cli
+from chaos import cli, exits
 from tests.helpers.places import ROOT
 
 
@@ -104,7 +104,7 @@ def test_plan_json_is_one_object(capfd: pytest.CaptureFixture[str]) -> None:
 def test_an_unexpected_error_is_a_defect_of_ours(capfd: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(RuntimeError) as caught:
         raise RuntimeError("boom")
-    assert cli.explain(caught.value) == 4
+    assert exits.explain(caught.value) == 4
     err = capfd.readouterr().err
     assert "Blackstart itself failed: RuntimeError: boom" in err
     assert "test_cli.py" in err
@@ -114,7 +114,7 @@ def test_any_exception_with_an_exit_code_is_expected(capfd: pytest.CaptureFixtur
     class Lower(Exception):
         exit_code = 2
 
-    assert cli.explain(Lower("write it so")) == 2
+    assert exits.explain(Lower("write it so")) == 2
     assert capfd.readouterr().err == "error: write it so\n"
 
 

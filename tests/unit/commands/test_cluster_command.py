@@ -13,8 +13,8 @@ from rich.console import Console
 
 from chaos import cli
 from chaos.commands.cluster import up as cluster_up
+from chaos.commands.cluster.reach import SNIPPET
 from chaos.commands.cluster.status import range_of, show_status, who_leads
-from chaos.commands.cluster.up import SNIPPET
 from cluster import runtime
 from tests.helpers.in_process import endpoint as in_process
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 from contextlib import contextmanager
+from dataclasses import replace
 
 import pytest
 
@@ -31,7 +32,7 @@ def served(record, disks=None):
 @pytest.fixture
 def record(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    return embedded.create(load("lean").model_copy(update={"any_credentials": True}))
+    return embedded.create(replace(load("lean"), any_credentials=True))
 
 
 @pytest.fixture

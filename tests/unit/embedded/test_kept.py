@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from chaos.embedded.kept import Kept
@@ -93,8 +95,8 @@ def test_files_of_something_else_are_left_alone(home):
 def test_the_figures_of_capacity_may_change_and_other_differences_are_named(home):
     kept, capped = Kept(home / "data"), load("capped")
     kept.keep(embedded.create(capped))
-    tuned = capped.model_copy(update={"capacity": capped.capacity.model_copy(update={"threshold": 0.5})})
+    tuned = replace(capped, capacity=replace(capped.capacity, threshold=0.5))
     assert kept.known(tuned).grown(tuned).limits.threshold == 0.5
     for name, value in (("region", "local-9"), ("capacity", None)):
         with pytest.raises(InputError, match=f"differs in {name}\n"):
-            kept.known(tuned.model_copy(update={name: value}))
+            kept.known(replace(tuned, **{name: value}))

@@ -12,8 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos.cli import run
-from cluster.topology import DIRECTORY
+from chaos.cli import load_command, run
+from chaos.commands import serving
+from cluster.topology import DIRECTORY, LEAN, load
 
 
 @pytest.fixture(autouse=True)
@@ -41,8 +42,33 @@ def test_it_starts_without_what_only_faults_verdicts_and_other_runtimes_need() -
     imported = {line.rpartition("|")[2].strip() for line in done.stderr.splitlines()}
     assert "cluster.node.router.node" in imported
     libraries = {"cryptography", "docker", "html", "http.client", "jinja2", "obstore", "rich", "uvloop"}
+    libraries |= {"pydantic", "typer", "yaml"}
     ours = {"canaries", "chaos.faults", "chaos.playbook", "cluster.runtime.hostops", "loadgen", "reports"}
     assert not imported & (libraries | ours)
+
+
+EVERY_OPTION = (
+    "--port 1 --topology t --data d --accept-any-credentials --listen l --region-port 2 --control-port 3 "
+    "--with-parent --json"
+)
+
+
+@pytest.mark.parametrize("line", ["", EVERY_OPTION, "--port 65533 --port 7", "--topology --json"])
+def test_a_plain_command_line_means_the_same_without_typer(line: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    served = []
+    monkeypatch.setattr(serving, "serve", served.append)
+    assert run(["serve", *line.split()]) == 0
+    assert served == [serving.plainly(line.split())]
+    assert all(flag in EVERY_OPTION.split() for option in load_command("serve").params for flag in option.opts)
+
+
+@pytest.mark.parametrize("line", ["--help", "-h", "--port", "--port x", "--port 65534", "--port=1", "--data null", "x"])
+def test_any_other_is_left_to_typer(line: str) -> None:
+    assert serving.plainly(line.split()) is None
+
+
+def test_the_topology_that_needs_no_file_is_the_shipped_one() -> None:
+    assert load("lean") == LEAN
 
 
 @pytest.mark.parametrize("option", ["--port", "--region-port", "--control-port"])

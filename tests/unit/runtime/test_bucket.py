@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -99,7 +100,7 @@ def test_the_proxy_to_a_bucket_is_the_users(monkeypatch: pytest.MonkeyPatch) -> 
 @pytest.mark.usefixtures("keys")
 def test_a_later_command_uses_what_the_nodes_were_told(monkeypatch: pytest.MonkeyPatch) -> None:
     """`scrub` in another terminal, where the keys were never set."""
-    spec = topology.load("small").model_copy(update={"archive": ArchiveSpec(url="s3://logs")})
+    spec = replace(topology.load("small"), archive=ArchiveSpec(url="s3://logs"))
     record = state.create("docker", spec)
     state.write_configs(record)
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")

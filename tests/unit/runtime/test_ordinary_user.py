@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -82,7 +83,7 @@ def test_an_archive_in_a_directory_is_mounted_into_the_nodes_that_write_to_it(
     monkeypatch.setattr(native, "binds", lambda api, image: {})
     where = tmp_path / "an archive"
     url = f"file://{tmp_path}/an%20archive"
-    spec = topology.load("small").model_copy(update={"archive": topology.ArchiveSpec(url=url)})
+    spec = replace(topology.load("small"), archive=topology.ArchiveSpec(url=url))
     record = state.create("docker", spec, data_of=DATA)
     state.write_configs(record)
     record.images.update(node="node:1")

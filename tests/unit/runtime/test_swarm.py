@@ -14,6 +14,7 @@ from unittest.mock import Mock
 import pytest
 
 from chaos.faults.engines import OnEngines
+from cluster import topology
 from cluster.runtime import RuntimeUnusable, choose
 from cluster.runtime.host import DirectHost, HostError
 from cluster.runtime.swarm import outpost, overlay, tunnel
@@ -26,7 +27,7 @@ NETWORK = {"Name": "n", "Id": "i", "Driver": "overlay", "Attachable": True, "Int
 
 
 def spread(places: dict[str, str], **more: Any) -> Topology:
-    return Topology.model_validate({"name": "t", "zones": ZONES, "engines": {"zones": places}, **more})
+    return topology.parse(json.dumps({"name": "t", "zones": ZONES, "engines": {"zones": places}, **more}))
 
 
 @pytest.mark.parametrize(
@@ -39,7 +40,7 @@ def spread(places: dict[str, str], **more: Any) -> Topology:
     ],
 )
 def test_a_topology_that_does_not_fit_its_engines(places: dict[str, str], more: dict, said: str) -> None:
-    with pytest.raises(ValueError, match=said):
+    with pytest.raises(topology.TopologyError, match=said):
         spread(places, **more)
 
 

@@ -57,7 +57,7 @@ def test_a_load_that_no_check_could_judge_is_refused(tmp_path: Path) -> None:
 @pytest.mark.long
 def test_an_embedded_cluster_has_global_tables(tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    with serving(tmp_path, **{**dict(topology.parse(TEXT)), "any_credentials": True}) as cluster:
+    with serving(tmp_path, **{**vars(topology.parse(TEXT)), "any_credentials": True}) as cluster:
         near, far = (client_of(cluster, az, access_key="shop") for az in "ad")
         soon, item = {"TableName": "orders", "WaiterConfig": {"Delay": 0.1, "MaxAttempts": 300}}, {"pk": {"S": "a"}}
         near.create_table(TableName="orders", **KEYED)

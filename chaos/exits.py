@@ -1,0 +1,72 @@
+"""How a command ends: what is printed of an error, and the exit code.
+
+Exit codes are :class:`chaos.errors.ExitCode`. An exception with an integer ``exit_code`` is printed as one clean error;
+anything else is a defect of ours: exit code 4, and the traceback with ``BLACKSTART_DEBUG=1``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import sys
+import traceback
+from collections.abc import Callable
+from typing import TextIO, cast
+
+from chaos.errors import ExitCode
+from chaos.unheard import WhileHeard
+
+NO_ROOM = (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
+"""What the machine says where it is no defect of ours that a file cannot be written."""
+
+
+def print_error(message: str) -> None:
+    """One error, on stderr, so that stdout stays one JSON object or nothing."""
+    colour = sys.stderr.isatty() and "NO_COLOR" not in os.environ
+    head = "\x1b[1;31merror:\x1b[0m" if colour else "error:"
+    print(f"{head} {message}", file=sys.stderr, flush=True)
+
+
+def explain(error: BaseException) -> int:
+    """Print ``error`` as the user should see it and return the exit code."""
+    code = getattr(error, "exit_code", None)
+    if isinstance(code, int):
+        format_message = getattr(error, "format_message", None)
+        text = format_message() if callable(format_message) else str(error)
+        usage = getattr(error, "ctx", None)
+        # Without a text: a group that was called without a command, and its help was the answer.
+        if usage is not None and text:
+            print(usage.get_usage(), file=sys.stderr)
+        if text:
+            print_error(text)
+        # A click error means wrong usage whatever code click gives it (a missing file is 1 there).
+        return int(ExitCode.INPUT) if callable(format_message) else int(code)
+    if isinstance(error, OSError) and error.errno in NO_ROOM:
+        print_error(f"nothing more can be written{f' to {error.filename}' if error.filename else ''}: {error.strerror}")
+        return int(ExitCode.PLATFORM)
+    if os.environ.get("BLACKSTART_DEBUG"):
+        traceback.print_exception(error, file=sys.stderr)
+    frame = traceback.extract_tb(error.__traceback__)[-1] if error.__traceback__ else None
+    place = f" ({os.path.relpath(frame.filename)}:{frame.lineno})" if frame else ""
+    print_error(f"Blackstart itself failed: {type(error).__name__}: {error}{place}")
+    print("This is a defect of the platform, not a finding. BLACKSTART_DEBUG=1 shows the traceback.", file=sys.stderr)
+    return int(ExitCode.PLATFORM)
+
+
+def exit_code_of(command: Callable[[], object]) -> int:
+    """Run a command to its end, whatever that is."""
+    results = cast(TextIO, WhileHeard(sys.stdout, progress=False))
+    people = cast(TextIO, WhileHeard(sys.stderr, progress=True))
+    with contextlib.redirect_stdout(results), contextlib.redirect_stderr(people):
+        try:
+            result = command()
+            sys.stdout.flush()
+        except KeyboardInterrupt:
+            print_error("interrupted")
+            return int(ExitCode.INCONCLUSIVE)
+        except Exception as error:
+            if type(error).__name__ == "Abort":
+                return int(ExitCode.INCONCLUSIVE)
+            return explain(error)
+    return int(result) if isinstance(result, int) else int(ExitCode.PASSED)

@@ -12,17 +12,20 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPConnection
+from itertools import product
 from statistics import median
 from typing import Any, Final, NamedTuple
 
-from benchmarks.cell import closed_loop, say, spoken
+from benchmarks.cell import say, spoken
+from benchmarks.closed_loop import Job, Loop
 from benchmarks.cpu import resident_mb
-from benchmarks.targets import START_LIMIT_S, Running, free_ports
+from benchmarks.targets import START_LIMIT_S, free_ports
 from loadgen.table import Admin, TableFailed, ensure_table
 
 STARTS: Final = 7
+TURNS: Final = 21
 TABLES: Final = 20
 CONCURRENCIES: Final = (1, 32)
 TABLE: Final = {
@@ -134,29 +137,42 @@ def empty_database_ms(server: Server, port: int) -> float:
     return median(took) * 1000
 
 
+def in_turns(ports: dict[str, int], operation: str, concurrency: int, seconds: float) -> dict[str, Any]:
+    """By name, the turn with the median rate. Turns are many and short, so that all meet the same machine."""
+    cells: dict[str, list[dict[str, Any]]] = {name: [] for name in ports}
+    for name in [*ports] * TURNS:
+        at = (f"http://127.0.0.1:{ports[name]}",)
+        job = Job(protocol="dynamodb", endpoints=at, operation=operation, concurrency=concurrency, seconds=seconds)
+        cell = Loop(job).run()
+        cells[name].append(cell | {"per_second": cell["requests"] / seconds})
+    return {name: typical(its) for name, its in cells.items()}
+
+
+def typical(cells: list[dict[str, Any]]) -> dict[str, Any]:
+    """The one with the median rate, unless one had errors: those are not to be hidden."""
+    middle = sorted(cells, key=lambda cell: cell["per_second"])[len(cells) // 2]
+    return next((cell for cell in cells if cell["errors"]), middle)
+
+
 def measure(seconds: float) -> dict[str, Any]:
     """Every server that there is here."""
-    found: dict[str, Any] = {}
-    starts = start_s([server for server in SERVERS if shutil.which(server.command[0])])
+    there = [server for server in SERVERS if shutil.which(server.command[0])]
+    found: dict[str, Any] = {name: {"start_s": took} for name, took in start_s(there).items()}
+    with ExitStack() as stack:
+        ports = {}
+        for server in there:
+            pid, port, _ = stack.enter_context(started(server))
+            found[server.name] |= {"idle_mb": resident_mb(pid), "empty_table_ms": empty_table_ms(admin_at(port))}
+            ensure_table(admin_at(port), "bench", limit_s=START_LIMIT_S)
+            ports[server.name] = port
+        for operation, concurrency in product(("put", "get"), CONCURRENCIES):
+            for name, cell in in_turns(ports, operation, concurrency, seconds / 5).items():
+                found[name][f"{operation} x{concurrency}"] = cell
+                say(f"{name}: {operation} x{concurrency}: {spoken(cell)}")
+        for server in there:
+            found[server.name]["empty_database_ms"] = empty_database_ms(server, ports[server.name])
     for server in SERVERS:
-        if server.name not in starts:
-            found[server.name] = {"skipped": f"{server.command[0]} is not installed: make bench installs it"}
-            continue
-        say(f"{server.name}: starting")
-        with started(server) as (pid, port, _):
-            figures: dict[str, Any] = {"start_s": starts[server.name], "idle_mb": resident_mb(pid)}
-            admin = admin_at(port)
-            figures["empty_table_ms"] = empty_table_ms(admin)
-            ensure_table(admin, "bench", limit_s=START_LIMIT_S)
-            job = {"protocol": "dynamodb", "endpoints": [f"http://127.0.0.1:{port}"], "access_key": "AK"}
-            running = Running({**job, "secret_key": "SK", "region": "us-east-1"}, {"server": [pid]})
-            for operation in ("put", "get"):
-                for concurrency in CONCURRENCIES:
-                    cell = figures[f"{operation} x{concurrency}"] = closed_loop(
-                        running, operation, concurrency, seconds
-                    )
-                    say(f"{server.name}: {operation} x{concurrency}: {spoken(cell)}")
-            found[server.name] = figures | {"empty_database_ms": empty_database_ms(server, port)}
+        found.setdefault(server.name, {"skipped": f"{server.command[0]} is not installed: make bench installs it"})
     return found
 
 

@@ -54,6 +54,7 @@ def _carry_out(service: Service, method: str, route: list[str], body: bytes) -> 
         case "GET", ["faults"]:
             return 200, service.faults.in_force()
         case "POST", ["faults"]:
+            service.expect_faults()
             return inject(service.faults, body)
         case "DELETE", ["faults"]:
             service.requests.end_all()

@@ -51,6 +51,8 @@ LOOK_S: Final = 0.5
 """Between looks at what is overdue, and at what the nodes have said."""
 RESTART_S: Final = 1.0
 """Until a node that crashed is started again. Without a pause, one that crashes at its start would stop the clock."""
+IN_FLIGHT_S: Final = 0.001
+"""Before a fault, so that the first one finds syncs under way, too."""
 SEED_BITS: Final = 32
 DROPS_PER_COLLECTION: Final = 16
 """What is left of a dropped table is a few hundred kilobytes of garbage in cycles. By itself Python looks for it rarely
@@ -123,12 +125,20 @@ class Service:
             self._faults = FaultsByHand(self.sim, nodes, self.running, self.record.directory, self.condition)
         return self._faults
 
+    def expect_faults(self) -> None:
+        """From now on syncs take time. It matters to faults alone, and waiting it out is a tenth of a put's work."""
+        for node in self.sim.nodes.values():
+            node.disk.time_syncs(True)
+        self._let_run(IN_FLIGHT_S, lambda: False)
+
     def start(self) -> None:
         """Return once the cluster serves; :mod:`cluster.runtime.embedded` says how it is reached."""
         record, sim = self.record, self.sim
         configs = [load(record.config_of(name).read_bytes()) for name in record.nodes]
         self._configs = [msgspec.structs.replace(config, limits=LIMITS) for config in configs]
         start(sim, self._run_node, self._configs)
+        for node in sim.nodes.values():
+            node.disk.time_syncs(False)
         # Time jumps until it goes live, so nobody waits for elections, or for leases that an earlier process left.
         if lacking := self.condition.wait_until_served(START_S):
             raise PlatformError(f"the cluster does not serve {START_S:g} s after its start: {lacking}")

@@ -52,6 +52,10 @@ class SimDisk:
     def _sync_time(self) -> Awaitable[None]:
         return self._sleep(self.sync_duration())
 
+    def time_syncs(self, timed: bool) -> None:
+        """Whether a sync of the log takes time, in which the power can fail, or is done at once."""
+        self.memory.sync_time = self._sync_time if timed else None
+
     def charge(self, syncs: int) -> float:
         """Seconds that an offloaded function with so many syncs in it took."""
         total = self.profile.call_s

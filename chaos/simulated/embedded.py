@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from chaos.engine.backups.restores import ApiAccess
 from chaos.simulated.system import SimulatedSystem
 from cluster.embedded.live import LiveSimulation, client_of
 from cluster.sim.deploy import ACCESS_KEY, SECRET_KEY
@@ -38,3 +39,8 @@ class EmbeddedSystem(SimulatedSystem):
         records.emit("note", text=f"your application can take part at {urls}")
         records.emit("note", text=f"with access key {ACCESS_KEY} and secret key {SECRET_KEY}")
         self.live.go_live()
+
+    def _api(self) -> ApiAccess:
+        api = super()._api()
+        self.live.on_wall_set.append(api.clocks.was_set)
+        return api

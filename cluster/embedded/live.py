@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -44,6 +44,8 @@ class LiveSimulation(Simulation):
         self._gates: list[Gate] = []
         self.programs: Mapping[str, Node] = {}
         """What runs on the nodes, by name."""
+        self.on_wall_set: list[Callable[[float], None]] = []
+        """Are told by how many seconds the wall clocks have just jumped."""
 
     def add_node(self, name: str, factory: Factory, *, start: bool = True) -> SimNode:
         if name.startswith("storage-"):
@@ -84,6 +86,8 @@ class LiveSimulation(Simulation):
         for program in self.programs.values():  # or writes would bear the old time until the next heartbeat
             if (host := getattr(program.role, "host", None)) is not None:
                 host.clocks.all_set(step)
+        for told in self.on_wall_set:
+            told(step)
 
     def close(self) -> None:
         super().close()

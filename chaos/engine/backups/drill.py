@@ -33,15 +33,25 @@ class Clocks:
     def __init__(self, wall: Callable[[], float], boot_ns: Callable[[], int]) -> None:
         self.wall = wall
         self.boot_ns = boot_ns
-        self._first_ns = self._offset_ns()
+        self._readings = [self._read()]
+        """Of both clocks at once, wall first, in nanoseconds."""
 
-    def _offset_ns(self) -> int:
-        return self.boot_ns() - round(self.wall() * 1e9)
+    def _read(self) -> tuple[int, int]:
+        return round(self.wall() * 1e9), self.boot_ns()
+
+    def was_set(self, step_s: float) -> None:
+        """The wall clock has just jumped, as it does when an embedded cluster had to wait for the machine."""
+        wall_ns, boot_ns = self._read()
+        self._readings += [(wall_ns - round(step_s * 1e9), boot_ns), (wall_ns, boot_ns)]
 
     def when(self, second: int) -> list[int]:
-        """The earliest and the latest boot time of a second of the run. They differ if the wall clock was set, as it
-        is when an embedded cluster had to wait for the machine."""
-        return sorted(second * 10**9 + offset for offset in (self._first_ns, self._offset_ns()))
+        """The earliest and the latest boot time of a second that is past. They differ if the wall clock was set around
+        then, and nobody said so."""
+        moment_ns, now = second * 10**9, self._read()
+        before = next((it for it in reversed(self._readings) if it[0] <= moment_ns), None)
+        after = next((it for it in self._readings if it[0] >= moment_ns), now)
+        guesses = [min(moment_ns - wall_ns + boot_ns, after[1]) for wall_ns, boot_ns in (before or after, after)]
+        return sorted(guesses if before is None else [max(guess, before[1]) for guess in guesses])
 
 
 def contents(items: Iterable[Json], item_bytes: int) -> dict[str, Any]:

@@ -40,6 +40,7 @@ WRITES: Final = ("PutItem", "UpdateItem", "DeleteItem", "BatchWriteItem", "Trans
 START_S: Final = 60.0
 ANSWER_S: Final = 60.0
 STOP_S: Final = 10.0
+PROBLEMS_SHOWN: Final = 3
 LASTING: Final = "10m"
 """A fault is lifted when its block ends; by itself only where the test process died."""
 
@@ -329,7 +330,8 @@ class Database:
         read was stale. Faults must be over."""
         told = self.server.ask("POST", f"/accounts/{quote(self.access_key)}/check")
         if told["problems"]:
-            raise NotRight("\n".join(told["problems"]))
+            first, more = told["problems"][:PROBLEMS_SHOWN], len(told["problems"]) - PROBLEMS_SHOWN
+            raise NotRight("\n".join([*first, f"and {more} more"] if more > 0 else first))
         if told["doubt"]:
             warnings.warn(f"not everything could be checked: {told['doubt']}", NotChecked, stacklevel=2)
 

@@ -170,7 +170,8 @@ def only_embedded() -> bool:
 
     if choose().kind != "embedded":
         return False
-    console().print(f"note: all nodes share one process. {why_embedded()}", markup=False, soft_wrap=True)
+    note = f"note: all nodes share one process (embedded). The other runtimes would need more. {why_embedded()}"
+    console().print(note, markup=False, soft_wrap=True)
     return True
 
 

@@ -10,7 +10,7 @@ from chaos.commands import serving
 from chaos.commands.cluster.up import AnybodyOption, DataOption
 from chaos.commands.serving import FIRST_PORT, LOOPBACK, PORT_MAX, ServeOptions
 
-app = typer.Typer(add_completion=False)
+app = typer.Typer(add_completion=False, rich_markup_mode=None)  # its boxes would cut a long flag off at 80 columns
 
 
 @app.command()
@@ -41,8 +41,7 @@ def serve(
 ) -> None:
     """Serve a whole cluster from this process until Ctrl-C.
 
-    BLACKSTART_ACCESS_KEY, BLACKSTART_SECRET_KEY and BLACKSTART_TOKEN in the environment stand for keys that are else
-    made up.
+    Keys are random unless BLACKSTART_ACCESS_KEY, BLACKSTART_SECRET_KEY and BLACKSTART_TOKEN are set.
     """
     kept_in = None if data is None else str(data)
     options = ServeOptions(port, topology, kept_in, anybody, listen, region_port, control_port, with_parent, as_json)

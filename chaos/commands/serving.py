@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 LOOPBACK = "127.0.0.1"
 FIRST_PORT = 8000
 PORT_MAX = 65535
+SOME_ADDRESSES = f"{LOOPBACK} is for this machine alone; 0.0.0.0 lets other machines in."
 NAMED_KEYS = "Name keys with BLACKSTART_ACCESS_KEY and BLACKSTART_SECRET_KEY instead, or leave out --listen."
 
 Port = Annotated[int, msgspec.Meta(ge=0, le=PORT_MAX)]
@@ -124,7 +125,7 @@ def only_here(address: str) -> bool:
     try:
         return ip_address(address).is_loopback
     except ValueError:
-        raise InputError(f"--listen {address}: this is no address", hint="Give one like 0.0.0.0.") from None
+        raise InputError(f"--listen {address}: this is no address", hint=SOME_ADDRESSES) from None
 
 
 def given_keys() -> dict[str, str]:

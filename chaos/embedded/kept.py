@@ -50,6 +50,8 @@ class Kept:
             path.mkdir(parents=True, exist_ok=True)
             strange = not (path / IDENTITY).exists() and any(each.name != LOCK for each in path.iterdir())
             self._lock = None if strange else (path / LOCK).open("a")
+        except FileExistsError:
+            raise InputError(f"--data {path} is a file", hint="Give a directory that is new or empty.") from None
         except OSError as error:
             raise InputError(f"--data {path}: {error.strerror}") from error
         if self._lock is None:

@@ -92,7 +92,7 @@ def body(image: bytes | None) -> bytes | None:
 
 
 def shown(image: bytes | None) -> str:
-    text = "no item" if image is None else image_body(image).decode()
+    text = "(no item)" if image is None else image_body(image).decode()
     return text if len(text) <= SHOWN_MAX else text[:SHOWN_MAX] + "..."
 
 

@@ -165,5 +165,5 @@ def nobody(selectors: Sequence[str], mode: str, nodes: Sequence[NodeRef]) -> str
             what, attribute = fields.get(key, (key, key))
             known = sorted({getattr(node, attribute) for node in there} - {""})
             if value not in known:
-                return f"--select {selector}: there is no {what} '{value}'{suggest(value, known)}"
-    return f"--select {' '.join(selectors)}: no node is all of that; there are {', '.join(n.name for n in there)}"
+                return f"{selector}: there is no {what} '{value}'{suggest(value, known)}"
+    return f"{' '.join(selectors)}: no node is all of that; there are {', '.join(n.name for n in there)}"

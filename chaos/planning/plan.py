@@ -167,7 +167,7 @@ def planned_end(action: DeployAction | FaultAction, end_s: float) -> float:
 def undo_text(action: DeployAction | FaultAction) -> str:
     """What undoing the action means, as the journal will carry it out."""
     if isinstance(action, PowerOffAction):
-        return "boot the nodes again, replaying their journals; drop the bridge rule that silenced them"
+        return "boot the nodes again, replaying their journals; let the network hear them again"
     if isinstance(action, RestartAction):
         return "boot the nodes again"
     if isinstance(action, DeployAction):

@@ -142,8 +142,9 @@ def ask_archive(made: Cluster, name: str) -> dict[str, Any] | str:
 
 def show_status(out: Console, made: Cluster, rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()) -> None:
     """The table for people, with as many columns as there is room for."""
-    limited = any(row.get("usage") is not None for row in rows)
-    columns = [column for column in COLUMNS if limited or column != "usage"]
+    absent = [] if any(row.get("usage") is not None for row in rows) else ["usage"]
+    absent += ["address", "memory"] if made.kind == "embedded" else []  # its nodes have none of their own
+    columns = [column for column in COLUMNS if column not in absent]
     for needless in [column for column in LESS_NEEDED if column in columns]:
         if width_of(out, table := node_table(rows, columns)) <= out.width:
             break

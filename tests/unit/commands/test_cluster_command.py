@@ -49,7 +49,7 @@ def test_names_of_nodes_are_never_cut(width: int) -> None:
         for name in ("autoadmin-a", "storage-a1")
     ]  # fmt: skip
     out = io.StringIO()
-    made: Any = SimpleNamespace(endpoints={"a": "http://127.0.0.1:18000"})
+    made: Any = SimpleNamespace(kind="local", endpoints={"a": "http://127.0.0.1:18000"})
     show_status(Console(file=out, width=width), made, rows)
     text = out.getvalue()
     assert "autoadmin-a" in text
@@ -80,7 +80,7 @@ def test_a_node_that_stands_aside_is_told_with_what_is_wrong_with_its_disk() -> 
         "uptime_s": 1.0, "rss_bytes": 1, "replicas": [], "leads": 0, "disk_trouble": "read-only [file] system",
     }  # fmt: skip
     out = io.StringIO()
-    made: Any = SimpleNamespace(endpoints={})
+    made: Any = SimpleNamespace(kind="local", endpoints={})
     show_status(Console(file=out, width=120), made, [row])
     assert "storage-a1 stands aside until its disk works: read-only [file] system" in out.getvalue()
     assert "aside" in out.getvalue().splitlines()[1]
@@ -129,7 +129,7 @@ def test_ctrl_c_while_a_cluster_starts_says_what_became_of_it(
 def test_nodes_with_limits_show_how_much_of_them_is_used(usage: float | None, last: tuple[str, str]) -> None:
     row = node("storage-a1") | {"az": "a", "rack": "a1", "address": "", "answers": True, "uptime_s": 1, "rss_bytes": 0}
     out = io.StringIO()
-    made: Any = SimpleNamespace(endpoints={})
+    made: Any = SimpleNamespace(kind="local", endpoints={})
     show_status(Console(file=out, width=120), made, [row | {"leads": 7, "usage": usage}])
     assert all(map(str.endswith, out.getvalue().splitlines(), last))
 
@@ -139,3 +139,10 @@ def test_a_range_inside_an_item_collection_does_not_look_empty() -> None:
     assert range_of(hashed + "01", hashed + "02") == "part of the item collection at c1e3"
     assert range_of(hashed + "02", "") == "hashes c1e3-ffff"
     assert range_of("", "") == "hashes 0000-ffff"
+
+
+def test_nodes_in_one_process_show_no_address_or_memory_of_their_own() -> None:
+    row = node("storage-a1") | {"az": "a", "rack": "a1", "address": "x", "answers": True, "uptime_s": 1, "rss_bytes": 0}
+    out = io.StringIO()
+    show_status(Console(file=out, width=120), SimpleNamespace(kind="embedded", endpoints={}), [row])
+    assert out.getvalue().splitlines()[0].split() == ["zone", "rack", "node", "state", "up", "groups", "leads"]

@@ -82,7 +82,7 @@ NODES = [NodeRef(f"{role}-{az}1", role, az, f"{az}1") for az in "ab" for role in
     ("select", "mode", "text"),
     [
         ("node=storage-a9", "all", "there is no node 'storage-a9'; did you mean 'storage-a1'?"),
-        ("role=storage,az=z", "one", "--select role=storage,az=z: there is no zone 'z'; there are a, b"),
+        ("role=storage,az=z", "one", "role=storage,az=z: there is no zone 'z'; there are a, b"),
         ("node=router-a1,az=b", "all", "no node is all of that; there are router-a1, storage-a1, "),
         ("role=storage", "leader-of(gone)", "--mode leader-of(gone) means none of storage-a1, storage-b1"),
     ],

@@ -121,3 +121,15 @@ def test_a_data_directory_remembers_its_topology(tmp_path: Path) -> None:
     again = ["serve", "--port", "0", "--with-parent", "--data", str(tmp_path / "data")]
     assert run([*again, "--topology", "small"]) == 0
     assert run(again) == 0
+
+
+def test_its_help_shows_every_flag_whole(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    assert run(["serve", "--help"]) == 0
+    assert "--accept-any-credentials " in capsys.readouterr().out
+
+
+def test_data_in_a_file_is_told_to_need_a_directory(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "file").touch()
+    assert run(["serve", "--data", str(tmp_path / "file")]) == 2
+    assert "is a file\nGive a directory" in capsys.readouterr().err

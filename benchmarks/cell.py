@@ -27,8 +27,12 @@ def closed_loop(running: Running, operation: str, concurrency: int, seconds: flo
     out, _ = client.communicate(msgspec.json.encode(job), timeout=seconds * 10 + 60)
     if client.returncode:
         raise RuntimeError(f"the client ended with code {client.returncode}")
-    result: dict[str, Any] = msgspec.json.decode(out)
-    result["per_second"] = result["requests"] / seconds
+    return as_cell(msgspec.json.decode(out), meter)
+
+
+def as_cell(result: dict[str, Any], meter: CpuMeter) -> dict[str, Any]:
+    """What a loop found, with its rate and what a request cost each hop."""
+    result["per_second"] = result["requests"] / result["seconds"]
     # The hops are metered over the warm-up too, so what they used is divided by everything that was sent.
     result["hops_us"] = {name: used / max(1, result["sent"]) * 1e6 for name, used in meter.used().items()}
     result["client_us"] = result["cpu_s"] / max(1, result["requests"]) * 1e6

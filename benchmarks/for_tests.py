@@ -18,9 +18,9 @@ from itertools import product
 from statistics import median
 from typing import Any, Final, NamedTuple
 
-from benchmarks.cell import say, spoken
+from benchmarks.cell import as_cell, say, spoken
 from benchmarks.closed_loop import Job, Loop
-from benchmarks.cpu import resident_mb
+from benchmarks.cpu import CpuMeter, resident_mb
 from benchmarks.targets import START_LIMIT_S, free_ports
 from loadgen.table import Admin, TableFailed, ensure_table
 
@@ -137,14 +137,14 @@ def empty_database_ms(server: Server, port: int) -> float:
     return median(took) * 1000
 
 
-def in_turns(ports: dict[str, int], operation: str, concurrency: int, seconds: float) -> dict[str, Any]:
-    """By name, the turn with the median rate. Turns are many and short, so that all meet the same machine."""
-    cells: dict[str, list[dict[str, Any]]] = {name: [] for name in ports}
-    for name in [*ports] * TURNS:
-        at = (f"http://127.0.0.1:{ports[name]}",)
+def in_turns(servers: dict[str, tuple[int, int]], operation: str, concurrency: int, seconds: float) -> dict[str, Any]:
+    """By name, the turn with the median rate; ``servers`` are processes and ports. Turns are many and short, so that all
+    meet the same machine."""
+    cells: dict[str, list[dict[str, Any]]] = {name: [] for name in servers}
+    for name, (pid, port) in [*servers.items()] * TURNS:
+        at, meter = (f"http://127.0.0.1:{port}",), CpuMeter({"server": [pid]})
         job = Job(protocol="dynamodb", endpoints=at, operation=operation, concurrency=concurrency, seconds=seconds)
-        cell = Loop(job).run()
-        cells[name].append(cell | {"per_second": cell["requests"] / seconds})
+        cells[name].append(as_cell(Loop(job).run(), meter))
     return {name: typical(its) for name, its in cells.items()}
 
 
@@ -159,18 +159,18 @@ def measure(seconds: float) -> dict[str, Any]:
     there = [server for server in SERVERS if shutil.which(server.command[0])]
     found: dict[str, Any] = {name: {"start_s": took} for name, took in start_s(there).items()}
     with ExitStack() as stack:
-        ports = {}
+        running = {}
         for server in there:
             pid, port, _ = stack.enter_context(started(server))
             found[server.name] |= {"idle_mb": resident_mb(pid), "empty_table_ms": empty_table_ms(admin_at(port))}
             ensure_table(admin_at(port), "bench", limit_s=START_LIMIT_S)
-            ports[server.name] = port
+            running[server.name] = pid, port
         for operation, concurrency in product(("put", "get"), CONCURRENCIES):
-            for name, cell in in_turns(ports, operation, concurrency, seconds / 5).items():
+            for name, cell in in_turns(running, operation, concurrency, seconds / 5).items():
                 found[name][f"{operation} x{concurrency}"] = cell
                 say(f"{name}: {operation} x{concurrency}: {spoken(cell)}")
         for server in there:
-            found[server.name]["empty_database_ms"] = empty_database_ms(server, ports[server.name])
+            found[server.name]["empty_database_ms"] = empty_database_ms(server, running[server.name][1])
     for server in SERVERS:
         found.setdefault(server.name, {"skipped": f"{server.command[0]} is not installed: make bench installs it"})
     return found

@@ -144,5 +144,5 @@ def test_a_range_inside_an_item_collection_does_not_look_empty() -> None:
 def test_nodes_in_one_process_show_no_address_or_memory_of_their_own() -> None:
     row = node("storage-a1") | {"az": "a", "rack": "a1", "address": "x", "answers": True, "uptime_s": 1, "rss_bytes": 0}
     out = io.StringIO()
-    show_status(Console(file=out, width=120), SimpleNamespace(kind="embedded", endpoints={}), [row])
+    show_status(Console(file=out, width=120), SimpleNamespace(kind="embedded", endpoints={}), [row | {"leads": 7}])
     assert out.getvalue().splitlines()[0].split() == ["zone", "rack", "node", "state", "up", "groups", "leads"]

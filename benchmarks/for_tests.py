@@ -138,8 +138,8 @@ def empty_database_ms(server: Server, port: int) -> float:
 
 
 def in_turns(servers: dict[str, tuple[int, int]], operation: str, concurrency: int, seconds: float) -> dict[str, Any]:
-    """By name, the turn with the median rate; ``servers`` are processes and ports. Turns are many and short, so that all
-    meet the same machine."""
+    """By name, the turn with the median rate; ``servers`` are processes and ports. Turns are many and short, so that
+    all meet the same machine."""
     cells: dict[str, list[dict[str, Any]]] = {name: [] for name in servers}
     for name, (pid, port) in [*servers.items()] * TURNS:
         at, meter = (f"http://127.0.0.1:{port}",), CpuMeter({"server": [pid]})

@@ -21,4 +21,5 @@ bin="$home/lowest/bin"
 [ $? = 2 ] || { echo "a missing argument was taken for a defect of the platform" >&2; exit 1; }
 # The signatures' test compares with botocore, which is not ours to bound.
 "$bin/python" -m pytest -q -p no:cacheprovider --ignore tests/unit/wire/test_sigv4.py \
-  tests/unit/store/test_btree.py tests/unit/store/test_objects.py tests/unit/wire tests/unit/runtime/test_engines.py
+  tests/unit/store/test_btree.py tests/unit/store/test_objects.py tests/unit/wire tests/unit/runtime/test_engines.py \
+  tests/unit/runtime/test_topology.py

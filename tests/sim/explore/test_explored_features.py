@@ -310,6 +310,10 @@ def test_a_saved_scenario_with_every_feature_is_judged_by_every_check(tmp_path: 
     assert run.scrub.exists()
 
 
+def test_a_restored_table_that_splits_during_the_last_scrub_is_judged_by_its_children() -> None:
+    assert play(scenario_of(4659, None, ["splits", "balancing"])).finding is None
+
+
 def test_a_transaction_that_nobody_finishes_is_a_finding() -> None:
     finding = play(scenario_of(0, "lose-ledger"), planted("lose-ledger")).finding
     assert finding is not None

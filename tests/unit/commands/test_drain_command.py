@@ -158,7 +158,7 @@ def test_status_shows_which_nodes_are_drained() -> None:
         for name in ("storage-b1", "storage-b2")
     ]  # fmt: skip
     out = io.StringIO()
-    made: Any = SimpleNamespace(endpoints={})
+    made: Any = SimpleNamespace(kind="local", endpoints={})
     show_status(Console(file=out, width=120), made, rows)
     lines = {line.split()[-1 - ("drained" in line)]: line for line in out.getvalue().splitlines() if "storage" in line}
     assert [("drained" in line) for line in lines.values()] == [True, False]

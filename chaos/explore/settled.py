@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Final
 
-from chaos.engine.scrub import DAMAGE_TOLD, PlacedGroup, ScrubTarget, partitions, scrub_one
+from chaos.engine.scrub import DAMAGE_TOLD, PlacedGroup, ScrubTarget, partitions, scrub_one, through_splits
 from chaos.engine.watch import placement
 from chaos.explore.database import TABLE
 from chaos.explore.subjects import balancing, splits
@@ -53,17 +53,13 @@ def scrubbed(cluster: ExploredCluster) -> Scrub:
     zones = {config.name: config.az for config in cluster.configs}
     target = ScrubTarget(cluster.configs[0].cluster, roles, zones, SimReader(sim))
 
+    def listed() -> list[PlacedGroup]:
+        return partitions(placement(sim, roles))
+
     def scrub(parts: list[PlacedGroup]) -> list[ScrubGroup]:
         return [sim.run(scrub_one(SimCalls(sim), target, part), SCRUB_S) for part in parts]
 
-    groups = scrub(partitions(placement(sim, roles)))
-    if any(group.error for group in groups):
-        # A table that was just restored may still split for its throughput. Children answer for a parent that is gone.
-        parents = [event["group"] for event in sim.events if event["event"] == "parent-retired"]
-        kept = [group for group in groups if not (group.error and group.group in parents)]
-        if len(kept) < len(groups):
-            known = [group.group for group in kept]
-            groups = kept + scrub([part for part in partitions(placement(sim, roles)) if part.group not in known])
+    groups = through_splits(listed(), scrub, listed)
     told = [event for event in sim.events if event["event"] in DAMAGE_TOLD]
     return Scrub(groups=groups, archived=True, background=told)
 

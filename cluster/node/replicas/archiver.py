@@ -50,6 +50,8 @@ PATIENCE_STEP_S = 3.0
 LACKING_LOOK_S = 3.0
 LACKING_MAX_S = 20.0
 """How long a leader that lacks the next segment's log waits for another replica to upload it, with the store there."""
+AFTER_PARENT_S = 6.0
+"""How much of that wait is left at least when a child's parent is archived: before, nobody may upload."""
 DISAGREE_RETRY_S = 30.0
 ENTRIES_PER_LOOK = 4096
 SEGMENTS_PER_STEP = 4
@@ -238,24 +240,27 @@ class Archiver:
             return
         if lane.tip is None:
             lane.move(await self._find_tip(lane.place))
-        birth = lane.replica.birth
-        if birth is not None and lane.tip == archive.ORIGIN:
-            # A child's archive begins with a pointer into its parent's, which must never point at nothing.
-            parent = await self._find_tip(lineage.place_of(lane.place, birth.parent))
-            if parent.last < birth.slot:
-                return
+        # A child is patient while it waits for its parent, or each generation would add its wait to the one before.
+        early = await self._awaits_parent(lane)
         for _ in range(SEGMENTS_PER_STEP):
             if not await self._at_hand(lane):
-                await self._lacking(lane)
+                await self._lacking(lane, early)
                 return
             segment = self._cut(lane)
             if segment is None:
                 lane.spooled = []
                 self._end_idle(lane)
                 return
-            if not await self._settle(lane, segment):
+            if early or not await self._settle(lane, segment):
                 return
         self._wake.set()  # there may be more, after the other groups had their turn
+
+    async def _awaits_parent(self, lane: ArchiveLane) -> bool:
+        """A child's archive begins with a pointer into its parent's, which must never point at nothing."""
+        birth = lane.replica.birth
+        if birth is None or lane.tip != archive.ORIGIN:
+            return False
+        return (await self._find_tip(lineage.place_of(lane.place, birth.parent))).last < birth.slot
 
     async def _at_hand(self, lane: ArchiveLane) -> bool:
         """Whether the next segment begins in the replica's log, or could be fetched from the spool."""
@@ -532,11 +537,14 @@ class Archiver:
                 return anew != tip
         return False
 
-    async def _lacking(self, lane: ArchiveLane) -> None:
+    async def _lacking(self, lane: ArchiveLane, early: bool) -> None:
         """The log that comes next is not here: this replica was made of a snapshot, or had to let go of it."""
         now = self._world.now()
         if lane.lacking_since is None:
             lane.lacking_since = now
+        if early:
+            lane.lacking_since = max(lane.lacking_since, now - LACKING_MAX_S + AFTER_PARENT_S)
+            return
         if now - lane.looked_at < LACKING_LOOK_S:
             return
         lane.looked_at = now

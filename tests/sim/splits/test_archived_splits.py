@@ -10,6 +10,8 @@ from chaos.explore.database import TABLE
 from chaos.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
 from chaos.simulated.scrub import SimCalls, SimReader
 from cluster.node.config import ScrubConfig
+from cluster.node.replicas.archiver import LACKING_MAX_S
+from cluster.node.replicas.replica import Replica
 from cluster.sim.deploy import peers
 from reports.rundir import ScrubGroup
 from tests.helpers.database import SimDatabase
@@ -83,6 +85,44 @@ def test_a_parent_stays_until_it_is_archived() -> None:
     until_retired(db)
     archived = [e["group"] for e in db.sim.events if e["event"] == "archived" and e["group"] != "system"]
     assert archived[0] == parent
+
+
+def split_while_the_archive_is_away(seed: int) -> tuple[SimDatabase, dict[str, str]]:
+    """No replica of the parent has its first entries any more."""
+    db = SimDatabase(seed, partitions=1, nodes=peers(archive=True))
+    db.power_off(["archive"])
+    db.rate = 10
+    db.sim.run_for(1)
+    names = split(db)
+    db.sim.run_for(2)
+    db.settle()
+    let_go(db.by_group()[names["group"]])
+    return db, names
+
+
+def let_go(replicas: list[Replica]) -> None:
+    for replica in replicas:
+        replica.group.trim(replica.applied - 1)
+        assert replica.group.first_slot > 1
+
+
+def test_a_child_that_lacks_log_like_its_parent_is_not_as_patient_once_more() -> None:
+    db, names = split_while_the_archive_is_away(5)
+    let_go(db.by_group()[names["left"]])
+    db.power_on(["archive"])
+    db.until(lambda: db.sim.count("archive-restarted") == 2, 60)
+    parent, child = [event for event in db.sim.events if event["event"] == "archive-restarted"]
+    assert (parent["group"], child["group"]) == (names["group"], names["left"])
+    assert child["t"] - parent["t"] < LACKING_MAX_S / 2
+
+
+def test_followers_of_a_child_get_their_turn_however_long_its_parent_took() -> None:
+    db, names = split_while_the_archive_is_away(5)
+    let_go([replica for replica in db.by_group()[names["left"]] if replica.leading])
+    db.power_on(["archive"])
+    db.until(lambda: db.sim.count("archived", group=names["left"]) > 0, 60)
+    db.sim.run_for(LACKING_MAX_S)
+    assert [event["group"] for event in db.sim.events if event["event"] == "archive-restarted"] == [names["group"]]
 
 
 def test_the_count_of_items_stays_the_same() -> None:

@@ -48,19 +48,22 @@ def clock_readers(process: Process) -> list[dict[str, Any]]:
 @op
 def set_clock(process: Process, file: str, ours: bool, offset_s: float) -> None:
     """Put the victim's clock so far ahead of the machine's."""
-
-    def write(text: str) -> None:
-        # In place and of one length: a reader never finds the file empty or absent.
-        with open(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_NONBLOCK | os.O_NOFOLLOW, 0o644), "wb") as out:
-            out.write(text.encode())
-            out.truncate()
-
-    text = f"{offset_s:+016.6f}\n" if offset_s else "+0\n"
     if ours:
-        write(text)
+        write_offset(file, offset_s)
         kill([process], signal.SIGURG)
     elif alive(process):
-        in_files(process, lambda: write(text))
+        in_files(process, lambda: write_offset(file, offset_s))
+
+
+def write_offset(file: str, offset_s: float) -> None:
+    """A program that finds the file empty is ended by libfaketime. So a new file gets its name when it is written,
+    and one that is there, which may be a mount, is written over in place."""
+    written = file if os.path.lexists(file) else f"{file}.first"
+    with open(os.open(written, os.O_WRONLY | os.O_CREAT | os.O_NONBLOCK | os.O_NOFOLLOW, 0o644), "wb") as out:
+        out.write(f"{offset_s:+016.6f}\n".encode() if offset_s else b"+0\n")
+        out.truncate()
+    if written != file:
+        os.rename(written, file)
 
 
 @op

@@ -79,7 +79,11 @@ class LazyGroup(TyperGroup):
         name, placeholder, rest = super().resolve_command(ctx, args)
         if placeholder is None or name is None:
             return name, placeholder, rest
-        return name, load_command(name), rest
+        return name, with_bare_switches(load_command(name), ctx), rest
+
+    def format_help(self, ctx: Any, formatter: Any) -> None:
+        with_bare_switches(self, ctx)
+        super().format_help(ctx, formatter)
 
     def invoke(self, ctx: Any) -> Any:
         """Ctrl-C is told and has its exit code here, whatever this release of typer makes of it."""
@@ -87,6 +91,16 @@ class LazyGroup(TyperGroup):
             return super().invoke(ctx)
         except KeyboardInterrupt as interrupt:
             raise Interrupted("interrupted") from interrupt
+
+
+def with_bare_switches(command: Any, ctx: Any) -> Any:
+    """Newer releases of typer show ``--json <bool>`` in help, as if a switch took a value."""
+    for option in command.get_params(ctx):
+        if getattr(option, "is_flag", False):
+            option.metavar = ""
+    for subcommand in getattr(command, "commands", {}).values():
+        with_bare_switches(subcommand, ctx)
+    return command
 
 
 def load_command(name: str) -> Any:

@@ -83,6 +83,12 @@ def test_a_group_without_a_command_is_answered_with_its_help(capfd: pytest.Captu
     assert "error:" not in err, "there is nothing to say besides"
 
 
+@pytest.mark.parametrize("command", [[], ["run"], ["cluster", "up"]])
+def test_help_does_not_offer_a_value_for_a_switch(command: list[str], capfd: pytest.CaptureFixture[str]) -> None:
+    assert cli.run([*command, "--help"]) == 0
+    assert "bool" not in capfd.readouterr().out.lower()
+
+
 def test_a_bad_playbook_gives_code_2_and_its_lines(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     bad = tmp_path / "bad.yaml"
     bad.write_text("title: x\nmethod: [{action: power-off, targets: nobody, for: 5s}]\nbogus: 1\n")

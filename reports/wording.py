@@ -176,18 +176,18 @@ def _fault(fault: FaultRecord, plan: Plan) -> str:
 
 
 def place(targets: Sequence[str], nodes: Sequence[NodeInfo]) -> str:
-    """Targets as a person would say them: zones or racks where the targets are all of one, else names."""
+    """Targets as a person would say them: regions, zones or racks where the targets are all of one, else names."""
     members = [node for node in nodes if node.role != "client"]
     wanted = set(targets)
     if not any(node.name in wanted for node in members):
         return shortened(targets) or "nothing"
     if all(node.name in wanted for node in members):
         return "all zones" if len(members) > 1 else members[0].name
-    for kind in ("az", "rack"):
+    for kind, word in (("region", "region"), ("az", "zone"), ("rack", "rack")):
         places = sorted({getattr(node, kind) for node in members if node.name in wanted})
         # What stands in no zone has no place to be called by.
         if all(places) and all(node.name in wanted for node in members if getattr(node, kind) in places):
-            return named("zone" if kind == "az" else "rack", places)
+            return named(word, places)
     return shortened([node.name for node in members if node.name in wanted] or list(targets))
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
@@ -73,7 +73,7 @@ def scrub(
         body["checks"] = [msgspec.to_builtins(check) for check in checks]
         print(json.dumps(body))
     else:
-        show(results(), done, checks, found)
+        show(results(), done, checks, found, it.topology.region_of if it.topology.regions else None)
     if bad or found or any(check.result == "failed" for check in checks):
         raise typer.Exit(ExitCode.FAILED)
     if any(check.result == "unknown" for check in checks):
@@ -153,15 +153,22 @@ def disks_in_words(disks: Sequence[ScrubDisk], found: Sequence[dict[str, Any]]) 
     return f"disks: {read / 1e6:.1f} MB read past the caches{rate}, {places}{on}{unread}"
 
 
-def show(out: Console, done: Scrub, checks: list[CheckResult], found: Sequence[dict[str, Any]] = ()) -> None:
-    """A line for each partition, then what was read and what was found."""
+def show(
+    out: Console,
+    done: Scrub,
+    checks: list[CheckResult],
+    found: Sequence[dict[str, Any]] = (),
+    region_of: Callable[[str], str] | None = None,
+) -> None:
+    """A line for each partition, then what was read and what was found. ``region_of``: a zone's, among several."""
     for group in done.groups:
+        region = f" in {region_of(group.replicas[0].az)}" if region_of and group.replicas else ""
         copy = group.reference
         archived = "no archive" if copy is None else "no copy" if copy.digest is None else f"{copy.segments} segments"
         items = max((replica.items for replica in group.replicas), default=0)
         out.print(
-            f"{group.table}/{group.partition}  slot {group.slot}  {len(group.replicas)} replicas  {items} rows  "
-            f"{archived}  {state_of(group, damaged_below(group, done, found))}",
+            f"{group.table}/{group.partition}{region}  slot {group.slot}  {len(group.replicas)} replicas  "
+            f"{items} rows  {archived}  {state_of(group, damaged_below(group, done, found))}",
             markup=False,
         )
     if done.disks:

@@ -77,7 +77,11 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
         cluster=about.cluster,
         region="" if isinstance(prepared.subject, Foreign) else prepared.subject.region,
         topology=prepared.subject.name,
-        nodes=[NodeInfo(name=n.name, role=n.role, az=n.az, rack=n.rack) for n in plan.nodes if n.role != "client"],
+        nodes=[
+            NodeInfo(name=n.name, role=n.role, az=n.az, rack=n.rack, region=n.region)
+            for n in plan.nodes
+            if n.role != "client"
+        ],
         load=LoadPlan(
             profile=load.profile,
             rate=load.rate,

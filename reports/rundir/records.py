@@ -45,6 +45,8 @@ class NodeInfo(msgspec.Struct, frozen=True, kw_only=True):
     az: str
     rack: str = ""
     address: str = ""
+    region: str = ""
+    """Where the cluster has several."""
 
 
 class PlannedFault(msgspec.Struct, frozen=True, kw_only=True):

@@ -68,6 +68,13 @@ def test_a_headline_of_four_faults_is_a_sentence() -> None:
     assert place(["storage-a", "storage-c"], nodes) == "zones a and c"
 
 
+def test_all_zones_of_a_region_are_called_by_it() -> None:
+    regions = {"a": "near", "b": "near", "c": "far", "d": "far"}
+    nodes = [NodeInfo(name=az, role="storage", az=az, region=region) for az, region in regions.items()]
+    assert place(["c", "d"], nodes) == "region far"
+    assert place(["b", "c", "d"], nodes) == "zones b, c and d"
+
+
 def test_a_headline_tells_of_a_faulty_job_and_what_was_restored() -> None:
     job = PlannedFault(name="job", kind="surge", targets=["table load"], at_s=0, options={"profile": "careless"})
     faults = [FaultRecord(name="job", kind="surge", targets=job.targets, injected_s=1.0, healed_s=6.0)]

@@ -73,7 +73,8 @@ def test_an_embedded_cluster_has_global_tables(tmp_path, monkeypatch, capsys) ->
         while "Item" not in near.get_item(TableName="orders", Key=item):
             assert time.monotonic() < deadline
         assert run(["scrub", "--cluster", cluster.id, "--no-disks", "--force"]) == 0
-        assert "regions_agree: ok" in capsys.readouterr().out
+        scrubbed = capsys.readouterr().out
+        assert all(words in scrubbed for words in ("orders/0 in local-1 ", "orders/0 in local-2 ", "regions_agree: ok"))
         assert run(["cluster", "drain", "role=storage", cluster.id, "--force"]) == 2
         assert "one region at a time" in capsys.readouterr().err
         assert run(["cluster", "drain", "region=local-2,az=a,az=d,role=storage", cluster.id, "--force"]) == 0

@@ -137,7 +137,9 @@ def empty_database_ms(server: Server, port: int) -> float:
     return median(took) * 1000
 
 
-def in_turns(servers: dict[str, tuple[int, int]], operation: str, concurrency: int, seconds: float) -> dict[str, Any]:
+def typical_turns(
+    servers: dict[str, tuple[int, int]], operation: str, concurrency: int, seconds: float
+) -> dict[str, Any]:
     """By name, the turn with the median rate; ``servers`` are processes and ports. Turns are many and short, so that
     all meet the same machine."""
     cells: dict[str, list[dict[str, Any]]] = {name: [] for name in servers}
@@ -166,7 +168,7 @@ def measure(seconds: float) -> dict[str, Any]:
             ensure_table(admin_at(port), "bench", limit_s=START_LIMIT_S)
             running[server.name] = pid, port
         for operation, concurrency in product(("put", "get"), CONCURRENCIES):
-            for name, cell in in_turns(running, operation, concurrency, seconds / 5).items():
+            for name, cell in typical_turns(running, operation, concurrency, seconds / 5).items():
                 found[name][f"{operation} x{concurrency}"] = cell
                 say(f"{name}: {operation} x{concurrency}: {spoken(cell)}")
         for server in there:

@@ -16,11 +16,12 @@ PYTHON ?= $(shell for p in $(OF_THE_SYSTEM) python3 python3.13 python3.12 python
   $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && { echo $$p; break; }; done)
 SEEDS ?= 5000
 START ?= 0
-# In the order of their folders: those of few, long tests (sim/) would else come last, and one worker wait for the other.
-PYTEST ?= -n 2 --dist loadfile --no-loadscope-reorder
+# In the order of their folders: those of few, long tests (sim/) would else come last, and one worker wait for the others.
+# Three for two cores: tests of real nodes wait for much of their time.
+PYTEST ?= -n 3 --dist loadfile --no-loadscope-reorder
 
 # Whole simulated databases, real nodes and browsers take longer. The longest file comes first: last, one worker would
-# wait for the other.
+# wait for the others.
 QUICK := tests/tidy tests/core tests/unit tests/contract
 
 .PHONY: help gameday quick test test-slow cluster dashboard lint pin-format format venv system system-test bench soak clean

@@ -24,6 +24,9 @@ LIMIT_S = 600
 EVERYWHERE = ("az-power-off", "region-power-off", "leader-partition")
 """Played on every runtime."""
 
+AS_INSTALLED = ("az-power-off", "docker")
+"""CI has played it before, in ``installed.sh``."""
+
 IN_TURN = (
     "hot-partition",
     "random-power-off",
@@ -59,9 +62,12 @@ Result = tuple[str, list[str], float]
 ON_REAL_DISKS = ("ack-before-fsync",)
 """Planted bugs that lose what a file system had not written yet."""
 
-AT_ONCE = {"embedded": 0.5, "simulated": 1.0}
-"""Runtimes of which several are played at once, and the share of a core that is set aside for each. One in a single
-process needs a quarter."""
+EMBEDDED_PER_CORE = 2
+"""So many are played at once. One needs a quarter of a fast core, and half of a slow one."""
+
+IN_SPARE_TIME = ("chrt", "--idle", "0")
+"""A simulated game day comes out the same however slowly it runs, so it takes only what real ones leave of a core."""
+SPARE_LIMIT_S = 1200
 
 
 class Game(NamedTuple):
@@ -89,6 +95,8 @@ def games(runtimes: list[str], times: int, everything: bool) -> list[Game]:
         for at, runtime in enumerate(runtimes)
         for playbook in (SHIPPED if everything else (*EVERYWHERE, *IN_TURN[at :: len(runtimes)]))
     ]
+    if times == 1 and not everything:
+        found = [game for game in found if (game.name, game.runtime) != AS_INSTALLED]
     found += [Game(f"playbooks/{playbook}.yaml", "embedded") for playbook in SHIPPED if playbook not in NEED_A_KERNEL]
     listed = subprocess.run([BLACKSTART, "plants", "--json"], cwd=ROOT, check=True, capture_output=True, text=True)
     failed: set[str] = set()
@@ -104,13 +112,16 @@ def games(runtimes: list[str], times: int, everything: bool) -> list[Game]:
 def play(game: Game) -> Result:
     """The verdict, what is wrong with it (nothing, one hopes), and how long it took."""
     command = [str(BLACKSTART), "run", game.playbook, "--runtime", game.runtime, "--json", "--no-human"]
+    limit_s = LIMIT_S
+    if game.runtime == "simulated":
+        command, limit_s = [*IN_SPARE_TIME, *command], SPARE_LIMIT_S
     command += ["--seed", str(game.seed)] if game.seed is not None else []
     command += ["--plant", game.plant] if game.plant else []
     began = time.monotonic()
     try:
-        done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=LIMIT_S)
+        done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=limit_s)
     except subprocess.TimeoutExpired:
-        return "timed out", [f"did not end within {LIMIT_S} s"], LIMIT_S
+        return "timed out", [f"did not end within {limit_s} s"], limit_s
     seconds = time.monotonic() - began
     try:
         verdict: dict[str, Any] = json.loads(done.stdout)
@@ -120,14 +131,15 @@ def play(game: Game) -> Result:
 
 
 def played(chosen: list[Game]) -> Iterator[tuple[Game, Result]]:
-    """Every game and its result: real clusters one after another, the others as many at once as the cores bear."""
-    for game in chosen:
-        if game.runtime not in AT_ONCE:
-            yield game, play(game)
-    for runtime, share in AT_ONCE.items():
-        beside = [game for game in chosen if game.runtime == runtime]
-        with ThreadPoolExecutor(max(1, int((os.cpu_count() or 1) / share))) as lanes:
-            yield from zip(beside, lanes.map(play, beside), strict=True)
+    """Every game and its result: real clusters one after another with the simulator beside them, then embedded ones."""
+    simulated = [game for game in chosen if game.runtime == "simulated"]
+    embedded = [game for game in chosen if game.runtime == "embedded"]
+    with ThreadPoolExecutor(1) as lane:
+        results = lane.map(play, simulated)
+        yield from ((game, play(game)) for game in chosen if game not in simulated + embedded)
+        yield from zip(simulated, results, strict=True)
+    with ThreadPoolExecutor(EMBEDDED_PER_CORE * (os.cpu_count() or 1)) as lanes:
+        yield from zip(embedded, lanes.map(play, embedded), strict=True)
 
 
 def faults(game: Game, verdict: dict[str, Any], done: subprocess.CompletedProcess[str]) -> list[str]:

@@ -29,6 +29,24 @@ paths:
         "200":
           description: Their names
           content: {application/json: {schema: {type: object, properties: {started: {type: array, items: {type: string}}}}}}
+  /archive/names/{prefix}:
+    get:
+      summary: The names of the archived objects below a prefix, for `blackstart scrub`
+      parameters: [{name: prefix, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          description: Their whole names
+          content: {application/json: {schema: {type: object, properties: {names: {type: array, items: {type: string}}}}}}
+        "400": {$ref: "#/components/responses/Refused"}
+  /archive/objects/{name}:
+    get:
+      summary: An archived object, for `blackstart scrub`
+      parameters: [{name: name, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          description: Its bytes in base64; null where there is none
+          content: {application/json: {schema: {type: object, properties: {data: {type: [string, "null"]}}}}}
+        "400": {$ref: "#/components/responses/Refused"}
   /faults:
     get:
       summary: Faults that are in

@@ -35,13 +35,16 @@ def scrub(
     force: ForceOption = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
 ) -> None:
-    """Scrub every partition of every table at one barrier each; exit code 1 where anything was found."""
+    """Scrub every partition of every table at one barrier each; exit code 1 where anything was found.
+
+    A partition's rows are its items and what it keeps beside them, so their number differs from region to region.
+    """
     import msgspec
 
     from chaos.commands.show import console, results
     from chaos.engine.regions.compare import RegionScrub
-    from chaos.engine.scrub import reader_of
     from chaos.engine.scrub import scrub as run_scrub
+    from chaos.engine.scrub import scrub_reader_of
     from chaos.engine.watch import EMPTY, WATCHED
     from cluster.runtime.claims import Use
     from cluster.runtime.control import Control
@@ -55,7 +58,7 @@ def scrub(
         out.print(f"{event}: " + ", ".join(f"{k} {v}" for k, v in fields.items() if v not in (None, "")), markup=False)
 
     roles = {node.name: node.role for node in it.nodes.values() if node.role in WATCHED}
-    reader = reader_of(it)
+    reader = scrub_reader_of(it)
     with Use(it.state_dir, "scrub") as use, Control(it.peers, it.key, it.id) as control:
 
         def check() -> None:

@@ -27,6 +27,7 @@ ROUTES = (
     "GET /", "GET /metrics", "GET /faults", "POST /faults", "DELETE /faults", "DELETE /faults/{id}",
     "GET /api-faults", "POST /api-faults", "DELETE /api-faults", "DELETE /api-faults/{id}",
     "POST /accounts/{access_key}/check", "DELETE /accounts/{access_key}", "POST /nodes",
+    "GET /archive/names/{prefix}", "GET /archive/objects/{name}",
 )  # fmt: skip
 
 
@@ -51,6 +52,10 @@ def _carry_out(service: Service, method: str, route: list[str], body: bytes) -> 
             return 200, Text(CONTENT_TYPE, service.metrics())
         case "POST", ["nodes"]:
             return 200, {"started": service.start_added()}
+        case "GET", ["archive", "names", prefix]:
+            return 200, {"names": service.archive().list_now(unquote(prefix))}
+        case "GET", ["archive", "objects", name]:
+            return 200, {"data": service.archive().get_now(unquote(name))}
         case "GET", ["faults"]:
             return 200, service.faults.in_force()
         case "POST", ["faults"]:

@@ -23,6 +23,7 @@ from chaos.embedded.condition import LOOK_S as GLANCE_S
 from chaos.embedded.condition import Condition
 from chaos.embedded.witness import Witness
 from chaos.errors import InputError, PlatformError
+from chaos.simulated.scrub import SimReader
 from cluster.api.accounts import account_of
 from cluster.embedded.door import Door
 from cluster.embedded.gate import Way
@@ -35,6 +36,7 @@ from cluster.node.process import Node
 from cluster.runtime import embedded, state
 from cluster.sim.collector import rare_collections
 from cluster.sim.deploy import grow, start
+from cluster.sim.objects import ROLE
 from cluster.sim.simulation import ConditionNotMet, NodeBug
 
 if TYPE_CHECKING:
@@ -261,6 +263,14 @@ class Service:
         if self.witness is None:
             raise InputError("nobody watches", hint="Start blackstart serve with --accept-any-credentials.")
         return self.witness.judge(access_key)._asdict()
+
+    def archive(self) -> SimReader:
+        """For a scrub, which builds its own copy from the archived log."""
+        if ROLE not in self.sim.nodes:
+            raise InputError("this cluster has no archive", hint="The topology 'small' has one.")
+        if self.sim.nodes[ROLE].state != "running":
+            raise PlatformError(f"the archive is {self.sim.nodes[ROLE].state}")
+        return SimReader(self.sim)
 
     def metrics(self) -> bytes:
         """Those of the nodes that run, for Prometheus."""

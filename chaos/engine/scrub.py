@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
+from chaos.engine.embedded_archive import EmbeddedReader
 from chaos.engine.watch import SYSTEM, NodeCalls, View, placement
 from cluster.core import archive
 from cluster.core.archive import ChainOwner
@@ -110,6 +111,15 @@ def reader_of(cluster: Cluster) -> Objects | None:
         return None
     keys = {name: where.get(name, "") for name in ("access_key", "secret_key", "token", "proxy")}
     return Objects(where["url"], region=where.get("region") or cluster.region, **keys)
+
+
+def scrub_reader_of(cluster: Cluster) -> ArchiveReader | None:
+    """What a scrub reads the cluster's archive with, on any runtime; None where there is none."""
+    from cluster.runtime.embedded import EmbeddedCluster
+
+    if isinstance(cluster, EmbeddedCluster) and any(node.role == "archive" for node in cluster.nodes.values()):
+        return EmbeddedReader(cluster)
+    return reader_of(cluster)
 
 
 def scrub(

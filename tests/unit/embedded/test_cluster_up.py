@@ -46,3 +46,24 @@ def test_the_status_takes_a_running_archive_for_up(tmp_path):
     finally:
         for cluster in blackstart.clusters():
             blackstart.call("cluster", "down", cluster)
+
+
+@pytest.mark.long
+def test_a_scrub_compares_with_the_archive(tmp_path):
+    blackstart = Blackstart(tmp_path, "embedded")
+
+    def archive_agrees():
+        told = blackstart.call("scrub", "--no-disks", "--force", "--json")[1]
+        return next(check for check in told["checks"] if check["name"] == "archive_agrees")
+
+    try:
+        code, up = blackstart.call("cluster", "up", "--topology", "small", "--json")
+        assert code == 0, blackstart.said()
+        session = boto3.Session(up["access_key"], up["secret_key"], region_name=up["region"])
+        table = session.resource("dynamodb", endpoint_url=up["endpoints"][0]).create_table(TableName="kept", **KEYED)
+        table.wait_until_exists()
+        table.put_item(Item={"pk": "x"})
+        assert archive_agrees()["result"] == "ok"
+    finally:
+        for cluster in blackstart.clusters():
+            blackstart.call("cluster", "down", cluster)

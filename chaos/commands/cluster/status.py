@@ -65,6 +65,8 @@ def status(cluster: ClusterId = None, option: whose.ClusterOption = None, as_jso
     parts = [{**part, "bytes": sizes.get(part["group"])} for part in parts]
     drained = [name for row in rows if row.get("acting") for name in row["drained"] or ()]
     rows = [{**row, "drained": row["name"] in drained} for row in rows]
+    if made.topology.regions:
+        rows = [{**row, "region": made.topology.region_of(row["az"])} for row in rows]
     down = [row["name"] for row in rows if not row["answers"] or row.get("disk_trouble")]
     deployed, releases = deploy.in_status(made)
     if as_json:
@@ -151,9 +153,14 @@ def show_status(out: Console, made: Cluster, rows: list[dict[str, Any]], parts: 
         columns.remove(needless)
         table = node_table(rows, columns)
     out.print(table)
-    for az, url in sorted(made.endpoints.items()):
-        out.print(f"zone {az}  {url}", highlight=False)
-    out.print(who_leads(rows, parts), highlight=False)
+    regions = {row["az"]: row.get("region", "") for row in rows}
+    for region in dict.fromkeys(regions.values()):
+        if region:
+            out.print(f"[bold]region {region}[/]", highlight=False)
+        for az, url in sorted(made.endpoints.items()):
+            if regions.get(az, "") == region:
+                out.print(f"zone {az}  {url}", highlight=False)
+        out.print(who_leads([row for row in rows if regions[row["az"]] == region], parts), highlight=False)
     if any(row.get("awaits_recovery") for row in rows):
         out.print(f"the control plane has lost its disks: blackstart cluster recover {made.id}", soft_wrap=True)
     for row in rows:

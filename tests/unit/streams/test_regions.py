@@ -83,5 +83,10 @@ def test_an_embedded_cluster_has_global_tables(tmp_path, monkeypatch, capsys) ->
         status = json.loads(capsys.readouterr().out)
         assert [node["name"] for node in status["nodes"] if node["drained"]] == ["storage-d1"]
         assert {type(part["bytes"]) for part in status["partitions"]} == {int}
+        assert run(["cluster", "status", cluster.id]) == 0
+        first, second = capsys.readouterr().out.split("\nregion local-1\n")[1].split("\nregion local-2\n")
+        assert "zone a " in first
+        assert "zone a " not in second
+        assert all("system  led by" in part and "orders  led by" in part for part in (first, second))
         assert run(["cluster", "recover", cluster.id, "--force"]) == 2
         assert "several regions" in capsys.readouterr().err

@@ -20,6 +20,7 @@ app = typer.Typer(add_completion=False, no_args_is_help=True)
 POLL_S = 0.25
 ROUNDS_UNANSWERED_MAX = 120
 VALUE_CHARACTERS = 60
+TABLE_HELP = "A table that has a stream, or had one today; also a deleted one, until another takes its name."
 
 
 @app.callback()
@@ -29,7 +30,7 @@ def stream() -> None:
 
 @app.command()
 def tail(
-    table: Annotated[str, typer.Argument(metavar="TABLE", help="A table that has a stream, or had one today.")],
+    table: Annotated[str, typer.Argument(metavar="TABLE", help=TABLE_HELP)],
     cluster: ClusterOption = None,
     region: Annotated[str | None, typer.Option(help="In a cluster of several; by default the first.")] = None,
     from_start: Annotated[bool, typer.Option("--from-start", help="Begin with the oldest record, not now.")] = False,
@@ -48,6 +49,9 @@ def tail(
     call = calls_to(it, region or it.region)
     try:
         asyncio.run(_follow(call, table, "TRIM_HORIZON" if from_start else "LATEST", count or sys.maxsize, as_json))
+    except KeyboardInterrupt:
+        if count is not None:  # else it is the way to end
+            raise
     except CallRefused as refused:
         raise InputError(f"the stream of {table} cannot be read: {refused}") from refused
 

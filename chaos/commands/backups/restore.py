@@ -63,7 +63,7 @@ def restore(
     except ApiRefused as gone:
         raise PlatformError(gone.message, hint="Try another time, or a backup.") from gone
     summary = begun["TableDescription"]["RestoreSummary"] | {"RestoreInProgress": False}
-    said = f"{new} is {table} as of {when(summary['RestoreDateTime'])}"
+    said = f"{new} is {'back' if new == table else table} as of {when(summary['RestoreDateTime'])}"
     lacks = f"It has no stream, time to live or point-in-time recovery (blackstart backup recovery {new} --on)."
     tell(api, as_json, f"{said}\n{lacks}", table=shown | {"RestoreSummary": summary})
 

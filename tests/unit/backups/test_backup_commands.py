@@ -76,6 +76,12 @@ def test_excels_unicode_text_is_csv_and_a_repeated_key_is_named(capsys, tmp_path
     assert "twice.txt, line 3; 2 will remain" in " ".join(capsys.readouterr().err.split())
 
 
+def test_a_key_that_no_item_has_is_suspected(capsys, tmp_path):
+    (tmp_path / "items.json").write_text('{"Item": {"pk": {"S": "1"}}}\n' * 20)
+    assert cli.run(["import", "items", str(tmp_path / "items.json"), "--key", "id", "--dry-run"]) == 2
+    assert "Do --key and --sort-key name" in capsys.readouterr().err
+
+
 def test_an_export_is_imported_from_a_directory_and_from_a_bucket(cluster, typed, monkeypatch, tmp_path):
     from moto.server import ThreadedMotoServer
 

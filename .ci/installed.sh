@@ -42,7 +42,6 @@ chmod 755 "$home"
 cd "$home/user"
 ordinary python3 -m venv venv
 ordinary pip install --quiet --disable-pip-version-check "$(ls "$home"/dist/*.whl)" boto3 pytest
-ordinary pytest -q -p no:cacheprovider | tee said || true
-grep -q "assert Decimal('1000') == 500" said
-grep -q "1 failed, 2 passed" said
+ordinary pytest -q -p no:cacheprovider >said || true # shown only if it is not the failure that must be
+{ grep -q "assert Decimal('1000') == 500" said && grep -q "1 failed, 2 passed" said; } || { cat said; exit 1; }
 ordinary blackstart run az-power-off --runtime embedded

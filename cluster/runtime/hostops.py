@@ -472,7 +472,14 @@ def remove_bridge(name: str, comment: str) -> None:
 
 @op
 def attach_ports(bridge: str, ports: Sequence[dict[str, Any]]) -> None:
-    """Give each ``{"pid", "veth", "mac"}`` an interface ``eth0`` in its network namespace, plugged into the bridge."""
+    """Give each ``{"pid", "veth", "mac"}`` an interface ``eth0`` in its network namespace, plugged into the bridge.
+
+    A port of that name goes first. A namespace outlives its process while a socket there waits for an answer, and each
+    time that tried again, the bridge would send it the packets of its successor.
+    """
+    for veth in [port["veth"] for port in ports if os.path.exists(f"/sys/class/net/{port['veth']}")]:
+        with contextlib.suppress(OpFailed):  # it may vanish by itself just now; if it stays, none can be added
+            command(["ip", "link", "del", veth])
     lines = []
     for port in ports:
         veth, pid, mac = port["veth"], port["pid"], port["mac"]

@@ -3,7 +3,8 @@
 A node is started through a small shell launcher that waits until the host has plugged the node's interface into the
 bridge, configures it, mounts the node's disk in a mount namespace of its own and becomes the node program. Nothing has
 a name in the host's file system: when the node's process ends, the kernel takes its namespaces, its interface, its
-sockets and its mount away, as a power cut would. What finds a node again is its cgroup, ``blackstart/<id>/<node>``.
+sockets and its mount away, as a power cut would; an interface that lingers is unplugged at the next start. What finds a
+node again is its cgroup, ``blackstart/<id>/<node>``.
 """
 
 from __future__ import annotations
@@ -96,6 +97,11 @@ def cgroup_of(cluster_id: str, name: str = "") -> Path:
 def mac_of(address: str) -> str:
     """A hardware address that follows from the IP address, so that peers' neighbour tables outlive a restart."""
     return "02:42:" + ":".join(f"{int(part):02x}" for part in address.split("."))
+
+
+def port_of(cluster_id: str, address: str) -> str:
+    """The name of an address's port on the bridge: the same in every life, so that the one before can be found."""
+    return f"{cluster_id}-" + "".join(f"{int(part):02x}" for part in address.split(".")[2:])
 
 
 def program(argv: Sequence[str]) -> tuple[str, ...]:
@@ -201,11 +207,10 @@ class LocalCluster(Cluster):
         children = {item.name: self._fork(item, cgroups[item.name]) for item in launches}
         try:
             self._wait_unshared(children, {item.name: item.log for item in launches})
-            # Fresh names: the interface of a node that just ended may not have vanished yet.
             ports = [
                 {
                     "pid": children[item.name].pid,
-                    "veth": f"{self.id}-{os.urandom(3).hex()}",
+                    "veth": port_of(self.id, item.address),
                     "mac": mac_of(item.address),
                 }
                 for item in launches

@@ -161,6 +161,16 @@ def test_a_killed_controller_leaves_nothing_that_remove_does_not_find(
     assert traces("bs00feed", tmp_path) == []
 
 
+def test_the_network_of_an_earlier_life_is_unplugged(tiny: Cluster) -> None:
+    """It has the same addresses. What it still sends would draw the node's packets to it, and it would reset them."""
+    ports = Path("/sys/class/net") / tiny.bridge / "brif"
+    before = len(list(ports.iterdir()))
+    with Path(f"/proc/{tiny.nodes['storage-a1'].pid()}/ns/net").open("rb"):  # as a socket does that waits for an ACK
+        tiny.kill(["storage-a1"])
+        tiny.boot(["storage-a1"])
+        assert len(list(ports.iterdir())) == before
+
+
 def test_the_bridge_keeps_its_address_whichever_nodes_go(tiny: Cluster) -> None:
     """Else the others go on answering the host at one that is gone, and its clients hang."""
     net = Path("/sys/class/net")

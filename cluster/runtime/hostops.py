@@ -456,13 +456,17 @@ def bridge_rule(name: str, comment: str) -> list[str]:
     return ["-i", name, "-o", name, "-m", "comment", "--comment", comment, "-j", "ACCEPT"]
 
 
+def remove_ports(pattern: str) -> None:
+    """The interfaces of dead processes go by themselves, but only after a while, which may be just now."""
+    for port in Path("/sys/class/net").glob(pattern):
+        with contextlib.suppress(OpFailed):
+            command(["ip", "link", "del", port.name])
+
+
 @op
 def remove_bridge(name: str, comment: str) -> None:
     """Remove the bridge, the interfaces ``<name>-...`` that were plugged into it, and its rule; none need exist."""
-    # The interfaces of dead processes go by themselves, but only after a while, and nobody should find them after us.
-    for port in Path("/sys/class/net").glob(f"{name}-*"):
-        with contextlib.suppress(OpFailed):
-            command(["ip", "link", "del", port.name])
+    remove_ports(f"{name}-*")
     if os.path.exists(f"/sys/class/net/{name}"):
         command(["ip", "link", "del", name])
     with contextlib.suppress(OpFailed):
@@ -472,21 +476,12 @@ def remove_bridge(name: str, comment: str) -> None:
 
 @op
 def attach_ports(bridge: str, ports: Sequence[dict[str, Any]]) -> None:
-    """Give each ``{"pid", "veth", "mac"}`` an interface ``eth0`` in its network namespace, plugged into the bridge.
-
-    A port of that name goes first. A namespace outlives its process while a socket there waits for an answer, and each
-    time that tried again, the bridge would send it the packets of its successor.
-    """
-    for veth in [port["veth"] for port in ports if os.path.exists(f"/sys/class/net/{port['veth']}")]:
-        with contextlib.suppress(OpFailed):  # it may vanish by itself just now; if it stays, none can be added
-            command(["ip", "link", "del", veth])
-    lines = []
+    """Give each ``{"pid", "veth", "mac"}`` an interface ``eth0`` in its network namespace, plugged into the bridge."""
     for port in ports:
-        veth, pid, mac = port["veth"], port["pid"], port["mac"]
-        lines.append(f"link add {veth} type veth peer name eth0 address {mac} netns {pid}")
-        lines.append(f"link set {veth} master {bridge} up")
-    if lines:
-        command(["ip", "-batch", "-"], stdin="\n".join(lines) + "\n")
+        remove_ports(port["veth"])
+    plug = "link add {veth} type veth peer name eth0 address {mac} netns {pid}\nlink set {veth} master {bridge} up\n"
+    if ports:
+        command(["ip", "-batch", "-"], stdin="".join(plug.format(bridge=bridge, **port) for port in ports))
 
 
 @op

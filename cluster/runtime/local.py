@@ -99,8 +99,12 @@ def mac_of(address: str) -> str:
     return "02:42:" + ":".join(f"{int(part):02x}" for part in address.split("."))
 
 
-def port_of(cluster_id: str, address: str) -> str:
-    """The name of an address's port on the bridge: the same in every life, so that the one before can be found."""
+def veth_of(cluster_id: str, address: str) -> str:
+    """The name of an address's port on the bridge: the same in every life, so that the one before is removed.
+
+    A namespace outlives its process while a socket there waits for an answer. Each time that tried again, the bridge
+    would send it the packets of its successor.
+    """
     return f"{cluster_id}-" + "".join(f"{int(part):02x}" for part in address.split(".")[2:])
 
 
@@ -210,7 +214,7 @@ class LocalCluster(Cluster):
             ports = [
                 {
                     "pid": children[item.name].pid,
-                    "veth": port_of(self.id, item.address),
+                    "veth": veth_of(self.id, item.address),
                     "mac": mac_of(item.address),
                 }
                 for item in launches

@@ -238,6 +238,10 @@ class World(Protocol):
         """Seconds since the epoch; may step. Timestamps that people see use this one."""
         ...
 
+    def core_wait_s(self) -> float:
+        """How long this node has lately had to wait for a core each time it had work; 0.0 where nobody can say."""
+        ...
+
     def call_at(self, when: float, callback: Callable[[], None]) -> Handle:
         """Run ``callback`` when :meth:`now` reaches ``when``."""
         ...

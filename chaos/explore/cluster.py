@@ -147,6 +147,7 @@ class ExploredCluster(SimulatedDatabase):
         self.sim.network.default = LinkProfile(
             scenario.delay_s, scenario.jitter_s, scenario.loss, scenario.duplicate, scenario.reorder
         )
+        self.sim.core_wait_s = scenario.core_wait_s
         for node in self.sim.nodes.values():
             node.disk.profile = self.calm_disk()
 

@@ -216,6 +216,7 @@ def _narrow(seed: int, plant: str | None) -> Scenario:
         sync_s=[0.0005, draw.seconds(0.001, 0.03)],
         stall=rng.choice([0.0, 0.002, 0.05]),
         small_limits=rng.random() < 0.35,
+        core_wait_s=rng.choice([0.0, 0.0, 0.0, 0.002]),
         safety_s=safety,
         method=method,
         # A disk that is being replaced leaves no quorum to spare.

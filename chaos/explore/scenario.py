@@ -115,6 +115,8 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
     reorder: float = 0.0
     sync_s: list[float] = msgspec.field(default_factory=lambda: [0.0005, 0.002])
     stall: float = 0.002
+    core_wait_s: float = 0.0
+    """Nodes take the machine for crowded, so that writes linger."""
     small_limits: bool = False
     """Logs are trimmed, checkpoints taken and segments rolled after kilobytes instead of megabytes."""
     safety_s: float = 8.0
@@ -150,8 +152,9 @@ def to_yaml(scenario: Scenario, head: str = "") -> str:
     value = {key: item for key, item in value.items() if item not in ("", None) and item is not False}
     if not scenario.upgrade:
         del value["format"], value["older"]
-    if not scenario.pairs:
-        del value["pairs"]
+    for name in ("pairs", "core_wait_s"):
+        if not value[name]:
+            del value[name]
     comment = "".join(f"# {line}\n" for line in head.splitlines())
     return comment + str(yaml.safe_dump(value, sort_keys=False, allow_unicode=True, width=110))
 

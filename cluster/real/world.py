@@ -21,6 +21,7 @@ from typing import Any, Final, NoReturn, TypeVar
 import msgspec
 
 from cluster.node.config import NodeConfig
+from cluster.real.core_wait import CoreWait
 from cluster.real.fdatasync import KernelSync
 from cluster.real.network import PeerCounters, PeerNetwork, PeerOptions
 from cluster.real.threads import OffloadThreads
@@ -118,6 +119,7 @@ class RealWorld:
         self.clock_rate = clock_rate
         self._clock_base = time.clock_gettime(time.CLOCK_BOOTTIME)
         self.wall_clock = WallClock(config.events)
+        self._core_wait = CoreWait()
         self._port = port
         self.on_disk_failed: Callable[[str], None] = self.exit
         self._tasks: dict[asyncio.Task[Any], None] = {}
@@ -158,6 +160,7 @@ class RealWorld:
         for task in list(self._tasks):
             task.cancel()
         self._threads.stop()
+        self._core_wait.close()
         if self._kernel_sync is not None:
             self._kernel_sync.close()
             self._kernel_sync = None
@@ -170,6 +173,9 @@ class RealWorld:
 
     def wall(self) -> float:
         return self.wall_clock.now()
+
+    def core_wait_s(self) -> float:
+        return self._core_wait.mean_s(self.now())
 
     def call_at(self, when: float, callback: Callable[[], None]) -> RealHandle:
         return RealHandle(self, when, callback)

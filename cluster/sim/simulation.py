@@ -93,6 +93,8 @@ class Simulation:
         self.network = SimNetwork(self.loop, self.rng("network"))
         self.streams = StreamHub(self.loop, self.network)
         self.nodes: dict[str, SimNode] = {}
+        self.core_wait_s = 0.0
+        """What nodes are told of their waits for a core. They act on it, though computing takes no time here."""
         self.events: list[dict[str, Any]] = []
         """What nodes and harness recorded, in order; ``t`` is true time since the beginning."""
         self._by_name: defaultdict[str, list[dict[str, Any]]] = defaultdict(list)

@@ -60,6 +60,9 @@ class SimWorld:
         if self.life.over:
             raise NodeEnded(f"{self.name} is not running any more")
 
+    def core_wait_s(self) -> float:
+        return self._simulation.core_wait_s
+
     def call_at(self, when: float, callback: Callable[[], None]) -> SimHandle:
         life = self.life
         if life.over:

@@ -162,6 +162,10 @@ class Group:
         """
         return replication.propose(self._state, payloads, now)
 
+    def expect_entries(self, now: float) -> None:
+        """More will be proposed soon: word of a commit that is due now may wait to ride on that."""
+        sending.put_off_telling(self._state, now)
+
     def propose_config(self, change: Change, now: float) -> int:
         """Start a change of membership and return its slot. A :class:`ChangeVoters` finishes by itself, in two entries.
 

@@ -81,6 +81,13 @@ def resend(state: PaxosState, leading: Leading, now: float) -> None:
             leading.resend_at = min(again)
 
 
+def put_off_telling(state: PaxosState, now: float) -> None:
+    """See :meth:`cluster.core.paxos.group.Group.expect_entries`."""
+    leading = state.leading
+    if leading is not None and leading.commit_at is not None and leading.commit_at <= now:
+        leading.commit_at = now + state.options.commit_delay_s
+
+
 def _tell(state: PaxosState, leading: Leading) -> None:
     """Tell every follower of the commit now. A group that seldom writes asks for an answer with it: the
     acknowledgement of its next entries would come too late."""

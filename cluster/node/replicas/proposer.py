@@ -87,6 +87,8 @@ class Proposer:
         """Of an encrypted table. Commands are decided over plain images; all that goes into a batch is encrypted."""
         self.cipher_of: Callable[[Envelope], ImageCipher]
         """Set by the node's keyring."""
+        self.lingering = False
+        """Writes gather although there is room for another entry (:mod:`cluster.node.replicas.linger`)."""
         self._applied_held: dict[bytes, bytes] = {}
         self._batch = WriteBatch()
         self._in_flight: dict[int, WriteBatch] = {}
@@ -96,7 +98,19 @@ class Proposer:
     def batch_due(self) -> bool:
         """Whether what has gathered should become an entry now."""
         batch = self._batch
-        return bool(batch.writes) and (len(self._in_flight) < PIPELINE_BATCHES or batch.bytes >= BATCH_BYTES)
+        if self.lingering or len(self._in_flight) >= PIPELINE_BATCHES:
+            return batch.bytes >= BATCH_BYTES
+        return bool(batch.writes)
+
+    @property
+    def gathering(self) -> bool:
+        """Whether there are writes for another entry."""
+        return bool(self._batch.writes)
+
+    @property
+    def concurrent(self) -> bool:
+        """Whether there is more than one writer: several wait for what has gathered, or an entry is under way."""
+        return len(self._batch.waiters) > 1 or bool(self._in_flight)
 
     @property
     def idle(self) -> bool:

@@ -28,6 +28,7 @@ from cluster.node.replicas import payload
 from cluster.node.replicas.codec import ReplicaSpec
 from cluster.node.replicas.driver import Carrier, GroupDriver
 from cluster.node.replicas.group_time import GroupTime
+from cluster.node.replicas.linger import linger_s
 from cluster.node.replicas.proposer import Done, Proposer
 from cluster.node.replicas.rows import MISS, Generation, Rows
 from cluster.wire.json import CODEC
@@ -140,6 +141,8 @@ class Replica(GroupDriver):
         self.changes += 1
         if self.proposer.batch_due:
             self._propose(now)
+        elif self.proposer.lingering and self.proposer.gathering:
+            self.group.expect_entries(now)
         effects = self.group.take()
         self.missing = effects.missing
         if effects.persist or effects.sends:
@@ -317,6 +320,8 @@ class Replica(GroupDriver):
     def _propose(self, now: float) -> None:
         if not self.proposer.batch_due:
             return
+        if self.proposer.concurrent and not self.proposer.lingering:
+            self._linger(now)
         body = self.proposer.take_batch(self.time.date_entry())
         try:
             slot = self.group.propose([body], now)
@@ -324,6 +329,17 @@ class Replica(GroupDriver):
             self.proposer.refused()
         else:
             self.proposer.proposed(slot, self.group.ballot)
+
+    def _linger(self, now: float) -> None:
+        world = self.host.world
+        if seconds := linger_s(world.core_wait_s()):
+            self.proposer.lingering = True
+            world.call_at(now + seconds, self._lingered)
+
+    def _lingered(self) -> None:
+        self.proposer.lingering = False
+        if self.proposer.batch_due:
+            self.host.touch(self)
 
     def _apply(self, entries: list[Entry]) -> None:
         rows = self.rows

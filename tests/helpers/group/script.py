@@ -13,6 +13,7 @@ between nodes are set by hand. Commands:
     campaign N | propose N x y | successor N M | relinquish N [to] | wake N
     persist [N]               make durable what N (everybody) wrote
     deliver [N>M] | drop [N>M]    one round of what is under way now
+    expect N                  deliver one message to N, which expects more entries
     stabilize                 persist and deliver until nothing is left
     time S                    let S seconds pass, waking whoever is due
     support N>M epoch | lapse N>M    N's node begins, ends to support M's
@@ -112,6 +113,18 @@ class Script:
 
     def do_propose(self, name: str, *payloads: str) -> None:
         self._on(name, lambda host: host.group.propose([p.encode() for p in payloads], self.now))
+
+    def do_expect(self, name: str) -> None:
+        """The leader takes the next message for it, and is told that more will be proposed before its turn."""
+        sender, to, message = next(each for each in self.wire if each[1] == int(name))
+        self.wire.remove((sender, to, message))
+        self.out.append(f"{to} <- {sender} {type(message).__name__}")
+
+        def step(host: Host) -> None:
+            host.group.step(sender, message, self.now)
+            host.group.expect_entries(self.now)
+
+        self._on(name, step)
 
     def do_relinquish(self, name: str, to: str = "") -> None:
         self._on(name, lambda host: host.group.relinquish(self.now, int(to) if to else None))

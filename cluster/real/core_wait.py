@@ -7,7 +7,7 @@ from typing import Final
 
 SCHEDSTAT: Final = "/proc/thread-self/schedstat"
 """Nanoseconds on a core, nanoseconds waiting for one, and how often the thread got one."""
-WINDOW_S: Final = 0.05
+WINDOW_S: Final = 0.1
 
 
 class CoreWait:

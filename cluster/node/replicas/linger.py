@@ -10,11 +10,11 @@ from __future__ import annotations
 
 from typing import Final
 
-CORE_WAITS: Final = 16
+CORE_WAITS: Final = 20
 """An entry follows the one before after so many waits for a core: about as many as a write meets on its way."""
 LINGER_S_MIN: Final = 0.002
 """Timers are no finer."""
-LINGER_S_MAX: Final = 0.025
+LINGER_S_MAX: Final = 0.04
 
 
 def linger_s(core_wait_s: float) -> float:

@@ -66,6 +66,6 @@ def test_the_last_commit_of_a_burst_reaches_the_followers_at_once() -> None:
     burst.db.sim.run_until(lambda: all(replica.applied == burst.leader.applied for replica in replicas), 0.005)
 
 
-@pytest.mark.parametrize(("core_wait_s", "expected_s"), [(0.0, 0.0), (0.0001, 0.0), (0.0005, 0.008), (5, LINGER_S_MAX)])
+@pytest.mark.parametrize(("core_wait_s", "expected_s"), [(0.0, 0.0), (0.00005, 0.0), (0.0005, 0.01), (5, LINGER_S_MAX)])
 def test_the_time_follows_the_wait_for_a_core_within_bounds(core_wait_s: float, expected_s: float) -> None:
     assert linger_s(core_wait_s) == pytest.approx(expected_s)

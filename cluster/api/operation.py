@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+
+import msgspec
 
 from cluster.api.clauses import Clauses
 from cluster.api.tables import TableSchema
@@ -42,7 +44,7 @@ __all__ = [
 ]
 
 
-class DataRequest(NamedTuple):
+class DataRequest(msgspec.Struct, frozen=True):
     """A checked request on one item, before its table is known to exist."""
 
     table: str

@@ -102,7 +102,7 @@ def evaluate(command: Command, current: bytes | None, codec: Codec) -> Decision:
     before = image_size(current) if current is not None else 0
     kind = command.kind
     if kind == "get":
-        return Decision(False, current, Outcome(shown_image(current), size_before=before, size_after=before))
+        return Decision(False, current, Outcome(shown_image(current), None, "", before, before))
     item: Item | None = None
     if command.condition is not None or kind == "update" or command.expected is not None:
         item = codec.decode(image_body(current)) if current is not None else None

@@ -9,6 +9,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import cast
 
+import msgspec
+
 from cluster.node.pace import until_next_turn
 from cluster.wire.http import HttpConnection, Request, failure_response
 from cluster.world import ListeningSocket, World
@@ -46,16 +48,13 @@ GiveUp = Callable[[Request], bytes]
 """The answer to a request that got none in :data:`ANSWER_TIMEOUT_S`."""
 
 
-class Slot:
+class Slot(msgspec.Struct, eq=False):
     """A place in a connection's queue of answers. ``request`` is None where the answer is there already."""
 
-    __slots__ = ("answer", "began_at", "keep_alive", "request")
-
-    def __init__(self, request: Request | None, began_at: float) -> None:
-        self.answer: bytes | None = None
-        self.request = request
-        self.began_at = began_at
-        self.keep_alive = request is not None and request.keep_alive
+    request: Request | None
+    began_at: float
+    keep_alive: bool
+    answer: bytes | None = None
 
 
 class EdgeConnection(asyncio.Protocol):
@@ -137,11 +136,11 @@ class EdgeConnection(asyncio.Protocol):
         if interim and self._transport is not None and not self._queue:
             self._transport.write(interim)
         for request in requests:
-            slot = Slot(request, self.active_at)
+            slot = Slot(request, self.active_at, request.keep_alive)
             self._queue.append(slot)
             self._edge.serve(request, partial(self._answered, slot))
         if self._http.failure is not None:
-            slot = Slot(None, self.active_at)
+            slot = Slot(None, self.active_at, keep_alive=False)
             self._queue.append(slot)
             self._answered(slot, failure_response(self._http.failure))
         if len(self._queue) >= PIPELINE_MAX:

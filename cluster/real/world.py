@@ -50,7 +50,6 @@ STRAY_ERRORS_MAX: Final = 100
 EXIT_STATUS: Final = 70
 """Of a process that ended itself (EX_SOFTWARE): a bug, a failed disk, a refusal to go on."""
 
-_clock_gettime, _CLOCK_BOOTTIME = time.clock_gettime, time.CLOCK_BOOTTIME
 _to_json = msgspec.json.Encoder(enc_hook=str).encode
 
 
@@ -72,7 +71,7 @@ class EventFile:
 
 
 class RealHandle:
-    """A call to come. The loop's clock stops while the machine sleeps and ours may be skewed, so it looks again."""
+    """A call to come. The loop's clock is not ours, and counts in milliseconds, so it looks again."""
 
     __slots__ = ("_callback", "_timer", "_when", "_world")
 
@@ -84,7 +83,7 @@ class RealHandle:
 
     def _arm(self) -> asyncio.TimerHandle:
         world = self._world
-        delay = max(0.0, self._when - world.now()) / world.clock_rate
+        delay = max(0.0, self._when - world.now())
         # Loops count whole milliseconds from the last time they looked, which may be one ago: a call that comes early
         # has to be made again.
         return world.loop.call_later((math.ceil(delay * 1000) + 1) / 1000 if delay else 0.0, self._fire)
@@ -105,20 +104,16 @@ class RealHandle:
 
 
 class RealWorld:
-    """Implements :class:`cluster.world.World`. Make it on the running event loop, then ``await start()``.
+    """Implements :class:`cluster.world.World`. Make it on the running event loop, then ``await start()``."""
 
-    ``clock_rate`` is how fast this node's boot clock runs against the kernel's; 1.0 unless a fault says otherwise.
-    """
-
-    def __init__(
-        self, config: NodeConfig, *, options: PeerOptions | None = None, clock_rate: float = 1.0, port: int = PEER_PORT
-    ) -> None:
+    def __init__(self, config: NodeConfig, *, options: PeerOptions | None = None, port: int = PEER_PORT) -> None:
         self.config = config
         self.loop = asyncio.get_running_loop()
         self.rng: Rng = random.Random(os.urandom(16))
-        self.clock_rate = clock_rate
-        self._clock_base = time.clock_gettime(time.CLOCK_BOOTTIME)
         self.wall_clock = WallClock(config.events)
+        # No methods of ours stand before these: a request asks for the time half a dozen times.
+        self.now: Callable[[], float] = partial(time.clock_gettime, time.CLOCK_BOOTTIME)
+        self.wall: Callable[[], float] = self.wall_clock.now
         self._core_wait = CoreWait()
         self._port = port
         self.on_disk_failed: Callable[[str], None] = self.exit
@@ -164,15 +159,6 @@ class RealWorld:
         if self._kernel_sync is not None:
             self._kernel_sync.close()
             self._kernel_sync = None
-
-    def now(self) -> float:
-        boot = _clock_gettime(_CLOCK_BOOTTIME)
-        if self.clock_rate == 1.0:
-            return boot
-        return self._clock_base + (boot - self._clock_base) * self.clock_rate
-
-    def wall(self) -> float:
-        return self.wall_clock.now()
 
     def core_wait_s(self) -> float:
         return self._core_wait.mean_s(self.now())

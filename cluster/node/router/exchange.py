@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple, Protocol
 
+import msgspec
+
 from cluster.api.operation import Operation
 from cluster.node.router.services import RouterServices
 from cluster.wire.http import Request
@@ -13,8 +15,8 @@ Answer = Callable[[bytes], None]
 """Takes the whole response; an empty one closes the connection instead."""
 
 
-class Exchange(NamedTuple):
-    """A request and where its answer goes."""
+class Exchange(msgspec.Struct, frozen=True):
+    """A request and where its answer goes. A struct, since those are made without a call."""
 
     request: Request
     answer: Answer

@@ -411,13 +411,13 @@ def test_the_same_bug_ends_a_simulation(how: str) -> None:
             simulation.run_for(1)
 
 
-def test_a_skewed_clock_runs_faster_and_its_timers_with_it(tmp_path: Path) -> None:
+def test_a_timer_is_never_early_by_the_nodes_clock_when_the_loops_runs_ahead(tmp_path: Path) -> None:
     async def main() -> None:
-        world = RealWorld(config(tmp_path, A), clock_rate=10.0)
-        began, real = world.now(), time.monotonic()
-        await world.sleep(0.5)
-        assert world.now() - began >= 0.5
-        assert 0.05 <= time.monotonic() - real < 0.45
+        world = RealWorld(config(tmp_path, A))
+        world.now = lambda: time.monotonic() / 2
+        began = world.now()
+        await world.sleep(0.05)
+        assert world.now() - began >= 0.05
         world.stop()
 
     asyncio.run(main())

@@ -146,6 +146,14 @@ def _simulator(table: Table, figures: dict[str, Any]) -> None:
         f"{bare['virtual_s_per_cpu_s']:.1f} virtual seconds for one of a core",
         _met(bare["virtual_s_per_cpu_s"], bare["target"]),
     )
+    budget, second_ms = bare["budget"], 1e3 / bare["virtual_s_per_cpu_s"]
+    layers = " + ".join(f"{layer} {share * second_ms:.1f}" for layer, share in budget["shares"].items())
+    table.add_row(
+        f"its virtual second: {budget['messages']:,.0f} messages, "
+        f"{bare['callbacks'] / bare['virtual_s']:,.0f} callbacks",
+        f"{second_ms:.1f} ms = {layers}; among nodes that do nothing else {budget['hollow_s'] * 1e3:.1f} ms",
+        f"the target allows {1e3 / bare['target']:.1f} ms",
+    )
     table.add_row(
         f"exploring {explored['seeds']} seeds, {explored['virtual_s_per_cpu_s']:.0f} virtual seconds for one of a core",
         f"{explored['seeds_per_core_minute']:.0f} seeds a minute on one core",

@@ -23,6 +23,7 @@ from typing import Any
 
 import yaml
 
+from benchmarks.simulator_budget import Delivery, hollow_s, sampled
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.explore.cluster import ExploredCluster
@@ -32,6 +33,7 @@ from chaos.planning.prepare import prepare
 from chaos.simulated.day import SimulatedDay
 from cluster import topology
 from cluster.sim.collector import rare_collections
+from cluster.sim.simulation import Simulation
 
 TARGET_OVER_HTTP, TARGET_AS_EXPLORED = 60.0, 100.0
 """Virtual seconds a core-second of the small topology at 100 requests a second that we aim for."""
@@ -113,6 +115,22 @@ class SmallTopology(Scenario, frozen=True, kw_only=True):
         return []
 
 
+def budget(sim: Simulation, seconds: float) -> dict[str, Any]:
+    """Of so many more seconds: the messages in one, the share of each layer, and one's cost among hollow nodes."""
+    deliveries: list[Delivery] = []
+    callbacks = sim.loop.callbacks
+    sim.network.watch = lambda *delivery: deliveries.append(Delivery(*delivery))
+    sim.run_for(seconds)
+    sim.network.watch, callbacks = None, sim.loop.callbacks - callbacks
+    with sampled() as samples:
+        sim.run_for(seconds)
+    return {
+        "messages": len(deliveries) / seconds,
+        "shares": {layer: count / samples.total() for layer, count in samples.most_common()},
+        "hollow_s": hollow_s(deliveries, callbacks) / seconds,
+    }
+
+
 def without_http(steady_s: float = STEADY_S) -> dict[str, Any]:
     """The small topology at :data:`RATE`, with nothing wrong."""
     scenario = SmallTopology(seed=1, admins=3, partitions=4, rate=RATE, keys=500, archive=True)
@@ -127,6 +145,7 @@ def without_http(steady_s: float = STEADY_S) -> dict[str, Any]:
             "nodes": len(scenario.nodes()), "rate": (len(cluster.history) - sent) / steady_s, "virtual_s": steady_s,
             "cpu_s": cpu, "virtual_s_per_cpu_s": steady_s / cpu,
             "callbacks": cluster.sim.loop.callbacks - callbacks, "target": TARGET_AS_EXPLORED,
+            "budget": budget(cluster.sim, steady_s),
         }  # fmt: skip
 
 

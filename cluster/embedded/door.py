@@ -84,7 +84,7 @@ class _Hub:
     def register(self, connection: PeerConnection) -> None:
         """Called once when it opens, and again when the caller has proved itself."""
         if connection.peer is not None:
-            # Callers of several nodes have one name; each node's answers must find their own connection.
+            # A caller may have one name for several nodes; each node's answers must find their own connection.
             self._caller = f"{connection.peer.name}@{self.me.name}"
             self._network.attach(SimEndpoint(self._caller, None, lambda sender, payload: _answer(connection, payload)))
 

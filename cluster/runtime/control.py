@@ -60,6 +60,7 @@ class _Connection:
     def __init__(self, me: PeerIdentity, key: bytes, node: str, address: tuple[str, int], deadline: float) -> None:
         self._reader = FrameReader(HANDSHAKE_BYTES_MAX, single=True)
         self._frames: list[Frame] = []
+        self._last_id = 0
         self._socket = socket.create_connection(address, timeout=_remaining(deadline))
         try:
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -75,14 +76,28 @@ class _Connection:
     def close(self) -> None:
         self._socket.close()
 
-    def call(self, call_id: int, method: str, params: Any, deadline: float) -> tuple[str, Any]:
+    def is_dead(self) -> bool:
+        """Whether the node has closed it since the last call (it restarted, say)."""
+        try:
+            self._socket.setblocking(False)
+            return self._socket.recv(1, socket.MSG_PEEK) == b""
+        except BlockingIOError:
+            return False
+        except OSError:
+            return True
+
+    def call(self, method: str, params: Any, deadline: float) -> tuple[str, Any]:
         """The node's error code (empty for success) and result. Answers to earlier calls are passed over."""
-        self._send(encode(MESSAGE, _encode((REQUEST, call_id, method, params))), deadline)
-        while True:
-            frame = self._next(deadline)
-            kind, answered, code, body = _answer.decode(frame.payload)
-            if kind == ANSWER and answered == call_id:
-                return code, _plain.decode(body)
+        self._last_id += 1
+        try:
+            self._send(encode(MESSAGE, _encode((REQUEST, self._last_id, method, params))), deadline)
+            while True:
+                kind, answered, code, body = _answer.decode(self._next(deadline).payload)
+                if kind == ANSWER and answered == self._last_id:
+                    return code, _plain.decode(body)
+        except BaseException:
+            self.close()
+            raise
 
     def _send(self, data: bytes, deadline: float) -> None:
         if data:
@@ -107,26 +122,22 @@ def _remaining(deadline: float) -> float:
 
 
 class Control:
-    """Calls any node of one cluster. Safe to use from several threads: calls to one node take turns."""
+    """Calls any node of one cluster. Safe to use from several threads. Each call under way has a connection to itself,
+    so that a long one, such as a scrub's, does not make a node seem silent to the others."""
 
-    def __init__(
-        self, peers: Mapping[str, str | tuple[str, int]], key: bytes, cluster: str = "", name: str | None = None
-    ) -> None:
+    def __init__(self, peers: Mapping[str, str | tuple[str, int]], key: bytes, cluster: str = "") -> None:
         """``peers`` maps node names to addresses, with a port where it is not the usual one; ``key`` is the cluster's
         own key; ``cluster`` its id, for clearer errors."""
         self._addresses: dict[str, tuple[str, int]] = {}
         self._key = key
-        self._me = PeerIdentity(cluster, f"controller:{name or os.urandom(6).hex()}", time.time_ns())
-        self._connections: dict[str, _Connection] = {}
-        self._locks: dict[str, threading.Lock] = {}
+        self._cluster = cluster
+        self._idle: dict[str, list[_Connection]] = {}
         self._guard = threading.Lock()
-        self._last_id = 0
         self.add(peers)
 
     def add(self, peers: Mapping[str, str | tuple[str, int]]) -> None:
         """Know these nodes, too."""
         for node, address in peers.items():
-            self._locks.setdefault(node, threading.Lock())
             self._addresses[node] = (address, PEER_PORT) if isinstance(address, str) else address
 
     def __enter__(self) -> Control:
@@ -136,11 +147,9 @@ class Control:
         self.close()
 
     def close(self) -> None:
-        """Close every connection. The next call opens its own again."""
-        with self._guard:
-            connections, self._connections = self._connections, {}
-        for connection in connections.values():
-            connection.close()
+        """Close every connection that is not in use. The next call opens its own again."""
+        for node in list(self._idle):
+            self._close_idle(node)
 
     def call(self, node: str, method: str, params: Any = None, timeout_s: float = 2.0) -> Any:
         """Carry out ``method`` on ``node``; raises :class:`Unreachable` or :class:`RemoteError`.
@@ -152,45 +161,32 @@ class Control:
             known = ", ".join(sorted(self._addresses))
             raise ValueError(f"no node {node!r} in this cluster; there are: {known}")
         deadline = time.monotonic() + timeout_s
-        lock = self._locks[node]
-        if not lock.acquire(timeout=timeout_s):
-            raise Unreachable(f"{node}: {method}: other calls to it took all of {timeout_s} s")
         try:
-            code, result = self._call(node, method, params or {}, deadline)
+            connection = self._take(node, deadline)
+            code, result = connection.call(method, params or {}, deadline)
         except (OSError, FrameError, HandshakeError, msgspec.MsgspecError, UnicodeDecodeError) as error:
-            with self._guard:
-                broken = self._connections.pop(node, None)
-            if broken is not None:
-                broken.close()
+            self._close_idle(node)  # if it has lost power, they look open and would each cost a call
             raise Unreachable(f"{node}: {method}: {error or type(error).__name__}") from error
-        finally:
-            lock.release()
+        with self._guard:
+            self._idle.setdefault(node, []).append(connection)
         if code:
             raise RemoteError(node, method, code, result)
         return result
 
-    def _call(self, node: str, method: str, params: Any, deadline: float) -> tuple[str, Any]:
+    def _take(self, node: str, deadline: float) -> _Connection:
         with self._guard:
-            self._last_id += 1
-            call_id = self._last_id
-            connection = self._connections.get(node)
-        if connection is not None and _is_dead(connection):
+            idle = self._idle.get(node, [])
+            while idle:
+                connection = idle.pop()
+                if not connection.is_dead():
+                    return connection
+                connection.close()
+        # A node keeps one connection for each name.
+        me = PeerIdentity(self._cluster, f"controller:{os.urandom(6).hex()}", time.time_ns())
+        return _Connection(me, self._key, node, self._addresses[node], deadline)
+
+    def _close_idle(self, node: str) -> None:
+        with self._guard:
+            connections = self._idle.pop(node, [])
+        for connection in connections:
             connection.close()
-            connection = None
-        if connection is None:
-            connection = _Connection(self._me, self._key, node, self._addresses[node], deadline)
-            with self._guard:
-                self._connections[node] = connection
-        return connection.call(call_id, method, params, deadline)
-
-
-def _is_dead(connection: _Connection) -> bool:
-    """Whether the node has closed the connection since the last call (it restarted, say)."""
-    sock = connection._socket
-    try:
-        sock.setblocking(False)
-        return sock.recv(1, socket.MSG_PEEK) == b""
-    except BlockingIOError:
-        return False
-    except OSError:
-        return True

@@ -239,6 +239,31 @@ def test_a_controller_calls_a_node() -> None:
     run(body)
 
 
+def test_a_long_call_of_a_controller_holds_up_none_of_its_others() -> None:
+    async def body(ports: dict[str, int]) -> None:
+        b, loop = Node("b", ports), asyncio.get_running_loop()
+        asked: asyncio.Queue[tuple[str, int]] = asyncio.Queue()
+        b.network.set_handler(lambda sender, payload: asked.put_nowait((sender, msgspec.msgpack.decode(payload)[1])))
+        await b.start(ports["b"])
+
+        def answer(sender: str, call_id: int, result: str) -> None:
+            b.network.send(sender, msgspec.msgpack.encode((1, call_id, "", result)))
+
+        with Control({"b": ("127.0.0.1", ports["b"])}, KEY, CLUSTER) as control, ThreadPoolExecutor(2) as pool:
+            long = loop.run_in_executor(pool, control.call, "b", "scrub", None, 20)
+            held = await asked.get()
+            for _ in range(2):
+                short = loop.run_in_executor(pool, control.call, "b", "status", None, 10)
+                answer(*await asyncio.wait_for(asked.get(), 10), "up")
+                assert await short == "up"
+            answer(*held, "clean")
+            assert await long == "clean"
+            assert b.network.counters.connects == 2, "connections are used again"
+        b.network.stop()
+
+    run(body)
+
+
 def test_a_message_waits_for_the_next_connection_when_its_own_closes_in_the_same_turn() -> None:
     async def play() -> None:
         loop, (near, far) = asyncio.get_running_loop(), socket.socketpair()

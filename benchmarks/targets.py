@@ -5,6 +5,7 @@ A target says why it cannot be had (:meth:`Target.missing`) rather than vanish f
 
 from __future__ import annotations
 
+import os
 import shutil
 import socket
 import subprocess
@@ -13,7 +14,7 @@ import tempfile
 import time
 import urllib.request
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol
@@ -22,6 +23,7 @@ from loadgen.address import Address
 from loadgen.table import Admin, ensure_table
 
 START_LIMIT_S = 60.0
+OWN_DISK_BYTES = 1 << 30
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,26 +98,30 @@ class Etcd:
 
     name = "etcd, 3 members"
 
+    def __init__(self, *, own_disks: bool = False) -> None:
+        """``own_disks``: each member has a disk like a node's of ours, which can lose power and is slower to sync."""
+        self._own_disks = own_disks
+
     def missing(self) -> str | None:
+        if self._own_disks and os.geteuid() != 0:
+            return "only root can give etcd disks of its own"
         return None if shutil.which("etcd") else "etcd is not installed: apt-get install etcd-server"
 
     @contextmanager
     def running(self) -> Iterator[Running]:
         ports = free_ports(6)
-        home = Path(tempfile.mkdtemp(prefix="blackstart-etcd-"))
         names = ["e0", "e1", "e2"]
         peers = ",".join(f"{name}=http://127.0.0.1:{port}" for name, port in zip(names, ports[3:], strict=True))
-        processes = [
-            self._member(home, name, ports[index], ports[3 + index], peers) for index, name in enumerate(names)
-        ]
         urls = [f"http://127.0.0.1:{port}" for port in ports[:3]]
-        try:
+        with ExitStack() as stack:
+            home = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="blackstart-etcd-")))
+            for name in names if self._own_disks else ():
+                stack.enter_context(_own_disk(home / name))
+            processes = [self._member(home, name, ports[at], ports[3 + at], peers) for at, name in enumerate(names)]
+            stack.callback(_end, processes)
             _await_health(urls)
             job = {"protocol": "etcd", "endpoints": urls}
             yield Running(job, {"members": [process.pid for process in processes]}, "fsync, HTTP/JSON gateway")
-        finally:
-            _end(processes)
-            shutil.rmtree(home, ignore_errors=True)
 
     @staticmethod
     def _member(home: Path, name: str, client: int, peer: int, peers: str) -> subprocess.Popen[bytes]:
@@ -127,6 +133,23 @@ class Etcd:
         command += ["--initial-cluster", peers]
         # The kernel shares the cores out among sessions, and each of our nodes has one of its own.
         return subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
+
+
+@contextmanager
+def _own_disk(place: Path) -> Iterator[None]:
+    """A file system at ``place``, made and mounted as a node's is."""
+    from cluster.runtime import hostops
+    from cluster.runtime.base import MOUNT_OPTIONS
+
+    images = place.with_suffix(".disk")
+    images.mkdir()
+    place.mkdir()
+    [device] = hostops.make_disks([{"image": images / "image", "size": OWN_DISK_BYTES, "owner": [0, 0]}]).values()
+    with ExitStack() as stack:
+        stack.callback(hostops.release_disks, str(images))
+        hostops.command(["mount", "-o", MOUNT_OPTIONS, device, str(place)])
+        stack.callback(hostops.command, ["umount", str(place)])
+        yield
 
 
 def _await_health(urls: list[str]) -> None:

@@ -46,12 +46,13 @@ class Load(NamedTuple):
 
 
 TRANSACTIONS = Load("transactions over two groups", "transact-write-apart", 8, 1.0, writes=True)
+LONE_PUTS = Load("puts", "put", 1, 1.0, writes=True)
 LOADS = (
     Load("strong gets", "get", 1, 2.0),
     Load("strong gets", "get", 32, 2.5),
     Load("strong gets", "get", 128, 2.0),
     Load("queries of 100 items", "query-100", 8, 1.0),
-    Load("puts", "put", 1, 1.0, writes=True),
+    LONE_PUTS,
     Load("puts", "put", 32, 1.0, writes=True, p99_goal=1.0),
     Load("puts", "put", 128, 1.2, writes=True),
     Load("batches of 25 puts", "batch-write-25", 8, 1.0, writes=True),
@@ -136,6 +137,16 @@ def against_etcd(ours: Running) -> dict[str, str]:
     return rows
 
 
+def on_equal_disks(ours: Running) -> dict[str, str]:
+    """A lone put waits for syncs, and ours go through a loop device. This tells what that costs."""
+    peer, target = "etcd on disks like ours", Etcd(own_disks=True)
+    if reason := target.missing():
+        return {f"puts against {peer}": f"skipped: {reason}"}
+    with target.running() as theirs:
+        take_turn(theirs, "batch-write-25", 8, WARM_UP_S)
+        return compared(LONE_PUTS, peer, *in_turns(LONE_PUTS, ours, theirs))
+
+
 def against_moto(ours: Running) -> dict[str, str]:
     """To etcd a transaction is one entry of its one log. Moto has DynamoDB's, though in memory."""
     if reason := Moto().missing():
@@ -168,5 +179,5 @@ def start() -> dict[str, str]:
 def figures(runtime: str | None) -> dict[str, str]:
     with Blackstart(runtime).running() as ours:
         take_turn(ours, TRANSACTIONS.operation, 8, WARM_UP_S)  # the first one makes the ledger
-        rows = against_etcd(ours) | against_moto(ours)
+        rows = against_etcd(ours) | on_equal_disks(ours) | against_moto(ours)
     return rows | start()

@@ -11,7 +11,8 @@ liveness; the argument is that of Gray and Cheriton, "Leases", 1989, section 2.)
 
 * Support that has lapsed is never given again *in that epoch*: X answers that it is withdrawn, and Y moves to a higher
   epoch towards X. Epochs belong to a pair of nodes. Their high bits are Y's incarnation, so they rise across restarts
-  with nothing persisted but the incarnation.
+  with nothing persisted but the incarnation. If that fell after all (Y lost its disk, and its wall clock had been set
+  back), X names the highest epoch it knows once that has lapsed, and Y goes on above it.
 * X forgets in a restart whom it supported. Until ``quiet_until`` its groups make no promises, by when everything it had
   granted has lapsed; and since its incarnation is part of every answer, a leader knows that what members on X
   confirmed in an earlier life no longer binds them (:mod:`cluster.core.paxos.leadership`, which builds the leader's
@@ -26,7 +27,8 @@ biological oscillators", 1990, is why this settles.) Heartbeats are never closer
 
 The driver's duties
 -------------------
-* ``incarnation`` is larger in each life of the node than in all before it (it is persisted before the node starts).
+* ``incarnation`` is another in each life of the node, and larger than in all before it on the same disk (it is
+  persisted before the node starts).
 * ``options`` are the same on all nodes, and change only with all of them stopped.
 * ``now`` never decreases between calls, and is the boot clock (it counts suspends).
 * After :meth:`tick` and :meth:`step` carry out the returned effects; call :meth:`tick` at ``wake_at``, not much later.
@@ -208,7 +210,10 @@ class Liveness:
         """Support the sender where that is allowed. True where the answer should not wait for the next heartbeat."""
         given = self._given.setdefault(peer, _Given())
         if message.epoch < max(given.epoch, 1):
-            return False  # an old request, or one from an earlier life
+            # An old request, or one from an earlier life; or from a later one that counts lower, and has to be told.
+            outranked = now >= given.until and message.epoch // EPOCHS_PER_LIFE < given.epoch // EPOCHS_PER_LIFE
+            given.unanswered = given.unanswered or outranked
+            return outranked
         given.unanswered = True
         if message.epoch > given.epoch:
             given.epoch, given.until, given.supporting = message.epoch, now + self.options.lease_s, True
@@ -223,8 +228,12 @@ class Liveness:
 
     def _take_answer(self, peer: str, message: Heartbeat, now: float, out: LivenessEffects) -> bool:
         """Count the support that the sender gives. True where this node moved to a new epoch and should ask again."""
-        if message.granted_epoch == 0 or message.granted_epoch != self._epochs.get(peer):
+        asked = self._epochs.get(peer)
+        if asked is None or message.granted_epoch < asked:
             return False
+        if message.granted_epoch > asked:  # an earlier life's, which may have gone on to the next few
+            self._epochs[peer] = message.granted_epoch + EPOCHS_PER_LIFE
+            return True
         before = self._granted.get(peer)
         if before is not None and message.incarnation < before.incarnation:
             return False

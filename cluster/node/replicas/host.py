@@ -198,7 +198,7 @@ class ReplicaHost:
         await self.wal.close()
 
     def _incarnation(self) -> int:
-        """Larger in each life of this node than in any life before, even after its disk was lost.
+        """Larger in each life of this node than in any life before; after a lost disk, as far as the wall clock tells.
 
         A superblock counts the lives of its disk from 1. They are added to the time at which the disk was formatted, in
         units of which every life takes more than one. Whole seconds would not do: the successor of a disk that was lost

@@ -72,6 +72,22 @@ def test_lapsed_support_is_never_given_again_in_that_epoch() -> None:
     assert x.supporting("y", after.epoch, 1.7)
 
 
+def test_a_life_that_counts_lower_than_the_one_before_is_supported_once_that_has_lapsed() -> None:
+    x, y = pair(incarnation=500)
+    exchange(x, y, 0.0)
+    earlier = y.granted("x", 0.0)
+    x.tick(0.5)  # its last answers to that life are lost
+    y = Liveness("y", 400, OPTIONS, 1.0, fresh=True)
+    y.set_peers(["x"])
+    exchange(x, y, 1.0)
+    assert y.granted("x", 1.0) is None, "the request might be a late one of a life that is over"
+    exchange(x, y, 1.6)
+    later = y.granted("x", 1.6)
+    assert later.epoch > earlier.epoch
+    assert x.supporting("y", later.epoch, 1.6)
+    assert not x.supporting("y", earlier.epoch, 1.6)
+
+
 def test_a_late_heartbeat_of_a_dead_epoch_changes_nothing() -> None:
     x, y = pair()
     late = y.tick(0.0).sends[0][1]

@@ -87,7 +87,7 @@ class ExploredCluster(SimulatedDatabase):
         self.requests: list[TableRequest] = []
         """What the control plane was asked for beside the load's table, and what it said."""
         self.expiring = Expiring(self) if scenario.expiry else None
-        self.restores = backups.ExploredRestores(self) if scenario.backups and scenario.archive else None
+        self.restores = backups.ExploredRestores(self, self._catalog) if scenario.backups and scenario.archive else None
         self.secrecy = Secrecy(self) if scenario.born_encrypted else None
         self.streaming = Streaming(self) if scenario.streamed else None
         self.second_region = SecondRegion(self, scenario, self.watched_node) if scenario.regions else None
@@ -222,12 +222,13 @@ class ExploredCluster(SimulatedDatabase):
         return {config.name: config.role for config in self.configs}
 
     def can_spare(self, zone: str) -> bool:
-        """Whether every group of the table has a quorum outside this zone, by the newest configuration seen of it."""
-        newest: dict[str, Configuration] = {}
+        """Whether every group has a quorum outside this zone, by the newest configuration seen of it. That includes the
+        control plane's: it may have half of its voters there while log replicas stand in."""
+        newest: dict[tuple[str, str], Configuration] = {}
         for host in self.hosts():
-            for name, replica in host.replicas.items():
-                config = replica.group.config
-                if replica.spec.table and (name not in newest or config.number > newest[name].number):
+            for group, replica in host.replicas.items():
+                name, config = (host.config.later_region, group), replica.group.config
+                if name not in newest or config.number > newest[name].number:
                     newest[name] = config
         outside = ({m.replica: 1 for m in config.voting() if m.zone != zone} for config in newest.values())
         # Of a group without voters only a learner runs, which does not know them yet.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from contextlib import suppress
 from random import Random
 from typing import Any, Final
@@ -49,8 +50,9 @@ def draw(rng: Random, safety_s: float, admins: list[str]) -> list[Action]:
 class ExploredRestores:
     """What was asked for, and how wrong the clocks were."""
 
-    def __init__(self, database: SimulatedDatabase) -> None:
+    def __init__(self, database: SimulatedDatabase, newest_catalog: Callable[[], Catalog | None]) -> None:
         self._database = database
+        self._newest_catalog = newest_catalog
         self._sim = database.sim
         self._since_s = 0.0
         self._errors: dict[str, float] = {}
@@ -135,7 +137,7 @@ class ExploredRestores:
         for name, (first, last) in self._asked.items():
             times: dict[str, Any] = {"from_ns": int((first - slack_s) * 1e9), "until_ns": int((last + slack_s) * 1e9)}
             if name in catalog.tables and 2000 * slack_s < SKEW_MS:
-                found = contents(self._items(catalog.tables[name].groups), ITEM_BYTES)
+                found = contents(self._items(name), ITEM_BYTES)
             elif name not in catalog.tables and not holed and (name in failures or name in self._promised):
                 found = {"failure": failures.get(name, "nobody says why")}
             else:
@@ -145,18 +147,25 @@ class ExploredRestores:
         result = restores.check(history, self.read)
         return [result] if result.looked_at else []
 
-    def _items(self, groups: tuple[str, ...]) -> list[Any]:
-        items = []
-        for group in groups:
-            start, deadline = END, self._sim.now + 4 * ASK_S
-            while start:
-                holder = max(self._database.by_group()[group], key=lambda replica: replica.serving).host.name
-                try:
-                    rows, start = self._sim.call(holder, "group-rows", (group, start, b""), ASK_S)
-                except RpcError:  # leaders are being spread
-                    if self._sim.now > deadline:
-                        raise
-                    self._sim.run_for(LOOK_S)
-                    continue
-                items += [msgspec.json.decode(image_body(image)) for key, image in rows if local_number(key) < 0]
+    def _items(self, table: str) -> list[Any]:
+        """Read anew, by the newest catalog, where leaders are being spread or a partition is split meanwhile."""
+        deadline = self._sim.now + 4 * ASK_S
+        while True:
+            self._catalog = self._newest_catalog() or self._catalog
+            try:
+                return [item for group in self._catalog.tables[table].groups for item in self._items_of(group)]
+            except RpcError:
+                if self._sim.now > deadline:
+                    raise
+                self._sim.run_for(LOOK_S)
+
+    def _items_of(self, group: str) -> list[Any]:
+        items, start = [], END
+        while start:
+            replicas = self._database.by_group().get(group)
+            if not replicas:
+                raise RpcError("no-replica", group)
+            holder = max(replicas, key=lambda replica: replica.serving).host.name
+            rows, start = self._sim.call(holder, "group-rows", (group, start, b""), ASK_S)
+            items += [msgspec.json.decode(image_body(image)) for key, image in rows if local_number(key) < 0]
         return items

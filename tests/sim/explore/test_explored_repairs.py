@@ -12,6 +12,7 @@ from chaos.explore.cluster import ExploredCluster
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.play import ScenarioOutcome, play
 from chaos.explore.scenario import Action, Scenario
+from chaos.explore.workers import scenario_of
 from cluster.core.paxos.configuration import AddLearner, Configuration, Member
 from cluster.core.shape import SHAPE
 from cluster.node.control.catalog import SYSTEM_GROUP, GroupRecord, Placed
@@ -243,3 +244,25 @@ def test_a_leader_that_is_taken_for_lost_hands_over_before_its_node_replaces_it(
     outcome = play(Scenario(seed=3, storage=3, clients=1, rate=10.0, safety_s=4.0))
     assert outcome.finding is None, outcome.finding
     assert outcome.seen["events"]["replacement-done"] == 1
+
+
+def test_a_node_whose_clock_was_set_back_is_taken_back_after_it_lost_its_disk() -> None:
+    """A new disk counts the node's lives from the wall clock, here from below what its peers remember."""
+    back = Action("wall-jump", 0.5, 0.0, ["storage-a1"], {"seconds": -600.0})
+    lost = Action("disk-loss", 1.0, 0.1, ["storage-a1"])
+    ended: list[bool] = []
+
+    def supported(cluster, faults) -> None:
+        host = cluster.host("storage-a1")
+        ended.extend(host.liveness.granted(peer, host.world.now()) is not None for peer in ("storage-b1", "storage-c1"))
+
+    outcome = play(Scenario(seed=3, clients=1, rate=10.0, safety_s=3.0, method=[back, lost]), on_end=supported)
+    assert outcome.finding is None, outcome.finding
+    assert ended == [True, True]
+
+
+@pytest.mark.parametrize(
+    "seed", [3629, 4741], ids=["a restored table is split while it is read", "the control plane cannot spare a zone"]
+)
+def test_the_explorer_judges_these_without_a_mistake_of_its_own(seed: int) -> None:
+    assert play(scenario_of(seed, None)).finding is None

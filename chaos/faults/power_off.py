@@ -13,6 +13,7 @@ The proof is a mark written, unsynced, to each data volume just before the cut: 
 
 from __future__ import annotations
 
+import signal
 import time
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -74,7 +75,8 @@ class PowerOff:
         cluster.on_bridges("nft", text=nft.silence(entry.undo["table"], entry.undo["addresses"], entry.lease_s))
         running = [node for node in nodes if node.process() is not None]
         if spec.options.get("unsynced", "lose") == "keep":
-            cluster.kill([node.name for node in running])
+            cluster.signal([node.name for node in running], signal.SIGKILL)  # at once, which kill does not promise
+            cluster.wait_dead(list(spec.targets), timeout_s=DEATH_TIMEOUT_S)
             return f"{len(running)} nodes killed; what the kernel had been given is kept{without_path(entry)}"
         machines = cluster.by_host(node.name for node in running)
         told = at_once(lambda host: cut_power(cluster, host, machines[host]), machines)

@@ -12,16 +12,17 @@ import contextlib
 import json
 import os
 import shutil
+import signal
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from cluster.core.formats import NEWEST
-from cluster.runtime import engine, forwarder, helper, native, processes, releases, state
+from cluster.runtime import docker_network, engine, forwarder, helper, native, processes, releases, state
 from cluster.runtime.base import (
     HTTP_PORT,
     MOUNT_OPTIONS,
@@ -41,7 +42,7 @@ from cluster.runtime.base import (
 )
 from cluster.runtime.disks import make_disks
 from cluster.runtime.elsewhere import Trace, directory_in
-from cluster.runtime.engine import LABEL, OWNER, at_once
+from cluster.runtime.engine import LABEL, OWNER, STOPPED_TIMEOUT_S, at_once, remove
 from cluster.runtime.host import HostError, is_root
 from cluster.runtime.image import Images
 from cluster.runtime.releases import Release
@@ -61,7 +62,6 @@ TO_FILE = 'log=$1; shift; exec "$@" >> "$log" 2>&1'
 """A shell line that becomes the program after the file for its output."""
 
 NETWORK_TRIES = 5
-STOPPED_TIMEOUT_S = 20.0
 
 
 def user() -> str:
@@ -93,24 +93,6 @@ def write_configs(record: ClusterState, **which: Any) -> None:
     """Write the nodes' configurations, with the paths that containers see."""
     plants = None if record.plant_path is None else PLANTS
     state.write_configs(record, listen_events=EVENTS, plant_path=plants, **which)
-
-
-def remove(how: Callable[..., Any], name: str, **options: Any) -> None:
-    """Remove something, waiting where somebody else is just doing the same; no error where it does not exist."""
-    import docker.errors
-
-    deadline = time.monotonic() + STOPPED_TIMEOUT_S
-    while True:
-        try:
-            how(name, **options)
-            return
-        except docker.errors.NotFound:
-            return
-        except docker.errors.APIError as error:
-            # In use, in progress, active endpoints: the engine lags behind what it has already accepted.
-            if time.monotonic() > deadline:
-                raise RuntimeFailed(f"{name} cannot be removed: {error.explanation}") from error
-            time.sleep(POLL_S * 5)
 
 
 KILLED = 128 + 9
@@ -209,6 +191,18 @@ class DockerCluster(Cluster):
             self.api.start(container_of(self.id, name))
         except docker.errors.APIError as error:
             raise NodeFailed(f"{name} cannot be started: {error.explanation}") from error
+
+    def kill(self, names: Sequence[str]) -> None:
+        """All stand still at once, and end one after the other: see :mod:`cluster.runtime.docker_network`."""
+        self.check_names(names)
+        running = [name for name in names if self.process(name) is not None]
+        self.signal(running, signal.SIGSTOP)
+        try:
+            for name in running[:-1]:
+                super().kill([name])
+                self._wait_stopped(name)
+        finally:
+            super().kill(running)
 
     def _wait_stopped(self, name: str) -> None:
         """Until the engine has noticed that the node is dead: before that, a start would do nothing at all."""
@@ -392,10 +386,6 @@ class DockerCluster(Cluster):
         DockerRuntime(self.api).remove(self.id)
 
 
-class SubnetTaken(RuntimeFailed):
-    """Somebody else's network already has the address range that was chosen."""
-
-
 class DockerRuntime(Runtime):
     """Containers of a Docker engine on this machine; wants root or membership in the docker group."""
 
@@ -445,7 +435,7 @@ class DockerRuntime(Runtime):
             record.save()
             try:
                 return self._build(record, progress or (lambda what, done, total: None))
-            except SubnetTaken:
+            except docker_network.SubnetTaken:
                 taken.add(record.subnet.rsplit(".", 1)[0])
                 self.remove(record.id)
             except BaseException:
@@ -462,7 +452,7 @@ class DockerRuntime(Runtime):
                 wanted = {target: pool.submit(images.ensure, target) for target in ("node", "load")}
             else:
                 wanted = {"node": pool.submit(str, self._node_image)}
-            network = pool.submit(self._make_network, record)
+            network = pool.submit(docker_network.make, self.api, record)
             host = helper.host_for(self.api, record.id, lambda: images.ensure("helper"))
             record = make_disks(record, host, owner=(os.getuid(), os.getgid()))
             network.result()
@@ -492,24 +482,6 @@ class DockerRuntime(Runtime):
 
         first = [FORWARDER] if FORWARDER in made.state.images else []
         at_once(lambda name: made.start_forwarder() if name == FORWARDER else start(name), [*first, *names])
-
-    def _make_network(self, record: ClusterState) -> None:
-        import docker.errors
-        import docker.types
-
-        pool = docker.types.IPAMPool(subnet=record.subnet, gateway=record.gateway)
-        try:
-            self.api.create_network(
-                record.id,
-                driver="bridge",
-                ipam=docker.types.IPAMConfig(pool_configs=[pool]),
-                options={"com.docker.network.bridge.name": record.bridge},
-                labels=engine.labels(record.id),
-            )
-        except docker.errors.APIError as error:
-            if "overlap" in str(error.explanation).lower():
-                raise SubnetTaken(f"{record.subnet}: {error.explanation}") from error
-            raise RuntimeFailed(f"the cluster's network cannot be made: {error.explanation}") from error
 
     def attach(self, cluster_id: str) -> DockerCluster:
         record = state.load(cluster_id)
@@ -544,8 +516,9 @@ class DockerRuntime(Runtime):
             return
         label = {"label": f"{LABEL}={cluster_id}"}
         containers = self.api.containers(all=True, filters=label)
-        nodes = [c["Id"] for c in containers if c["Labels"].get("blackstart.role") != "helper"]
-        at_once(lambda c: remove(self.api.remove_container, c, force=True), nodes)
+        nodes = [c for c in containers if c["Labels"].get("blackstart.role") != "helper"]
+        docker_network.leave(self.api, cluster_id, [c["Id"] for c in nodes if c["State"] == "running"])
+        at_once(lambda c: remove(self.api.remove_container, c["Id"], force=True), nodes)
         volumes = self.api.volumes(filters=label)["Volumes"] or []
         at_once(lambda v: remove(self.api.remove_volume, v["Name"], force=True), volumes)
         directory = state.clusters() / cluster_id
@@ -563,23 +536,10 @@ class DockerRuntime(Runtime):
             remove(self.api.remove_container, f"{cluster_id}-helper", force=True)
             for network in self.api.networks(filters=label):
                 try:
-                    self._remove_network(cluster_id, network["Id"])
+                    docker_network.remove(self.api, cluster_id, network["Id"])
                 except NetworkKept as error:
                     kept = error
         if ours:
             shutil.rmtree(directory, ignore_errors=True)
         if kept is not None:
             raise kept
-
-    def _remove_network(self, cluster_id: str, network: str) -> None:
-        try:
-            remove(self.api.remove_network, network)
-        except RuntimeFailed as error:
-            if self.api.inspect_network(network)["Containers"]:
-                raise
-            # Docker 20.10 keeps a count of a network's endpoints beside the endpoints, and has been seen to lose count
-            # when a region's containers were killed and started; it counts anew only when it starts (moby 42119).
-            raise NetworkKept(
-                f"{error}, but no container is in it: the engine has lost count of its endpoints. Restart the engine, "
-                f"then: blackstart cluster down {cluster_id}"
-            ) from error

@@ -11,13 +11,14 @@ import json
 import os
 import socket
 import sys
-from collections.abc import Mapping
+import time
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from cluster.runtime.base import NEEDS_LINUX, RuntimeFailed
+from cluster.runtime.base import NEEDS_LINUX, POLL_S, RuntimeFailed
 
 LABEL = "blackstart.cluster"
 OWNER = "blackstart.owner"
@@ -27,6 +28,7 @@ POOL = 40
 WORKERS = 8
 TIMEOUT_S = 180
 ASK_TIMEOUT_S = 10
+STOPPED_TIMEOUT_S = 20.0
 DEFAULT_SOCKET = "/var/run/docker.sock"
 SYSTEMS_ENGINE = "docker context use default chooses the system's engine; as root, --runtime local needs none"
 
@@ -152,6 +154,24 @@ def connect(url: str | None = None) -> Any:
     from cluster.runtime.docker_api import Engine
 
     return Engine(base_url=f"unix://{socket_path(url)}", version="auto", timeout=TIMEOUT_S, num_pools=POOL)
+
+
+def remove(how: Callable[..., Any], name: str, **options: Any) -> None:
+    """Remove something, waiting where somebody else is just doing the same; no error where it does not exist."""
+    import docker.errors
+
+    deadline = time.monotonic() + STOPPED_TIMEOUT_S
+    while True:
+        try:
+            how(name, **options)
+            return
+        except docker.errors.NotFound:
+            return
+        except docker.errors.APIError as error:
+            # In use, in progress, active endpoints: the engine lags behind what it has already accepted.
+            if time.monotonic() > deadline:
+                raise RuntimeFailed(f"{name} cannot be removed: {error.explanation}") from error
+            time.sleep(POLL_S * 5)
 
 
 def at_once(function: Any, items: Any) -> list[Any]:

@@ -18,7 +18,8 @@ import docker.errors
 
 from cluster.runtime import engine, helper, processes, state
 from cluster.runtime.base import POLL_S, READY_TIMEOUT_S, Process, Progress, RuntimeFailed
-from cluster.runtime.docker import STOPPED_TIMEOUT_S, DockerRuntime
+from cluster.runtime.docker import DockerRuntime
+from cluster.runtime.engine import STOPPED_TIMEOUT_S
 from cluster.runtime.foreign import own_disk
 from cluster.runtime.foreign.base import ForeignCluster
 from cluster.runtime.foreign.sharing import Inspected, mounting

@@ -8,8 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster.runtime.base import PEER_PORT, READY_TIMEOUT_S, ClientProgram, Cluster, Process, Progress, RuntimeFailed
-from cluster.runtime.docker import remove
-from cluster.runtime.engine import LABEL, at_once
+from cluster.runtime.engine import LABEL, at_once, remove
 from cluster.runtime.host import Host, Several
 from cluster.runtime.state import ClusterState
 from cluster.runtime.swarm import link

@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 from collections.abc import Iterator
 from pathlib import Path
+from signal import SIGKILL, SIGSTOP
 
 import docker.errors
 import pytest
@@ -12,8 +13,8 @@ import requests.exceptions
 
 from cluster import topology
 from cluster.runtime import state
-from cluster.runtime.base import NetworkKept, NodeFailed, RuntimeFailed
-from cluster.runtime.docker import DockerCluster, DockerRuntime
+from cluster.runtime.base import NetworkKept, NodeFailed, Process, RuntimeFailed
+from cluster.runtime.docker import DockerCluster, DockerRuntime, container_of
 from cluster.runtime.docker_api import Engine
 
 
@@ -64,7 +65,7 @@ class Miscounting:
 
 @pytest.fixture
 def hasty(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    monkeypatch.setattr("cluster.runtime.docker.STOPPED_TIMEOUT_S", 0.0)
+    monkeypatch.setattr("cluster.runtime.engine.STOPPED_TIMEOUT_S", 0.0)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
 
 
@@ -94,3 +95,73 @@ def test_a_node_without_a_container_is_off_and_cannot_be_started(
     assert cluster.process("storage-a1") is None
     with pytest.raises(NodeFailed, match="storage-a1 cannot be started: its container is gone"):
         cluster.boot(["storage-a1"])
+
+
+class Slow(Miscounting):
+    """An engine, and its host, that lose count of whoever leaves the network before the last one's going is stored."""
+
+    def __init__(self, record: state.ClusterState) -> None:
+        super().__init__({})
+        self.running = [container_of(record.id, name) for name in record.nodes]
+        self.pids = dict(enumerate(self.running, 1))
+        self.connected = set(self.running)
+        self.unstored: set[str] = set()
+        self.lost = 0
+        self.signals: list[tuple[int, int]] = []
+
+    def _leaves(self, container: str) -> None:
+        if container in self.connected:
+            self.connected.remove(container)
+            self.lost += bool(self.unstored)
+            self.unstored.add(container)
+
+    def containers(self, **_: object) -> list[object]:
+        return [{"Id": container, "State": "running", "Labels": {}} for container in self.running]
+
+    def disconnect_container_from_network(self, container: str, network: str) -> None:
+        self._leaves(container)
+        self.unstored.discard(container)
+
+    def remove_container(self, name: str, **_: object) -> None:
+        self._leaves(name)
+
+    def remove_network(self, network: str) -> None:
+        if self.lost:
+            super().remove_network(network)
+
+    def inspect_container(self, container: str) -> dict[str, object]:
+        self.unstored.discard(container)
+        return {"State": {"Running": container in self.running}}
+
+    def process(self, name: str) -> Process | None:
+        [pid] = [pid for pid, container in self.pids.items() if container.endswith(name)]
+        return Process(pid, 0) if self.pids[pid] in self.running else None
+
+    def call(self, operation: str, *, processes: list[list[int]], signal: int) -> None:
+        for pid, _ in processes:
+            self.signals.append((signal, pid))
+            if signal == SIGKILL:
+                self.running.remove(self.pids[pid])
+                self._leaves(self.pids[pid])
+
+
+@pytest.mark.usefixtures("hasty")
+def test_containers_leave_the_network_one_after_the_other_when_their_cluster_is_removed() -> None:
+    record = state.create("docker", topology.load("small"))
+    slow = Slow(record)
+    DockerRuntime(slow).remove(record.id)
+    assert (slow.connected, slow.lost) == (set(), 0)
+
+
+@pytest.mark.usefixtures("hasty")
+def test_killed_nodes_stand_still_together_and_end_one_after_the_other(monkeypatch: pytest.MonkeyPatch) -> None:
+    record = state.create("docker", topology.load("small"))
+    slow = Slow(record)
+    cluster = DockerCluster(record, slow, slow)
+    monkeypatch.setattr(cluster, "process", slow.process)
+    names = list(record.nodes)
+    cluster.kill(names[:3])
+    assert slow.signals == [(number, pid) for number in (SIGSTOP, SIGKILL) for pid in (1, 2, 3)]
+    assert not slow.lost
+    cluster.signal(names[3:], SIGKILL)
+    assert slow.lost, "as a fault does it"

@@ -6,12 +6,12 @@ by a group's leader and answered. The router holds no state that another does no
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Generator
 from typing import Any
 
 from cluster.api import DataOperation, find_operation, read_body
 from cluster.api.accounts import catalog_name
-from cluster.api.operation import CompositeOperation, DataRequest
+from cluster.api.operation import CompositeOperation
 from cluster.core.access.policy import Principal
 from cluster.core.capacity.units import units_of
 from cluster.core.commands import Command, Outcome
@@ -20,6 +20,7 @@ from cluster.node.access.client import IdentityUnavailable
 from cluster.node.config import NodeConfig
 from cluster.node.edge import Edge
 from cluster.node.router.api_faults import ApiFaultsAtRouter
+from cluster.node.router.cohort import Cohort, Steps
 from cluster.node.router.credentials import CredentialCache, NotAtHand
 from cluster.node.router.dispatch import Dispatch, may_have_happened, unavailable
 from cluster.node.router.exchange import Admitted, Answer, Exchange
@@ -60,6 +61,7 @@ class Router:
         rpc.register("map-changed", self._map_changed, int)
         rpc.register("avoid", self._avoid, tuple[list[str], float])
         rpc.register("latency", lambda sender, params, responder: responder.reply(self.metered().latency()))
+        self._arrivals, self._departures = Cohort(world), Cohort(world)
         self._meter = RequestMeter()
         rpc.register_async("access-changed", self._credentials.changed, tuple[int, list[str]])
         self._edge = Edge(world, self.serve, self._give_up)
@@ -105,45 +107,49 @@ class Router:
 
     def serve(self, request: Request, answer: Answer) -> None:
         """Carry a request out, and answer it."""
-        exchange = Exchange(request, answer, errors.request_id(self._world.rng))
+        exchange = self.open(request, answer)
         foreign = protocol.answer_outsider(request, exchange.id, self._config.name)
-        if foreign is not None:
+        if foreign is None:
+            self._arrivals.join(self._take_on(exchange))
+        else:
             answer(foreign)
-            return
+
+    def _take_on(self, exchange: Exchange) -> Steps:
         try:
-            later = self._begin(exchange)
+            if not (yield from self._begin(exchange)):
+                self._world.spawn(self._carry_out(exchange), "request")
         except Exception as error:
             self.fail(exchange, error)
-            return
-        if later is not None:
-            self._world.spawn(later, "request")
 
-    def _begin(self, exchange: Exchange) -> Coroutine[Any, Any, None] | None:
-        """Send a request on at once where everything it needs is at hand, as it mostly is. Otherwise returns the work
-        for a task, because it has to wait for something."""
+    def _begin(self, exchange: Exchange) -> Generator[None, None, bool]:
+        """Send a request on where everything it needs is at hand, as it mostly is. False: it has to wait for something,
+        and so needs a task."""
         request = exchange.request
         operation = find_operation(request.headers)
         if not isinstance(operation, DataOperation) or "content-encoding" in request.headers:
-            return self._carry_out(exchange)
+            return False
         try:
             who = self._verify(request)
         except NotAtHand:
-            return self._carry_out(exchange)
+            return False
+        yield
         checked = operation.check(read_body(request.body))
         if who.user or ":" in checked.table:  # policies decide, also about the ARN of another account's table
-            return self._carry_out(exchange)
+            return False
         table = self.routes.table(catalog_name(who.account, checked.table))
         if table is None or table.stale or table.policies or table.table.status not in SERVED:
-            return self._carry_out(exchange)
-        self._send(exchange, operation, checked, table)
-        return None
-
-    def _send(self, exchange: Exchange, operation: DataOperation, checked: DataRequest, table: CachedTable) -> None:
-        """Have a request on one item carried out, and answer it once that is done."""
+            return False
+        yield
         command = operation.prepare(checked, table.schema)
+        yield
+        self._send(exchange, operation, command, table)
+        return True
+
+    def _send(self, exchange: Exchange, operation: DataOperation, command: Command, table: CachedTable) -> None:
+        """Have a command carried out, and answer its request once that is done."""
         budget = self._admit(table, command)
 
-        def done(outcome: Outcome | Exception) -> None:
+        def answering(outcome: Outcome | Exception) -> Steps:
             if isinstance(outcome, Exception):
                 self.fail(exchange, outcome)
                 return
@@ -153,9 +159,13 @@ class Router:
             except Exception as error:
                 self.fail(exchange, table.schema.billing.blame_indexes(error, outcome))
             else:
-                self.reply(exchange, 200, body)
+                yield
+                response = self._response(exchange, 200, body)
+                yield
+                exchange.answer(response)
 
-        self.dispatch.start(table, command if self.mark is None else self.mark(exchange.request, command), done)
+        sent = command if self.mark is None else self.mark(exchange.request, command)
+        self.dispatch.start(table, sent, lambda outcome: self._departures.join(answering(outcome)))
 
     async def _carry_out(self, exchange: Exchange) -> None:
         try:
@@ -175,11 +185,14 @@ class Router:
         return protocol.answer(request, status, errors.error_body(error), errors.request_id(self._world.rng))
 
     def reply(self, exchange: Exchange, status: int, body: bytes) -> None:
+        exchange.answer(self._response(exchange, status, body))
+
+    def _response(self, exchange: Exchange, status: int, body: bytes) -> bytes:
         self._served[status] = self._served.get(status, 0) + 1
         second = int(self._world.wall())
         if second != self._date_s:
             self._date_s, self._date = second, date_line(second)
-        exchange.answer(protocol.answer(exchange.request, status, body, exchange.id, self._date))
+        return protocol.answer(exchange.request, status, body, exchange.id, self._date)
 
     def fail(self, exchange: Exchange, error: Exception) -> None:
         if not isinstance(error, ApiError):  # a bug in one operation must not take down the other callers
@@ -208,7 +221,8 @@ class Router:
         operation, body, services = await self.admit(exchange.request)
         if isinstance(operation, DataOperation):
             checked = operation.check(body)
-            self._send(exchange, operation, checked, await services.table(checked.table))
+            table = await services.table(checked.table)
+            self._send(exchange, operation, operation.prepare(checked, table.schema), table)
             return None
         if isinstance(operation, CompositeOperation):
             return await operation.plan(operation.check(body), services)

@@ -11,6 +11,8 @@ An *image* is what is stored (see :mod:`cluster.core.items`); an unconditional p
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from typing import Any, NamedTuple
 
 from cluster.core.errors import ApiError, invalid
@@ -96,13 +98,19 @@ class Decision(NamedTuple):
     outcome: Outcome
 
 
+# From all their fields, without a call of Python code: for gets and puts.
+_outcome: Callable[[tuple[Any, ...]], Outcome] = partial(tuple.__new__, Outcome)
+_decision: Callable[[tuple[Any, ...]], Decision] = partial(tuple.__new__, Decision)
+
+
 def evaluate(command: Command, current: bytes | None, codec: Codec) -> Decision:
     """Decide a command over the item's image in proposed state (None: no such item). Never raises for any command
     that a router built: failures of the request are in the outcome."""
     before = image_size(current) if current is not None else 0
     kind = command.kind
     if kind == "get":
-        return Decision(False, current, Outcome(shown_image(current), None, "", before, before))
+        shown = None if current is None else image_body(current)
+        return _decision((False, current, _outcome((shown, None, "", before, before, None, None))))
     item: Item | None = None
     if command.condition is not None or kind == "update" or command.expected is not None:
         item = codec.decode(image_body(current)) if current is not None else None
@@ -122,7 +130,7 @@ def evaluate(command: Command, current: bytes | None, codec: Codec) -> Decision:
         return Decision(current is not None, None, Outcome(old, size_before=before))
     image = command.image
     after = image_size(image) if image is not None else 0
-    return Decision(True, image, Outcome(old, size_before=before, size_after=after))
+    return _decision((True, image, _outcome((old, None, "", before, after, None, None))))
 
 
 def _condition_failed(command: Command, current: bytes | None, before: int) -> Decision:

@@ -139,6 +139,7 @@ class RealWorld:
             self.rng.random,
             options,
         )
+        self.send: Callable[[str, bytes], None] = self._send_far if self._latencies else self._network.send
 
     @property
     def counters(self) -> PeerCounters:
@@ -193,7 +194,7 @@ class RealWorld:
         elif error is not None:
             self._crash(error, f"task {task.get_name()}")
 
-    def send(self, peer: str, payload: bytes) -> None:
+    def _send_far(self, peer: str, payload: bytes) -> None:
         if peer in self._latencies:  # the regions share one machine, and not every kernel can delay packets
             self.loop.call_later(self._latencies[peer], self._network.send, peer, payload)
         else:

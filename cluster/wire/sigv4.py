@@ -14,6 +14,7 @@ import time
 from calendar import timegm
 from collections.abc import Callable, Iterator, Mapping
 from enum import Enum
+from functools import lru_cache
 from itertools import product
 from typing import Any, NamedTuple
 from urllib.parse import quote, unquote, unquote_to_bytes
@@ -29,6 +30,7 @@ PRESIGNED_S_MAX = 7 * 86_400
 """How long a signature in a query string may be good for."""
 
 _CACHE_LIMIT = 1024
+_HEADS_MAX = 128
 _QUERY_MARK = "X-Amz-Algorithm"
 _QUERY_FIELDS = ("X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Signature", "X-Amz-SignedHeaders", "X-Amz-Date")
 
@@ -343,6 +345,18 @@ def _signature(
     stamp: str,
     secret: str,
 ) -> str:
+    values = tuple(map(headers.get, credential.signed_headers))
+    canonical, prefix, key = _before_the_body(method, target, values, credential, stamp, secret)
+    digest = _sha256(canonical + payload_hash.encode()).hexdigest()
+    return _mac(key, prefix + digest.encode())
+
+
+@lru_cache(maxsize=_HEADS_MAX)
+def _before_the_body(
+    method: str, target: str, values: tuple[str | None, ...], credential: Credential, stamp: str, secret: str
+) -> tuple[bytes, bytes, bytes]:
+    """The canonical request and the string to sign, each without the digest at its end, and the key. For most clients
+    they stay the same for a second."""
     if target == "/":
         lines = [method, "/", ""]
     else:
@@ -352,14 +366,12 @@ def _signature(
         ):  # whose objects' names are signed in AWS's own way of encoding, however they came
             path = quote(unquote_to_bytes(path), safe="/-_.~")
         lines = [method, path or "/", _canonical_query(query) if query else ""]
-    for name in credential.signed_headers:
-        value = headers.get(name, "")
+    for name, sent in zip(credential.signed_headers, values, strict=True):
+        value = sent or ""
         lines.append(f"{name}:{' '.join(value.split()) if '  ' in value else value.strip()}")
-    lines.append(f"\n{credential.signed_text}\n{payload_hash}")
-    canonical = "\n".join(lines)
-    digest = _sha256(canonical.encode()).hexdigest()
-    text = f"{ALGORITHM}\n{stamp}\n{credential.scope}\n{digest}"
-    return _mac(signing_key(secret, credential.date, credential.region, credential.service), text.encode())
+    lines.append(f"\n{credential.signed_text}\n")
+    key = signing_key(secret, credential.date, credential.region, credential.service)
+    return "\n".join(lines).encode(), f"{ALGORITHM}\n{stamp}\n{credential.scope}\n".encode(), key
 
 
 def _canonical_query(query: str) -> str:

@@ -163,7 +163,7 @@ class Proposer:
         elif proposed is not None:
             proposed[1].waiters.append(lambda code: self._answer_read(code, outcome, done))
         else:
-            self._answer_read("", outcome, done)
+            done("", outcome)  # nothing was applied since the lease was checked, so it was true then
 
     def stage(
         self, key: bytes, before: bytes | None, after: bytes | None, stamp: int = 0, origin: str = CLIENT

@@ -216,7 +216,7 @@ class Replica(GroupDriver):
             self.hold_back(lambda: self.execute(command, done))
             return
         self.proposer.execute(command, done)
-        if not self.queued and self.proposer.batch_due:
+        if command.kind != "get" and not self.queued and self.proposer.batch_due:
             self.host.touch(self)
 
     def read(self, command: Command, done: Done) -> None:

@@ -55,7 +55,8 @@ def free_ports(count: int) -> list[int]:
     return ports
 
 
-def _end(processes: list[subprocess.Popen[bytes]]) -> None:
+def end(processes: list[subprocess.Popen[bytes]]) -> None:
+    """Ask them to end, and kill those that do not."""
     for process in processes:
         process.terminate()
     for process in processes:
@@ -90,7 +91,7 @@ class Moto:
             job = {"protocol": "dynamodb", "endpoints": [url]}
             yield Running(job, {"server": [process.pid]}, "one process, in memory, not durable")
         finally:
-            _end([process])
+            end([process])
 
 
 class Etcd:
@@ -118,7 +119,7 @@ class Etcd:
             for name in names if self._own_disks else ():
                 stack.enter_context(_own_disk(home / name))
             processes = [self._member(home, name, ports[at], ports[3 + at], peers) for at, name in enumerate(names)]
-            stack.callback(_end, processes)
+            stack.callback(end, processes)
             _await_health(urls)
             job = {"protocol": "etcd", "endpoints": urls}
             yield Running(job, {"members": [process.pid for process in processes]}, "fsync, HTTP/JSON gateway")

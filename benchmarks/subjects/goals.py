@@ -17,6 +17,7 @@ from benchmarks.cell import say
 from benchmarks.closed_loop import Job, Loop
 from benchmarks.cpu import cpu_s, spent_s, spoken_budget, spoken_room, switches
 from benchmarks.hops import SORTED, make_sorted_table
+from benchmarks.subjects.hollow import Hollow
 from benchmarks.targets import Blackstart, Etcd, Moto, Running
 from loadgen.table import Admin
 
@@ -47,10 +48,10 @@ class Load(NamedTuple):
 
 TRANSACTIONS = Load("transactions over two groups", "transact-write-apart", 8, 1.0, writes=True)
 LONE_PUTS = Load("puts", "put", 1, 1.0, writes=True)
+BUSY_GETS = (Load("strong gets", "get", 32, 2.5), Load("strong gets", "get", 128, 2.0))
 LOADS = (
     Load("strong gets", "get", 1, 2.0),
-    Load("strong gets", "get", 32, 2.5),
-    Load("strong gets", "get", 128, 2.0),
+    *BUSY_GETS,
     Load("queries of 100 items", "query-100", 8, 1.0),
     LONE_PUTS,
     Load("puts", "put", 32, 1.0, writes=True, p99_goal=1.0),
@@ -134,6 +135,20 @@ def against_etcd(ours: Running) -> dict[str, str]:
             take_turn(running, "batch-write-25", 8, WARM_UP_S)
         for load in LOADS:
             rows |= compared(load, "etcd", *in_turns(load, ours, theirs))
+        return rows | hollow_against_etcd(Hollow(ours.cluster), theirs)
+
+
+def hollow_against_etcd(target: Hollow, theirs: Running) -> dict[str, str]:
+    """The most that busy gets could reach, whatever the database does."""
+    if reason := target.missing():
+        return {f"gets of {target.name}": f"skipped: {reason}"}
+    rows: dict[str, str] = {}
+    with target.running() as hollow:
+        take_turn(hollow, "put", 32, WARM_UP_S)
+        for load in (load._replace(title=f"gets of {target.name}") for load in BUSY_GETS):
+            turns = in_turns(load, hollow, theirs)
+            rows |= compared(load, "etcd", *turns)
+            rows[f"{load.name}: budget"] = spoken_budget(*_in_all(turns[0]))
     return rows
 
 

@@ -9,6 +9,7 @@ import sys
 import time
 from collections import Counter
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -17,6 +18,7 @@ from benchmarks.closed_loop import Job, Loop
 from benchmarks.cpu import CALLS, CLIENT, IDLE, CpuMeter, resident_mb
 from benchmarks.show import show
 from benchmarks.subjects.goals import Load, Turn, compared
+from benchmarks.subjects.hollow import LEADERS, Hollow
 from reports.checkers import linearizability
 from reports.checkers.evidence import History
 from tests.helpers.places import ROOT
@@ -39,6 +41,27 @@ def test_the_closed_loop_counts_good_answers(operation: str) -> None:
     assert result["errors"] == 0
     assert 40 < result["requests"] <= 4 * 0.5 / 0.02  # four at a time, 20 ms each
     assert 20 <= result["p50_ms"] < 60
+
+
+@pytest.mark.root
+@pytest.mark.skipif(os.geteuid() != 0, reason="nsenter wants root")
+def test_hollow_nodes_check_signatures_and_give_back_what_was_put() -> None:
+    net = "127.{}.{}".format(*divmod(os.getpid() % 65536, 256))
+    roles = ["router"] * 2 + ["storage"] * LEADERS
+    nodes = {
+        at: SimpleNamespace(name=role, role=role, address=f"{net}.{at}", pid=os.getpid)
+        for at, role in enumerate(roles, 2)
+    }
+    with Hollow(SimpleNamespace(nodes=nodes)).running() as hollow:
+
+        def run(operation: str, **more: str) -> dict:
+            return Loop(Job(**hollow.job, **more, operation=operation, concurrency=2, seconds=0.3, keys=1)).run()
+
+        assert "with 0 items" in run("sget")["first_error"]
+        assert run("put")["errors"] == 0
+        found = run("sget")
+        assert (found["errors"], found["requests"] > 0) == (0, True)
+        assert run("sget", secret_key="another")["requests"] == 0
 
 
 def test_errors_are_counted_apart_and_the_first_is_shown() -> None:

@@ -199,7 +199,8 @@ def zoned(host: Host) -> Any:
         for name, (az, at) in places.items()
     }
     own = {"x": ("10.0.0.98", "10.0.0.99"), "y": ("10.0.0.108", "10.0.0.109")}
-    return cluster(host, nodes=nodes, canary_addresses=own.__getitem__, kill=lambda names: None)
+    ending = {"signal": lambda names, number: None, "wait_dead": lambda names, timeout_s: None}
+    return cluster(host, nodes=nodes, canary_addresses=own.__getitem__, **ending)
 
 
 @pytest.mark.parametrize(

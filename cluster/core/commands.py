@@ -109,8 +109,7 @@ def evaluate(command: Command, current: bytes | None, codec: Codec) -> Decision:
     before = image_size(current) if current is not None else 0
     kind = command.kind
     if kind == "get":
-        shown = None if current is None else image_body(current)
-        return _decision((False, current, _outcome((shown, None, "", before, before, None, None))))
+        return _decision((False, current, _outcome((shown_image(current), None, "", before, before, None, None))))
     item: Item | None = None
     if command.condition is not None or kind == "update" or command.expected is not None:
         item = codec.decode(image_body(current)) if current is not None else None

@@ -139,7 +139,7 @@ def against_etcd(ours: Running) -> dict[str, str]:
 
 
 def hollow_against_etcd(target: Hollow, theirs: Running) -> dict[str, str]:
-    """The most that busy gets could reach, whatever the database does."""
+    """What busy gets reach where the database costs nothing."""
     if reason := target.missing():
         return {f"gets of {target.name}": f"skipped: {reason}"}
     rows: dict[str, str] = {}

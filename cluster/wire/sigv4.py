@@ -355,8 +355,8 @@ def _signature(
 def _before_the_body(
     method: str, target: str, values: tuple[str | None, ...], credential: Credential, stamp: str, secret: str
 ) -> tuple[bytes, bytes, bytes]:
-    """The canonical request and the string to sign, each without the digest at its end, and the key. For most clients
-    they stay the same for a second."""
+    """The canonical request and the string to sign, each without the digest at its end, and the key. They stay the same
+    for a second, unless a client signs a header that differs in each request."""
     if target == "/":
         lines = [method, "/", ""]
     else:

@@ -86,8 +86,9 @@ def hollow_s(deliveries: list[Delivery], callbacks: int) -> float:
         for name in sorted({name for each in deliveries for name in (each.source, each.target)}):
             sim.add_node(name, node)
         sim.run_for(0.5)
-        began = time.process_time()
+        # The thread's clock: the process's moves only with the kernel's tick under the timer of `sampled`, and after.
+        began = time.thread_time()
         sim.run_for(1.0 + deliveries[-1].at_s - deliveries[0].at_s)
-        return time.process_time() - began
+        return time.thread_time() - began
     finally:
         sim.close()

@@ -44,3 +44,9 @@ def test_hollow_nodes_get_every_message_and_as_many_callbacks(monkeypatch: pytes
     assert hollow_s(deliveries, 700) > 0
     assert closed[0].network.counters.delivered == 200
     assert closed[0].loop.callbacks == pytest.approx(700, abs=20)
+
+
+def test_hollow_nodes_are_timed_finer_than_the_tick_that_samples() -> None:
+    one = [Delivery(7.0, "a", "b", msgspec.msgpack.encode([]))]
+    with sampled():
+        assert all(hollow_s(one, 2) > 0 for _ in range(20))

@@ -31,6 +31,7 @@ KEEP = 4
 PULL_FIRST_LINE_S = 20.0
 ROOT = Path(cluster.__file__).resolve().parents[1]
 RECIPE = Path(__file__).with_name("recipe") / "Dockerfile"
+LOCAL_RECIPE = RECIPE.with_name("local.Dockerfile")
 CONTROLLER_ONLY = (
     "cluster/runtime",
     "cluster/sim",
@@ -49,10 +50,8 @@ PACKAGES = {
 CODE = {
     "node": {"NODE_CODE": "code"},
     "load": {"LOAD_CODE": "code"},
-    "helper": {"HELPER_CODE": "code"},
+    "helper": {"HELPER_CODE": "code/cluster/runtime"},
 }
-
-
 STUBS = dict.fromkeys(("NODE_CODE", "LOAD_CODE", "HELPER_CODE"), "stub")
 
 
@@ -86,25 +85,25 @@ class Images:
 
     def _build(self, target: str, files: dict[str, bytes], tag: str) -> None:
         failures: list[str] = []
-        for arguments in self._bases(target, failures):
+        for way in self._ways(target, failures):
             try:
-                self._build_on(target, files, tag, arguments)
+                self._build_by(way, files, tag)
                 return
             except RuntimeFailed as failure:
                 failures.append(str(failure))
         raise RuntimeFailed("\n".join([f"the {target} image cannot be built", *failures]))
 
-    def _bases(self, target: str, failures: list[str]) -> Iterator[dict[str, str]]:
-        """Build arguments to try, best first."""
+    def _ways(self, target: str, failures: list[str]) -> Iterator[dict[str, Any]]:
+        """Settings of builds to try, best first."""
         asked = os.environ.get("BLACKSTART_BASE")
         local = local_base.tag(target)
         if asked is None and self._present(local):
-            yield local_arguments(target, local)
+            yield on_local_base(local)
             return
         base = asked or BASE
         why = None if self._present(base) else self._pull(base)
         if why is None:
-            yield {"BASE": base}
+            yield on_base(base, target)
         else:
             failures.append(f"{base} cannot be pulled: {why}")
         if asked is None:
@@ -114,7 +113,7 @@ class Images:
             except local_base.BaseFailed as failure:
                 failures.append(str(failure))
             else:
-                yield local_arguments(target, local)
+                yield on_local_base(local)
 
     def _pull(self, base: str) -> str | None:
         """Pull; why it cannot be done, or None. A network that swallows packets is given up on early."""
@@ -139,22 +138,13 @@ class Images:
         thread.join()
         return outcome[0]
 
-    def _build_on(self, target: str, files: dict[str, bytes], tag: str, arguments: dict[str, str]) -> None:
+    def _build_by(self, way: dict[str, Any], files: dict[str, bytes], tag: str) -> None:
         import docker.errors
 
         lines: list[str] = []
         try:
             output = self.api.build(
-                fileobj=archive(files),
-                custom_context=True,
-                target=target,
-                tag=tag,
-                rm=True,
-                forcerm=True,
-                decode=True,
-                buildargs=arguments | build_settings.arguments() | STUBS | CODE[target],
-                network_mode=build_settings.network(),
-                labels={"blackstart.image": target},
+                fileobj=archive(files), custom_context=True, tag=tag, rm=True, forcerm=True, decode=True, **way
             )
             for item in output:
                 lines.append(str(item.get("stream") or item.get("error") or ""))
@@ -176,15 +166,30 @@ class Images:
                         self.api.remove_image(tag)
 
 
-def local_arguments(target: str, local: str) -> dict[str, str]:
-    """Every stage before the target is built too, so all of them must have a base that is there."""
-    bases = {"BASE": local, "LOAD_BASE": local, "HELPER_BASE": local}
-    return bases if target != "node" else {"BASE": local}
+def on_base(base: str, target: str) -> dict[str, Any]:
+    """The settings of a build that installs what the target needs."""
+    return {
+        "target": target,
+        "buildargs": {"BASE": base} | build_settings.arguments() | STUBS | CODE[target],
+        "network_mode": build_settings.network(),
+        "labels": {"blackstart.image": target},
+    }
+
+
+def on_local_base(base: str) -> dict[str, Any]:
+    """The settings of a build that only adds our code."""
+    return {
+        "dockerfile": LOCAL_RECIPE.name,
+        "buildargs": {"BASE": base},
+        "network_mode": "none",
+        "use_config_proxy": False,
+    }
 
 
 def context_files(target: str) -> dict[str, bytes]:
     """Path to content of everything the target's build sees."""
-    files = {"Dockerfile": RECIPE.read_bytes(), "pyproject.toml": dependencies().encode()}
+    files = {recipe.name: recipe.read_bytes() for recipe in (RECIPE, LOCAL_RECIPE)}
+    files["pyproject.toml"] = dependencies().encode()
     # The stages before the target copy something too: always the same there, so that they stay cached.
     files["stub/hostops.py"] = b""
     for package in PACKAGES[target]:
@@ -193,9 +198,9 @@ def context_files(target: str) -> dict[str, bytes]:
             if path.is_file() and "__pycache__" not in path.parts and not name.startswith(CONTROLLER_ONLY):
                 files[f"code/{name}"] = path.read_bytes()
     if target == "helper":
-        files["code/hostops.py"] = Path(__file__).with_name("hostops.py").read_bytes()
-        for path in sorted(Path(__file__).with_name("victimops").glob("*.py")):
-            files[f"code/victimops/{path.name}"] = path.read_bytes()
+        here = ROOT / "cluster/runtime"
+        for path in (here / "hostops.py", *sorted(here.glob("victimops/*.py"))):
+            files[f"code/{path.relative_to(ROOT).as_posix()}"] = path.read_bytes()
     authorities = os.environ.get("PIP_CERT") or os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("SSL_CERT_FILE")
     if authorities and Path(authorities).is_file():
         files["ca-bundle.crt"] = Path(authorities).read_bytes()

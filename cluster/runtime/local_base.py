@@ -2,8 +2,7 @@
 
 It holds the interpreter, its standard library, the installed distributions that a target needs and every shared library
 that any of those loads (as ``ldd`` says), all under the paths they have here, and a virtual environment at
-``/opt/venv``. Compiled bytecode goes along: without it every node would compile its own at start. A mark in
-``/opt/venv`` tells the Dockerfile that nothing is left to be installed.
+``/opt/venv``. Compiled bytecode goes along: without it every node would compile its own at start.
 """
 
 from __future__ import annotations
@@ -58,6 +57,7 @@ AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 
 REQUIRED_TOOLS = ("nft", "ip", "mkfs.ext4", "nsenter")
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+ENVIRONMENT = "PYTHONPATH=/opt/blackstart PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1 LANG=C.UTF-8"
 DATA_OF_TOOLS = ("/etc/mke2fs.conf", "/usr/share/iproute2", "/etc/iproute2")
 EXTENSIONS_OF_IPTABLES = ("/usr/lib/*/xtables", "/usr/lib/xtables", "/usr/lib64/xtables")
 """Debian's directory bears the architecture's name; other distributions have one of the plain ones."""
@@ -73,7 +73,7 @@ class BaseFailed(Exception):
 def tag(target: str) -> str:
     """The name of the base for a target; changes with the interpreter and every version of what is in it."""
     versions = [f"{d.name} {d.version}" for d in distributions(target)] if target != "helper" else list(TOOLS)
-    text = "\n".join([sys.version, sys.base_prefix, "6", *versions])
+    text = "\n".join([sys.version, sys.base_prefix, "7", *versions])
     return f"blackstart-base-{target}:{hashlib.sha256(text.encode()).hexdigest()[:12]}"
 
 
@@ -149,17 +149,18 @@ def make(api: Any, target: str) -> str:
     with tempfile.TemporaryFile() as file:
         with tarfile.open(fileobj=file, mode="w", format=tarfile.PAX_FORMAT) as tar:
             _Packer(tar).pack(target)
-        import_image(api, file, name)
+        import_image(api, file, name, [f"ENV {ENVIRONMENT}", f"LABEL blackstart.image={target}"])
     return name
 
 
-def import_image(api: Any, file: IO[bytes], name: str) -> None:
-    """Import a tar of a root file system under a tag. Raises :class:`BaseFailed`."""
+def import_image(api: Any, file: IO[bytes], name: str, more: Sequence[str] = ()) -> None:
+    """Import a tar of a root file system under a tag; ``more`` are settings as in a Dockerfile. Raises
+    :class:`BaseFailed`."""
     import docker.errors
 
     file.seek(0)
     repository, _, version = name.partition(":")
-    changes = ["ENV PATH=/opt/venv/bin:" + SYSTEM_PATH, "LABEL blackstart.image=base"]
+    changes = ["ENV PATH=/opt/venv/bin:" + SYSTEM_PATH, "LABEL blackstart.image=base", *more]
     try:
         result = str(api.import_image_from_data(file, repository=repository, tag=version, changes=changes))
     except docker.errors.APIError as error:
@@ -282,9 +283,6 @@ class _Packer:
                 path = Path(str(distribution.locate_file(file)))
                 if ".." not in file.parts:
                     self.file(path, f"{site}/{file.as_posix()}", follow=True)
-        for stage in ("node", "load", "helper"):
-            # Every mark: the stages before the target are built on this base too, and need nothing.
-            self.text(f"/opt/venv/.has-{stage}", "made of the host's Python\n")
 
     def tools(self) -> None:
         path = os.environ.get("PATH", "") + ":" + SYSTEM_PATH

@@ -8,7 +8,7 @@ import json
 import pytest
 
 from cluster.runtime import build_settings, engine, trial
-from cluster.runtime.image import Images
+from cluster.runtime.image import Images, on_base
 
 BASE, TAG = "blackstart-trial:secrets-base", "blackstart-trial:secrets"
 RECIPE = b"""\
@@ -28,7 +28,7 @@ def test_no_password_stays_in_an_image(monkeypatch: pytest.MonkeyPatch) -> None:
     api = engine.connect()
     trial.import_image(api, BASE)
     try:
-        Images(api)._build_on("node", {"Dockerfile": RECIPE}, TAG, {"BASE": BASE})
+        Images(api)._build_by(on_base(BASE, "node"), {"Dockerfile": RECIPE}, TAG)
         left = json.dumps([api.history(TAG), api.inspect_image(TAG)])
         assert "echo reached" in left
         assert "hunter2" not in left

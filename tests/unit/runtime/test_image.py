@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import tarfile
 from pathlib import Path
 
@@ -51,6 +52,11 @@ def test_requirements_are_followed_to_the_end() -> None:
     assert load >= node | {"locust", "gevent", "greenlet", "flask"}
     assert not node & {"locust", "pydantic", "docker", "pytest"}
     assert local_base.tag("node") != local_base.tag("load")
+
+
+def test_programs_have_the_same_variables_on_either_base() -> None:
+    settings = re.findall(r"^ENV (.*)", image.RECIPE.read_text().replace("\\\n", ""), re.MULTILINE)
+    assert " ".join(settings).split() == f"PATH=/opt/venv/bin:{local_base.SYSTEM_PATH} {local_base.ENVIRONMENT}".split()
 
 
 def test_shared_libraries_of_a_binary_are_found() -> None:

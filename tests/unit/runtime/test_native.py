@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from cluster.runtime import native
-from cluster.runtime.image import RECIPE
+from cluster.runtime.image import LOCAL_RECIPE, RECIPE
 
 
 class FakeEngine:
@@ -196,3 +196,5 @@ def test_the_last_layers_of_an_image_hold_code_alone() -> None:
         layers = [line for line in text.splitlines()[1:] if line.startswith(("COPY ", "RUN ", "ADD "))]
         assert len(layers) == native.CODE_LAYERS
         assert all(line.rstrip("]").rstrip('"').rstrip("/").endswith(native.CODE) for line in layers)
+    steps = [line for line in LOCAL_RECIPE.read_text().splitlines() if line.startswith(("COPY ", "RUN ", "ADD "))]
+    assert [step for step in steps if native.CODE in step] == steps[-native.CODE_LAYERS :]

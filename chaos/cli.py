@@ -8,6 +8,7 @@ application under the attribute named in :data:`COMMANDS`; with one command in i
 
 from __future__ import annotations
 
+import gc
 import importlib
 import sys
 from collections.abc import Sequence
@@ -157,7 +158,9 @@ def run(argv: Sequence[str] | None = None) -> int:
 
 def main() -> None:
     """The console script."""
-    sys.exit(run())
+    code = run()
+    gc.freeze()  # or Python's end takes the libraries apart object by object, for a fifth of a short command's time
+    sys.exit(code)
 
 
 __all__ = ["COMMANDS", "InputError", "app", "main", "run"]

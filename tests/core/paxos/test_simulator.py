@@ -61,6 +61,8 @@ CASES = {
 }
 STORMS = 120
 """In which a bug must show. The rarest, a change of membership in one step, does in one storm of twenty."""
+LIKELIEST = {"change_without_joint": 44, "commit_before_durable": 37, "longest_log_wins": 56}
+"""The storms to try first, of bugs that show in few. One that is out of date costs time, and nothing else."""
 
 
 @pytest.mark.long
@@ -68,7 +70,7 @@ STORMS = 120
 def test_the_storms_find_a_planted_bug(name: str) -> None:
     """The same weather without the bug is survived (test below); with it, some seed of a few must show it."""
     with group_bugs.PLANTS[name]():
-        for seed in range(STORMS):
+        for seed in sorted(range(STORMS), key=lambda seed: seed != LIKELIEST.get(name)):
             try:
                 group_simulator.run(seed, CASES[name])
             except Stuck:

@@ -150,8 +150,8 @@ def _alarm(promise: Expectation) -> str:
 
 def _story(verdict: Verdict, plan: Plan) -> str:
     injected = [fault for fault in verdict.faults if fault.injected_s is not None]
-    offered = verdict.load.offered_per_second
-    under = f"under a load of {offered:,.0f} requests a second" if offered else ""
+    sent = verdict.load.sent_per_second
+    under = f"under a load of {sent:,.0f} requests a second" if sent else ""
     if not injected:
         return f"with no fault injected {under}".strip()
     told = [_fault(fault, plan) for fault in injected[:3]]

@@ -37,6 +37,11 @@ class LoadSummary(msgspec.Struct, kw_only=True, frozen=True):
     p99_ms: float | None = None
     max_ms: float | None = None
 
+    @property
+    def sent_per_second(self) -> float:
+        """What of the offered load the system had to bear."""
+        return (self.offered_per_second or 0.0) * self.operations / max(1, self.operations + self.skipped)
+
 
 class FaultRecord(msgspec.Struct, kw_only=True, frozen=True):
     """One fault as it went: ``effect`` is what reading it back said; ``planned`` = never injected, ``skipped`` = left

@@ -134,6 +134,12 @@ def test_what_was_broken_is_told_in_words() -> None:
     )
 
 
+def test_the_headline_claims_no_load_that_was_never_sent() -> None:
+    load = LoadSummary(operations=20_000, skipped=10_000, offered_per_second=3000.0)
+    draft = Verdict(verdict="passed", playbook="p", runtime="docker", seed=1, load=load)
+    assert "under a load of 2,000 requests a second" in wording.headline(draft, PLAN, [])
+
+
 def test_arrivals_never_sent_prove_nothing() -> None:
     load = msgspec.structs.replace(GOOD_LOAD, skipped=1001)
     assert decide(PLAN, [check("ok")], [], [CONFIRMED], load, "completed", "")[0] == "invalid"

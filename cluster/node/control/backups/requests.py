@@ -373,7 +373,7 @@ def _export_times(reach: _Reach, wanted: Body) -> tuple[tuple[Moment, ...], Body
         return (Moment(taken, {}),), {"ExportTime": taken / 1000}
     period, asked = "Incremental export period", round(between["ExportFromTime"] * 1000)
     first = reach.taken(asked) or asked
-    if first < reach.earliest_ms:
+    if first < reach.earliest_ms:  # DynamoDB, too, names the time that was asked for
         raise refusal(f"{period} from time cannot be less than the table creation time : {instant(first)}")
     if last > reach.now_ms + AHEAD_MS:
         raise refusal(f"{period} to time cannot be greater than the current time : {instant(last)}")

@@ -151,7 +151,7 @@ def _simulator(table: Table, figures: dict[str, Any]) -> None:
     table.add_row(
         f"its virtual second: {budget['messages']:,.0f} messages, "
         f"{bare['callbacks'] / bare['virtual_s']:,.0f} callbacks",
-        f"{second_ms:.1f} ms = {layers}; among nodes that do nothing else {budget['hollow_s'] * 1e3:.1f} ms",
+        f"{second_ms:.1f} ms = {layers}; among nodes that do nothing else {budget['hollow'] * second_ms:.1f} ms",
         f"the target allows {1e3 / bare['target']:.1f} ms",
     )
     table.add_row(

@@ -48,6 +48,8 @@ DARK_S = 60
 DAYS = 3
 STEADY_S = 60.0
 """What is timed without HTTP, after five seconds to get going."""
+TURN_S = 6.0
+"""Virtual seconds of a turn: whole rounds of what nodes do in the background."""
 
 
 class Timed(SimulatedDay):
@@ -116,18 +118,25 @@ class SmallTopology(Scenario, frozen=True, kw_only=True):
 
 
 def budget(sim: Simulation, seconds: float) -> dict[str, Any]:
-    """Of so many more seconds: the messages in one, the share of each layer, and one's cost among hollow nodes."""
+    """Of so many more seconds: the messages in one, the share of each layer, and what share of their time hollow nodes
+    take. Those take turns with the real ones, since a core's speed may change by half from one second to the next."""
     deliveries: list[Delivery] = []
     callbacks = sim.loop.callbacks
     sim.network.watch = lambda *delivery: deliveries.append(Delivery(*delivery))
-    sim.run_for(seconds)
+    sim.run_for(TURN_S)
     sim.network.watch, callbacks = None, sim.loop.callbacks - callbacks
+    hollow = []
+    for _ in range(round(seconds / TURN_S)):
+        began = time.thread_time()
+        sim.run_for(TURN_S)
+        real_s = time.thread_time() - began
+        hollow.append(hollow_s(deliveries, callbacks) / real_s)
     with sampled() as samples:
         sim.run_for(seconds)
     return {
-        "messages": len(deliveries) / seconds,
+        "messages": len(deliveries) / TURN_S,
         "shares": {layer: count / samples.total() for layer, count in samples.most_common()},
-        "hollow_s": hollow_s(deliveries, callbacks) / seconds,
+        "hollow": median(hollow),
     }
 
 

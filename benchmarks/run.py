@@ -37,6 +37,8 @@ from benchmarks.targets import Blackstart, Etcd, Moto, Running, Target
 from cluster.runtime import RuntimeFailed
 from loadgen.table import Admin
 
+ON_REQUEST = ("endpoints", "page", "checked")
+"""Parts that take many minutes, and run only if they are named."""
 PARTS = (
     "operations",
     "transactions",
@@ -49,10 +51,8 @@ PARTS = (
     "rules",
     "tests",
     "groups",
-    *subjects.NAMES,
+    *(name for name in subjects.NAMES if name not in ON_REQUEST),
 )
-ON_REQUEST = ("endpoints", "page")
-"""Parts that take many minutes, and run only if they are named."""
 CONCURRENCIES = (1, 32, 128)
 IDLE_S = 5.0
 COLLECTIONS = 4

@@ -71,16 +71,32 @@ class Turn(NamedTuple):
     switches: int
 
 
+def loop_of(running: Running, operation: str, concurrency: int, seconds: float) -> Loop:
+    more = {"table": SORTED, "keys": COLLECTIONS} if operation in ("query-100", "fill-collections") else {}
+    return Loop(Job(**(running.job | more), operation=operation, concurrency=concurrency, seconds=seconds))
+
+
 def take_turn(running: Running, operation: str, concurrency: int, seconds: float) -> Turn:
     """Raises ``RuntimeError`` if any request fails."""
-    more = {"table": SORTED, "keys": COLLECTIONS} if operation in ("query-100", "fill-collections") else {}
-    loop = Loop(Job(**(running.job | more), operation=operation, concurrency=concurrency, seconds=seconds))
+    loop = loop_of(running, operation, concurrency, seconds)
     spent, switched = spent_s(running.groups), switches()
     found = loop.run()
     if found["errors"] or not found["requests"]:
         raise RuntimeError(f"{operation} x{concurrency}: {found['first_error'] or 'no answer in time'}")
     spent = spent_s(running.groups) - spent
     return Turn(found["requests"] / seconds, found["p99_ms"], found["sent"], spent, switches() - switched)
+
+
+def make_tables(ours: Running) -> None:
+    """Those that the loads need beside the plain one. The first transaction makes the ledger."""
+    make_sorted_table(Admin(*(ours.job[name] for name in ("endpoints", "access_key", "secret_key", "region"))))
+    take_turn(ours, TRANSACTIONS.operation, 8, WARM_UP_S)
+
+
+def fill(running: Running) -> None:
+    """Write what the loads read."""
+    take_turn(running, "fill-collections", 8, WARM_UP_S)
+    take_turn(running, "batch-write-25", 8, WARM_UP_S)
 
 
 def in_turns(load: Load, ours: Running, theirs: Running) -> tuple[list[Turn], list[Turn]]:
@@ -128,11 +144,9 @@ def against_etcd(ours: Running) -> dict[str, str]:
     if reason := Etcd().missing():
         return {"ratios against etcd": f"skipped: {reason}"}
     rows: dict[str, str] = {}
-    make_sorted_table(Admin(*(ours.job[name] for name in ("endpoints", "access_key", "secret_key", "region"))))
     with Etcd().running() as theirs:
-        for running in (ours, theirs):
-            take_turn(running, "fill-collections", 8, WARM_UP_S)
-            take_turn(running, "batch-write-25", 8, WARM_UP_S)
+        fill(ours)
+        fill(theirs)
         for load in LOADS:
             rows |= compared(load, "etcd", *in_turns(load, ours, theirs))
         return rows | hollow_against_etcd(Hollow(ours.cluster), theirs)
@@ -193,6 +207,6 @@ def start() -> dict[str, str]:
 
 def figures(runtime: str | None) -> dict[str, str]:
     with Blackstart(runtime).running() as ours:
-        take_turn(ours, TRANSACTIONS.operation, 8, WARM_UP_S)  # the first one makes the ledger
+        make_tables(ours)
         rows = against_etcd(ours) | on_equal_disks(ours) | against_moto(ours)
     return rows | start()

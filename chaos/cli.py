@@ -8,7 +8,6 @@ application under the attribute named in :data:`COMMANDS`; with one command in i
 
 from __future__ import annotations
 
-import gc
 import importlib
 import sys
 from collections.abc import Sequence
@@ -158,9 +157,7 @@ def run(argv: Sequence[str] | None = None) -> int:
 
 def main() -> None:
     """The console script."""
-    code = run()
-    gc.freeze()  # or Python's end takes the libraries apart object by object, for a fifth of a short command's time
-    sys.exit(code)
+    sys.exit(run())
 
 
 __all__ = ["COMMANDS", "InputError", "app", "main", "run"]

@@ -49,7 +49,7 @@ DAYS = 3
 STEADY_S = 60.0
 """What is timed without HTTP, after five seconds to get going."""
 TURN_S = 6.0
-"""Virtual seconds of a turn: whole rounds of what nodes do in the background."""
+"""Virtual seconds that real and hollow nodes each run in a turn."""
 
 
 class Timed(SimulatedDay):

@@ -37,6 +37,8 @@ def game_day_under(load: Load, running: Running) -> str:
             raise RuntimeError(f"the game day under {load.name} ended with {day.returncode} and no verdict") from None
     if verdict.verdict != "passed":
         return f"{verdict.verdict}: {verdict.why[0]}"
+    if not any(rates):
+        return "invalid: the game day passed, but no request of the load was served"
     return f"passed, at up to {max(rates):,.0f} a second; {verdict.load.acknowledged_writes:,} writes were judged"
 
 

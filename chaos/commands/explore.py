@@ -199,6 +199,7 @@ def _summary(
         "virtual_s_per_cpu_s": round(virtual / cpu, 1) if cpu else None,
         "operations": sum(outcome.operations for outcome in outcomes),
         "acknowledged_writes": sum(outcome.acknowledged for outcome in outcomes),
+        "fingerprint": f"{sum(outcome.fingerprint for outcome in outcomes) % 2**32:08x}",  # they come in any order
         "failures": [{"seed": o.seed, **msgspec.to_builtins(o.finding), "replay": replay_command(o.seed, options)}
                      for o in failing],
         "coverage": coverage.to_json(),
@@ -214,7 +215,8 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
     people.print(
         f"[{style}]{summary['played']} seeds, {len(summary['failures'])} failed[/{style}]: {summary['virtual_s']:,.0f} "
         f"virtual seconds, {summary['operations']:,} operations, {summary['seeds_per_minute']} seeds a minute, "
-        f"{summary['virtual_s_per_cpu_s']} virtual seconds for one of a core", highlight=False,
+        f"{summary['virtual_s_per_cpu_s']} virtual seconds for one of a core; fingerprint {summary['fingerprint']}",
+        highlight=False,
     )  # fmt: skip
     for failure in summary["failures"]:
         people.print(

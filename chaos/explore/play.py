@@ -104,6 +104,8 @@ class ScenarioOutcome(msgspec.Struct, frozen=True, kw_only=True):
     seen: dict[str, dict[str, int]]
     calls: list[str] | None = None
     """Functions of the cluster that were entered, where that was recorded."""
+    callbacks: int = 0
+    """Those that the event loop ran: as many each time, on one release of Python."""
 
 
 @rare_collections()
@@ -143,6 +145,7 @@ def play(
             fingerprint=cluster.sim.fingerprint,
             seen=_seen(cluster, faults),
             calls=calls.names() if calls is not None else None,
+            callbacks=cluster.sim.loop.callbacks,
         )
 
 

@@ -11,6 +11,7 @@ Units are capacity units (read or write); rates are units per second.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from math import fsum
 
 INTERVAL_S = 1.0
 """How often a router reports and is refilled. The paper says "every few seconds"; ours is short, like our game days."""
@@ -113,7 +114,7 @@ class GlobalBucket:
         for name in [n for n, d in self.demands.items() if now - d.seen > FORGET_AFTER_S]:
             del self.demands[name]
         fair = max_min_shares({name: d.wanted for name, d in sorted(self.demands.items())}, rate)
-        idle = rate - sum(fair.values())
+        idle = rate - fsum(fair.values())
         return (fair[router] + idle / len(fair)) * INTERVAL_S
 
 

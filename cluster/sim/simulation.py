@@ -118,8 +118,9 @@ class Simulation:
 
     @property
     def fingerprint(self) -> int:
-        """A checksum over every event and every message so far. Two runs of one seed that differ are a bug of ours."""
-        stamp = f"{self.network.fingerprint}/{self.loop.callbacks}/{self.now!r}".encode()
+        """A checksum over every event and every message so far. Two runs of one seed that differ are a bug of ours,
+        also on two releases of Python. So callbacks are not counted in: asyncio adds idle ones of its own."""
+        stamp = f"{self.network.fingerprint}/{self.now!r}".encode()
         return int(google_crc32c.extend(self._fingerprint, stamp))
 
     # -- nodes

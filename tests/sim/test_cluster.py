@@ -144,7 +144,10 @@ def test_the_test_above_notices_a_node_that_forgets_what_it_acknowledged() -> No
 
 
 def test_a_game_day_repeats_itself_to_the_bit() -> None:
-    program = "from tests.sim.test_cluster import game_day; print(game_day(11).sim.fingerprint)"
+    program = (
+        "from tests.sim.test_cluster import game_day\nsim = game_day(11).sim\n"
+        "print(sim.fingerprint, sim.loop.callbacks)"
+    )
     found = []
     for hash_seed in ("0", "12345"):
         environment = os.environ | {"PYTHONHASHSEED": hash_seed, "PYTHONPATH": os.getcwd()}

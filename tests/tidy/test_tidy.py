@@ -18,7 +18,7 @@ from tests.helpers.places import ROOT
 
 PACKAGES = ("cluster", "chaos", "loadgen", "canaries", "reports")
 IMPURE = {"time", "random", "asyncio", "socket", "os", "threading", "subprocess", "datetime", "secrets", "uuid"}
-SET_ORDER = {"wait", "as_completed", "TaskGroup"}
+UNSTEADY_ORDER = {"wait", "as_completed", "TaskGroup", "wait_for"}
 MODULE_LINES_MAX = 600
 FUNCTION_LINES_MAX = 70
 FOLDER_MODULES_MAX = 25
@@ -84,10 +84,11 @@ def impure_imports(text: str) -> list[str]:
 
 
 def order_dependent(text: str) -> list[str]:
-    """Uses of what runs in the order of addresses in memory: some of asyncio, and loops over sets made on the spot."""
+    """Uses of what runs in an order that addresses in memory or the release of Python decide: some of asyncio, and
+    loops over sets made on the spot."""
     found = []
     for node in ast.walk(ast.parse(text)):
-        if isinstance(node, ast.Attribute) and node.attr in SET_ORDER and ast.unparse(node.value) == "asyncio":
+        if isinstance(node, ast.Attribute) and node.attr in UNSTEADY_ORDER and ast.unparse(node.value) == "asyncio":
             found.append(f"line {node.lineno}: asyncio.{node.attr}")
         iterated = [node.iter] if isinstance(node, ast.For | ast.comprehension) else []
         for value in iterated:
@@ -101,9 +102,9 @@ def test_the_core_is_pure() -> None:
     assert {str(path): bad for path in sources("cluster/core") if (bad := impure_imports(path.read_text()))} == {}
 
 
-def test_drivers_do_not_depend_on_addresses_in_memory() -> None:
-    found = {str(p): bad for p in sources("cluster/core", "cluster/node") if (bad := order_dependent(p.read_text()))}
-    assert found == {}
+def test_what_is_simulated_runs_in_one_order_everywhere() -> None:
+    simulated = sources("cluster/core", "cluster/node", "cluster/sim", "chaos/explore/companions", "chaos/simulated")
+    assert {str(path): bad for path in simulated if (bad := order_dependent(path.read_text()))} == {}
 
 
 def test_drivers_reach_outside_only_through_their_world() -> None:
@@ -124,6 +125,7 @@ def test_drivers_reach_outside_only_through_their_world() -> None:
         ("import msgspec", impure_imports),
         ("from cluster.node import host", impure_imports),
         ("import asyncio\nasyncio.wait([])", order_dependent),
+        ("import asyncio\nasyncio.wait_for(answer, 1)", order_dependent),
         ("for x in {1, 2}: pass", order_dependent),
         ("y = [x for x in set(z)]", order_dependent),
     ],

@@ -44,7 +44,8 @@ class RouterCalls:
 
         world.spawn(serve(), "request")
         try:
-            status, text = await asyncio.wait_for(answer, ANSWER_S)
+            async with asyncio.timeout(ANSWER_S):
+                status, text = await answer
         except TimeoutError:
             status, text = 0, b"{}"
         self._failures += status != 200

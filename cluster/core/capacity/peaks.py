@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from math import fsum
 
 from cluster.core.capacity.limits import CapacityBudget
 
@@ -30,7 +31,7 @@ class Peak:
     def sample(self, served: CapacityBudget, warm: CapacityBudget, now: float) -> CapacityBudget | None:
         """Take what was served in a second; returns what the table is to be warm for, once that is due."""
         self._lately.append(served)
-        reads, writes, _ = (HEADROOM * sum(each) / SAMPLES for each in zip(*self._lately, strict=True))
+        reads, writes, _ = (HEADROOM * fsum(each) / SAMPLES for each in zip(*self._lately, strict=True))
         self._wanted = CapacityBudget(max(self._wanted.reads, reads), max(self._wanted.writes, writes))
         if self._wanted.share_of(warm) < STEP:
             self._since = None

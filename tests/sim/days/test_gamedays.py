@@ -78,12 +78,12 @@ def test_no_acknowledged_write_is_lost_and_no_read_is_wrong(play: Callable[[SimD
 
 
 def test_the_same_seed_gives_the_same_run() -> None:
-    def fingerprint() -> int:
+    def fingerprint() -> tuple[int, int]:
         db = SimDatabase(5)
         db.rate = 20
         db.sim.run_for(1)
         zone_power_off(db)
-        return db.sim.fingerprint
+        return db.sim.fingerprint, db.sim.loop.callbacks
 
     assert fingerprint() == fingerprint()
 

@@ -56,7 +56,7 @@ SEEDS = (
     PERTURBED
     + """
 from chaos.explore.workers import explore_one
-print([explore_one(seed).fingerprint for seed in (3, 5, 9)])
+print([(it.fingerprint, it.callbacks) for it in map(explore_one, (3, 5, 9))])
 """
 )
 

@@ -227,6 +227,9 @@ def test_the_command(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None
     assert cli.run(["explore", "--seeds", "2", "--start", "3", "--jobs", "1", "--json"]) == 0
     summary = json.loads(capsys.readouterr().out)
     assert (summary["played"], summary["failures"]) == (2, [])
+    for seeds, same in (("2", True), ("1", False)):
+        assert cli.run(["explore", "--seeds", seeds, "--start", "3", "--jobs", "2"]) == 0
+        assert (summary["fingerprint"] in capsys.readouterr().out) == same
     assert cli.run(["explore", "--seeds", "9", "--jobs", "2", "--plant", "ack-before-quorum"]) == 0
     said = capsys.readouterr().err
     assert "again:  blackstart explore --start" in said

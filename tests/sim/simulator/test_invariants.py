@@ -113,4 +113,5 @@ def test_to_be_watched_changes_nothing() -> None:
     def blind(cluster: ExploredCluster) -> None:
         cluster.watch.attach = lambda host: None  # type: ignore[method-assign]
 
-    assert play(scenario, on_begin=blind).fingerprint == watched.fingerprint
+    unwatched = play(scenario, on_begin=blind)
+    assert (unwatched.fingerprint, unwatched.callbacks) == (watched.fingerprint, watched.callbacks)

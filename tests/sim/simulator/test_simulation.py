@@ -337,14 +337,15 @@ def test_a_node_that_exits_runs_no_further_and_can_be_restarted() -> None:
 def test_one_seed_gives_one_history_to_the_bit(seed: int) -> None:
     first, second, other = eventful(seed), eventful(seed), eventful(seed + 100)
     assert first.log_lines() == second.log_lines()
-    assert first.fingerprint == second.fingerprint
+    assert (first.fingerprint, first.loop.callbacks) == (second.fingerprint, second.loop.callbacks)
     assert first.fingerprint != other.fingerprint
 
 
 def test_the_history_does_not_depend_on_hash_seed_addresses_or_the_collector() -> None:
     program = (
         "import gc, sys; ballast = [object() for _ in range(int(sys.argv[1]))]; gc.set_threshold(int(sys.argv[2]))\n"
-        "from tests.sim.simulator.test_simulation import eventful; print(eventful(7).fingerprint)"
+        "from tests.sim.simulator.test_simulation import eventful\n"
+        "sim = eventful(7); print(sim.fingerprint, sim.loop.callbacks)"
     )
     found = []
     for hash_seed, ballast, threshold in (("0", "10", "700"), ("1", "100003", "7"), ("4711", "5", "100000")):
@@ -353,7 +354,8 @@ def test_the_history_does_not_depend_on_hash_seed_addresses_or_the_collector() -
         done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
         found.append(done.stdout)
     assert len({*found}) == 1
-    assert found[0] == f"{eventful(7).fingerprint}\n"
+    here = eventful(7)
+    assert found[0] == f"{here.fingerprint} {here.loop.callbacks}\n"
 
 
 def test_rare_collections_last_as_long_as_asked_even_where_the_run_fails() -> None:

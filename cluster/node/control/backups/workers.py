@@ -6,6 +6,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Coroutine, Iterable
 from dataclasses import dataclass, field
+from math import fsum
 from typing import Any, TypeVar
 
 import msgspec
@@ -62,7 +63,7 @@ class JobProgress:
 
     def shown(self) -> dict[str, Any]:
         shares = [min(share, 1.0) for share in self.shares.values()]
-        return {"Step": self.step, "Percent": int(100 * sum(shares) / max(1, len(shares))), "Problem": self.problem}
+        return {"Step": self.step, "Percent": int(100 * fsum(shares) / max(1, len(shares))), "Problem": self.problem}
 
 
 class Workers:

@@ -28,7 +28,7 @@ import apsw
 
 from cluster.store.digest import Digest, Digester
 from cluster.store.image import BESIDE, POSITION, Image, image_names, remove_image, replace_image, settle
-from cluster.store.page_vfs import ImageDamaged, PageCorrupt, PageVFS
+from cluster.store.page_vfs import ImageDamaged, PageCorrupt, PageVFS, Prove
 from cluster.store.snapshot import TreeView
 from cluster.world import DiskFailed, PageFiles
 
@@ -79,9 +79,12 @@ class Pool:
     An open connection costs some 200 KiB, three descriptors and a few milliseconds to open again.
     """
 
-    def __init__(self, files: PageFiles, *, connections_max: int = CONNECTIONS_MAX) -> None:
+    def __init__(
+        self, files: PageFiles, prove: Prove = lambda: None, *, connections_max: int = CONNECTIONS_MAX
+    ) -> None:
+        """Without ``prove``, a page that cannot be read is always taken for damaged."""
         self.files = files
-        self.vfs = PageVFS(files)
+        self.vfs = PageVFS(files, prove)
         self.clock = 0
         """Calls so far; a replica notes it, so that the least recently used is known."""
         self._connections_max = connections_max

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import threading
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, Protocol, runtime_checkable
@@ -203,13 +204,14 @@ class RealLogDirectory:
         self._path = Path(path)
         self._offload = offload
         self._begin_sync = begin_sync
+        self._proving = threading.Lock()
         with contextlib.suppress(OSError):  # a disk in trouble: whoever is to use it asks for a proof first
             self._prepare()
+            for leftover in self._path.glob("*" + ASIDE_SUFFIX):  # only now: later, one may be in the making
+                leftover.unlink()
 
     def _prepare(self) -> None:
         self._path.mkdir(parents=True, exist_ok=True)
-        for leftover in self._path.glob("*" + ASIDE_SUFFIX):
-            leftover.unlink()
         sync_directory(self._path.parent)
         sync_directory(self._path)
 
@@ -221,6 +223,10 @@ class RealLogDirectory:
         return Space(found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize)
 
     def prove(self) -> Space:
+        with self._proving:  # they share a file
+            return self._prove()
+
+    def _prove(self) -> Space:
         path, written = self._path / PROOF_NAME, os.urandom(PROOF_BYTES)
         try:
             self._prepare()

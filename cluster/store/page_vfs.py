@@ -10,11 +10,13 @@ A virtual file system for ``apsw`` over the ``PageFiles`` of a World. Three kind
 * Nothing else.
 
 A failing page raises :class:`PageCorrupt` through the SQLite call that wanted it; no data of it is returned, ever.
+A page that cannot be read fails only on a disk that works otherwise. Else the disk has failed: it may come back with
+all its pages, which may be the only ones there are.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from struct import Struct
 from typing import Any, ClassVar
@@ -40,6 +42,9 @@ HEADER = (b"SQLite format 3\0" + PAGE_BYTES.to_bytes(2, "big") + bytes((2, 2, RE
 
 _crc = google_crc32c.value
 _extend = google_crc32c.extend
+
+Prove = Callable[[], object]
+"""Raises :class:`DiskFailed` unless the disk works now."""
 
 
 class ImageDamaged(Exception):
@@ -98,10 +103,11 @@ class PageTrouble:
 class _File:
     """What both kinds of file share: no locks (one process, one connection), and failures noted."""
 
-    def __init__(self, name: str, file: PageFile, fault: PageTrouble) -> None:
+    def __init__(self, name: str, file: PageFile, fault: PageTrouble, prove: Prove) -> None:
         self.name = name
         self.file = file
         self.fault = fault
+        self._prove = prove
 
     def xWrite(self, data: bytes, offset: int) -> None:
         raise NotImplementedError
@@ -145,6 +151,16 @@ class _File:
     def _read(self, page: int, offset: int, length: int) -> bytes:
         try:
             return self.file.read(offset, length)
+        except DiskFailed:
+            return self._read_again(page, offset, length)
+
+    def _read_again(self, page: int, offset: int, length: int) -> bytes:
+        try:
+            self._prove()
+        except DiskFailed as error:
+            raise self.fault.note(error) from error
+        try:
+            return self.file.read(offset, length)
         except DiskFailed as error:
             raise self.fault.note(PageCorrupt(page, self.name, str(error))) from error
 
@@ -158,8 +174,8 @@ class _File:
 class MainFile(_File):
     """The database file: whole pages, each with its trailer."""
 
-    def __init__(self, name: str, file: PageFile, fault: PageTrouble) -> None:
-        super().__init__(name, file, fault)
+    def __init__(self, name: str, file: PageFile, fault: PageTrouble, prove: Prove) -> None:
+        super().__init__(name, file, fault, prove)
         self.written: dict[int, bytes] = {}
         """Trailers of pages written since the last checkpoint was verified, by page number."""
 
@@ -194,8 +210,8 @@ class MainFile(_File):
 class WalFile(_File):
     """SQLite's -wal file: frames of a 24-byte header and a page, whose CRCs live in memory."""
 
-    def __init__(self, name: str, file: PageFile, fault: PageTrouble) -> None:
-        super().__init__(name, file, fault)
+    def __init__(self, name: str, file: PageFile, fault: PageTrouble, prove: Prove) -> None:
+        super().__init__(name, file, fault, prove)
         self.checks: dict[int, int] = {}
         """CRC of the page stored at each offset."""
 
@@ -233,10 +249,11 @@ class PageVFS(apsw.VFS):
     _registered: ClassVar[WeakValueDictionary[str, PageVFS]] = WeakValueDictionary()
     """By name, for :func:`close_all`."""
 
-    def __init__(self, files: PageFiles) -> None:
+    def __init__(self, files: PageFiles, prove: Prove) -> None:
         PageVFS._count += 1
         self.vfs_name = f"blackstart-{PageVFS._count}"
         self._files = files
+        self._prove = prove
         self.faults: dict[str, PageTrouble] = {}
         """By main file name, while a connection to it is open."""
         self._opened: dict[str, MainFile | WalFile] = {}
@@ -276,7 +293,7 @@ class PageVFS(apsw.VFS):
             file = self._files.open(filename, create=True)
         except DiskFailed as error:
             raise fault.note(error) from error
-        made = WalFile(filename, file, fault) if is_wal else MainFile(filename, file, fault)
+        made = (WalFile if is_wal else MainFile)(filename, file, fault, self._prove)
         self._opened[filename] = made
         flags[1] = wanted
         return made

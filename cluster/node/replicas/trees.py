@@ -64,7 +64,7 @@ class Trees:
         self._wanted: dict[str, Replica] = {}
         self._wake = asyncio.Event()
         self._checkpointed_at = 0
-        self.pool = Pool(world.pages)
+        self.pool = Pool(world.pages, world.log.prove)
         self.digester: Callable[[int | None], Digester] = Digester
         """Makes what sums up the rows at a barrier."""
 
@@ -218,6 +218,9 @@ class Trees:
 
     def give_up(self, replica: Replica, error: ImageDamaged, by: str) -> None:
         """Say what was found, by whom, and have the B-tree rebuilt."""
+        if replica.closed:  # its B-tree was removed with it, under whoever still worked there
+            replica.damaged = str(error)
+            return
         self.tell_damage(replica.spec.group, error, by)
         self.rebuild(replica, str(error))
 

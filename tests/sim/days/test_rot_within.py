@@ -92,3 +92,14 @@ def test_a_log_that_rots_costs_no_vote_while_its_node_lives() -> None:
     db.sim.run_for(5)
     assert db.sim.count("replica-quarantined") == 0
     assert [(r.name, r.result) for r in db.finish() if r.result != "ok"] == []
+
+
+def test_a_replica_that_is_removed_during_a_checkpoint_is_not_said_to_be_damaged() -> None:
+    db = SimDatabase(1)
+    host = db.leaders()[0].host
+    replica = next(one for one in host.replicas.values() if one.spec.table)
+    removed = host.world.spawn(host.destroy(replica.spec.group, replica.spec.replica), "destroy")
+    db.sim.run_until(removed.done, 5)
+    checkpoint = host.world.spawn(host.trees.checkpoint(replica), "checkpoint")
+    db.sim.run_until(checkpoint.done, 5)
+    assert (db.sim.count("tree-damage"), db.sim.count("rebuild-began")) == (0, 0)

@@ -79,6 +79,16 @@ def test_a_disk_that_cannot_be_read_during_a_rebuild_is_waited_for() -> None:
     assert events["disk-trouble"] >= 1
 
 
+def test_rows_outlive_a_time_in_which_no_disk_of_their_group_can_be_read() -> None:
+    """Seed 5708: each replica took its B-tree for damaged and removed it, with the log trimmed and no peer left."""
+    nodes = ["storage-a1", "storage-b1", "storage-c1"]
+    method = [Action("power-off", 5.0, 0.1, nodes), Action("disk-error", 5.2, 6.0, nodes, {"op": "read"})]
+    outcome = play(Scenario(seed=3, storage=3, rate=40.0, keys=200, small_limits=True, safety_s=12.0, method=method))
+    assert outcome.finding is None, outcome.finding
+    assert outcome.seen["events"]["disk-trouble"] >= len(nodes)
+    assert "tree-damage" not in outcome.seen["events"]
+
+
 def test_rot_stays_on_one_node() -> None:
     outcome = played(rot(3.0, "log", "bit-flip", ""), rot(4.0, "log", "bit-flip", "restart", "storage-a1"))
     assert outcome.seen["faults"] == {"bit-rot": 2}

@@ -164,6 +164,37 @@ def test_scrub_reads_the_disk_and_names_every_corrupt_page() -> None:
     assert [(error.page, error.file) for error in replica.scrub()] == [(3, "g.db"), (9, "g.db")]
 
 
+def unread(disk: MemoryDisk, prove: Callable[[], object]) -> Tree:
+    """An open image, none of whose items is in memory."""
+    Tree.open(Pool(disk.pages), "g").close()
+    return Tree.open(Pool(disk.pages, prove), "g")
+
+
+def test_pages_on_a_disk_that_reads_nothing_are_not_damaged() -> None:
+    disk = whole_disk()
+    replica = unread(disk, disk.prove)
+    disk.fail_reads = True
+    with pytest.raises(DiskFailed):
+        replica.scan()
+    disk.works()
+    assert Tree.open(Pool(disk.pages), "g").scan() == ROWS
+
+
+def test_a_page_that_a_working_disk_cannot_read_is_damaged() -> None:
+    disk = whole_disk()
+    replica = unread(disk, lambda: None)
+    disk.fail_reads = True
+    with pytest.raises(PageCorrupt, match="read failed"):
+        replica.scan()
+
+
+def test_a_page_that_can_be_read_at_the_second_try_is_served() -> None:
+    disk = whole_disk()
+    replica = unread(disk, disk.works)
+    disk.fail_reads = True
+    assert replica.scan() == ROWS
+
+
 @pytest.mark.parametrize("fault", ["lost", "misdirected"])
 def test_a_checkpoint_does_not_believe_a_disk_that_loses_or_misdirects_writes(fault: str) -> None:
     disk = MemoryDisk()

@@ -329,11 +329,14 @@ class Invariants:
             self.fail(DURABLE, f"{view.where} decided slot {slot} of ballot {ballot} with {short}", view)
 
     def _short_of_quorum(self, view: _View, slot: int, ballot: Ballot) -> str:
-        """Which voters have the entry on their disks, where they are no quorum; empty where they are one."""
-        truths = view.group.truths
-        for voters in view.replica.group.config.voter_sets():
-            have = [m for m in voters if m.replica in truths and truths[m.replica].acked.get(ballot, 0) >= slot]
-            spans = len({m.zone for m in have}) > 1 or len({m.zone for m in voters}) == 1
+        """Which voters have the entry on their disks, where they are no quorum; empty where they are one. The second
+        zone may be that of a replica for which one of them stands in."""
+        truths, config = view.group.truths, view.replica.group.config
+        copies = [m for m in config.members() if m.replica in truths and truths[m.replica].acked.get(ballot, 0) >= slot]
+        for voters in config.voter_sets():
+            have = [m for m in voters if m in copies]
+            zones = {m.zone for m in copies if any(m.replica in (one.replica, one.stands_for) for one in voters)}
+            spans = len(zones) > 1 or len({m.zone for m in voters}) == 1
             if len(have) <= len(voters) // 2 or not spans:
                 return f"{_names(have) or 'nobody'} of {_names(voters)} having it on disk"
             if all(m.log_only for m in have):

@@ -57,7 +57,9 @@ Less(l, m) ==
 Voters(c) == UNION Configs[c]
 Majority(Q, c) == \A V \in Configs[c] : 2 * Cardinality(Q \cap V) > Cardinality(V)
 Zones(Q) == {Zone(r) : r \in Q}
-TwoZones(Q, c) == \A V \in Configs[c] : Cardinality(Zones(V)) > 1 => Cardinality(Zones(Q \cap V)) > 1
+(* Log replicas stand in for s3, which then has no vote; its copy counts for its zone. *)
+Counted(V) == IF V \cap LogReplicas = {} THEN V ELSE V \cup {s3}
+TwoZones(Q, c) == \A V \in Configs[c] : Cardinality(Zones(V)) > 1 => Cardinality(Zones(Q \cap Counted(V))) > 1
 OnStorage(Q, c) == \A V \in Configs[c] : Q \cap V \cap Storage # {}
 
 (* --- phase 1 --- *)
@@ -216,6 +218,9 @@ Cycle == << {{s1, s2, s3}}, {{s1, s2, s3}, {s1, s2, l1, l2}}, {{s1, s2, l1, l2}}
 OneAfterAnother == << {2}, {3}, {4}, {5}, {} >>
 
 StandIns == << {{s1, s2, l1, l2}} >>
+
+(* The log replica had room only in the zone of s1; then s3 is back. *)
+Lopsided == << {{s1, s2, l1}}, {{s1, s2, l1}, {s1, s2, s3}}, {{s1, s2, s3}} >>
 
 (* Only one storage replica is left. *)
 OneLeft == << {{s1, l1, l2}} >>

@@ -91,6 +91,11 @@ class Configuration(NamedTuple):
         """The storage replicas in whose places log replicas stand, or are about to."""
         return frozenset(member.stands_for for member in self.voting() + self.learners if member.log_only)
 
+    def stood_in_for(self, voters: tuple[Member, ...]) -> tuple[Member, ...]:
+        """The members in whose places log replicas vote in one of the sets."""
+        places = {member.stands_for for member in voters if member.log_only}
+        return tuple(member for member in self.members() if member.replica in places)
+
     def has_place(self, replica: int) -> bool:
         """Whether a storage replica votes, or somebody votes in its place until it is back."""
         return self.votes(replica) or replica in self.held()

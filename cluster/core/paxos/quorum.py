@@ -4,6 +4,9 @@ A *decision* needs a majority of every active set of voters, spanning two zones 
 burns down must never take the only copies. Where log replicas are a majority it needs a storage replica, too: they let
 go of log, and what only they have would be gone with the next failure. A *promise* or a *lease* needs the majorities
 alone, which intersect all the same.
+
+A storage replica for which a log replica stands in has no vote, but its copy counts for its zone. Otherwise voters of
+which two share a zone could never do without the third, not even to take back the one that has returned.
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ class Quorum:
 
     def __init__(self, config: Configuration) -> None:
         self.config = config
-        self._sets = tuple(_VoterSet(voters) for voters in config.voter_sets())
+        self._sets = tuple(_VoterSet(voters, config.stood_in_for(voters)) for voters in config.voter_sets())
 
     def decided(self, acked: Mapping[int, int]) -> int:
         """The highest slot that a quorum has, where ``acked`` gives each replica's last slot (absent: 0)."""
@@ -38,15 +41,17 @@ class Quorum:
 class _VoterSet:
     __slots__ = ("_ids", "_majority", "_storage", "_zones")
 
-    def __init__(self, voters: tuple[Member, ...]) -> None:
+    def __init__(self, voters: tuple[Member, ...], stood_in_for: tuple[Member, ...]) -> None:
         self._ids = tuple(member.replica for member in voters)
         self._majority = len(voters) // 2 + 1
         zones: dict[str, list[int]] = {}
         for member in voters:
             zones.setdefault(member.zone, []).append(member.replica)
         # Where no zone holds a majority, each majority spans two zones by itself.
-        can_stand_alone = any(len(ids) >= self._majority for ids in zones.values())
-        self._zones = tuple(map(tuple, zones.values())) if len(zones) > 1 and can_stand_alone else ()
+        crowded = len(zones) > 1 and any(len(ids) >= self._majority for ids in zones.values())
+        for member in stood_in_for:
+            zones.setdefault(member.zone, []).append(member.replica)
+        self._zones = tuple(map(tuple, zones.values())) if crowded else ()
         storage = tuple(member.replica for member in voters if not member.log_only)
         self._storage = storage if len(voters) - len(storage) >= self._majority else ()
 

@@ -9,23 +9,29 @@ from cluster.core.paxos.configuration import Configuration, Member, log_replica_
 from cluster.core.paxos.quorum import Quorum
 
 IDS = (1, 2, 3, 4, *(log_replica_id(9, n) for n in (5, 6, 7)))
-anybody = st.sampled_from((*IDS, 8))
+anybody = st.sampled_from((*IDS, 8, 9))
 members = st.dictionaries(st.sampled_from(IDS), st.sampled_from("abc"), min_size=1).map(
     lambda zones: tuple(Member(i, f"n{i}", zone, zone) for i, zone in zones.items())
 )
-configs = st.tuples(members, st.one_of(st.just(()), members)).map(lambda pair: Configuration(pair[0], pair[1]))
+learners = st.dictionaries(st.sampled_from((8, 9)), st.sampled_from("abc")).map(
+    lambda zones: tuple(Member(i, f"n{i}", zone, zone) for i, zone in zones.items())
+)
+configs = st.builds(Configuration, members, st.one_of(st.just(()), members), learners)
 
 
 def decided_by_hand(config: Configuration, acked: dict[int, int]) -> int:
     """The highest slot for which, in every set, more than half have it, two zones where there are two, and a storage
-    replica unless there is none."""
+    replica unless there is none. Of the learners, 9 counts for its zone where somebody stands in for it."""
 
     def has(slot: int) -> bool:
         for voters in config.voter_sets():
             holders = [m for m in voters if acked.get(m.replica, 0) >= slot]
             if 2 * len(holders) <= len(voters):
                 return False
-            if len({m.zone for m in voters}) > 1 and len({m.zone for m in holders}) < 2:
+            zones = {m.zone for m in holders}
+            if any(m.log_only for m in voters) and acked.get(9, 0) >= slot:
+                zones |= {m.zone for m in config.learners if m.replica == 9}
+            if len({m.zone for m in voters}) > 1 and len(zones) < 2:
                 return False
             if any(not m.log_only for m in voters) and all(m.log_only for m in holders):
                 return False

@@ -125,6 +125,18 @@ def test_of_four_voters_any_one_may_fail() -> None:
     assert not quorum.won({1, LA.replica})
 
 
+def test_who_comes_back_is_the_second_zone_of_voters_that_share_one() -> None:
+    """Seed 6473: zone c lost its disk, and the group never decided anything again, with two storage replicas well."""
+    config = carried_out(carried_out(GROUP, AddLearner(LA)), ChangeVoters(add=(LA.replica,), demote=(B.replica,)))
+    zone_a = {A.replica: 5, LA.replica: 5}
+    assert Quorum(config).decided(zone_a) == 0
+    assert Quorum(config).decided({A.replica: 5, B.replica: 5}) == 0, "it has no vote"
+    assert Quorum(config).decided({**zone_a, B.replica: 4}) == 4
+    relief = next_change(config, {*zone_a, B.replica}, {B.replica}, ())
+    assert Quorum(successor(config, relief)).decided({**zone_a, B.replica: 5}) == 5
+    assert set(carried_out(config, relief).voters) == {A, B, C}
+
+
 def test_log_replicas_alone_decide_nothing() -> None:
     quorum = Quorum(Configuration((A, LA, LC)))
     logs = {LA.replica: 9, LC.replica: 9}

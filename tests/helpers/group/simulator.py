@@ -129,7 +129,8 @@ class Checker:
 def short_of_quorum(config: Configuration, have: set[int]) -> str:
     """Why replicas that have an entry on their disks do not decide it; empty where they do."""
     for voters in config.voter_sets():
-        zones = {m.zone for m in voters if m.replica in have}
+        counted = have & {replica for m in voters for replica in (m.replica, m.stands_for)}
+        zones = {m.zone for m in config.members() if m.replica in counted}
         if sum(m.replica in have for m in voters) <= len(voters) // 2:
             return f"with {sorted(have)} of {voters}"
         if len({m.zone for m in voters}) > 1 and len(zones) < 2:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from cluster.core.archive import Cutter
 from cluster.core.paxos.messages import Entry
 from cluster.node.process import Node
-from cluster.node.replicas.archiver import ArchiveLane, Archiver, Segment
+from cluster.node.replicas.archiving.archiver import Archiver
+from cluster.node.replicas.archiving.lane import ArchiveLane, Segment
 from cluster.node.replicas.replica import Replica
 
 STUCK_S = 0.4

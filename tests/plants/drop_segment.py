@@ -8,7 +8,8 @@ from cluster.core.archive import Manifest
 from cluster.core.paxos.messages import DATA
 from cluster.node.process import Node
 from cluster.node.replicas import payload
-from cluster.node.replicas.archiver import ArchiveLane, Archiver
+from cluster.node.replicas.archiving.archiver import Archiver
+from cluster.node.replicas.archiving.lane import ArchiveLane
 
 
 def install(node: Node) -> None:

@@ -143,7 +143,7 @@ def test_whoever_has_the_log_after_all_goes_on_from_the_image_that_a_leader_bega
             node = db.nodes[leader_of(db, group)]
             archiver = node.role.archiver  # type: ignore[attr-defined]
             lane = archiver._lanes[group]
-            begun = node.world.spawn(archiver._restart(lane, lane.tip), "restart")
+            begun = node.world.spawn(archiver.holes.restart(lane, lane.tip), "restart")
             db.sim.run_until(begun.done, 5)
         assert len(events(db, "archive-restarted")) == len(groups)
         run_some(db, 14)  # the others compare what follows

@@ -10,7 +10,7 @@ from chaos.explore.database import TABLE
 from chaos.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
 from chaos.simulated.scrub import SimCalls, SimReader
 from cluster.node.config import ScrubConfig
-from cluster.node.replicas.archiver import LACKING_MAX_S
+from cluster.node.replicas.archiving.holes import LACKING_MAX_S, Holes
 from cluster.node.replicas.replica import Replica
 from cluster.sim.deploy import peers
 from reports.rundir import ScrubGroup
@@ -106,13 +106,24 @@ def let_go(replicas: list[Replica]) -> None:
         assert replica.group.first_slot > 1
 
 
-def test_a_child_that_lacks_log_like_its_parent_is_not_as_patient_once_more() -> None:
+def test_log_that_every_replica_lacks_is_not_waited_for() -> None:
+    """Seeds 5350 and 6724: restores hung for a wait in the parent and another in each child."""
+    db, names = split_while_the_archive_is_away(5)
+    let_go(db.by_group()[names["left"]])
+    db.power_on(["archive"])
+    db.until(lambda: db.sim.count("archive-restarted") == 2, LACKING_MAX_S / 2)
+
+
+def test_a_child_that_lacks_log_like_its_parent_is_not_as_patient_once_more(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Among replicas of a release that does not say what it lacks."""
+    monkeypatch.setattr(Holes, "_on_lacks", lambda self, sender, params, responder: responder.refuse("no-method"))
     db, names = split_while_the_archive_is_away(5)
     let_go(db.by_group()[names["left"]])
     db.power_on(["archive"])
     db.until(lambda: db.sim.count("archive-restarted") == 2, 60)
     parent, child = [event for event in db.sim.events if event["event"] == "archive-restarted"]
     assert (parent["group"], child["group"]) == (names["group"], names["left"])
+    assert parent["t"] > LACKING_MAX_S
     assert child["t"] - parent["t"] < LACKING_MAX_S / 2
 
 

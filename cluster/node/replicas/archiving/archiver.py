@@ -6,8 +6,7 @@ while. Whoever finds a segment there already compares it with its own log: every
 
 While the store is away, log goes to the node's :mod:`~cluster.node.spool`. Once that is full, it is kept in memory up
 to a stated limit (``hold_bytes`` of the node, shared by its replicas). All of it is archived when the store returns.
-Beyond the limit it is let go of, and the archive has a hole, which is not papered over: the chain goes on with an image
-of the group's rows whose manifest names the positions that are missing.
+Beyond the limit it is let go of, and the archive has a hole (:mod:`cluster.node.replicas.archiving.holes`).
 
 Nothing here is on the way of a write: the agent looks at the log once a second, in memory.
 """
@@ -19,21 +18,20 @@ import contextlib
 from typing import TYPE_CHECKING, Any
 
 from cluster.core import archive
-from cluster.core.archive import ChainOwner, Cutter, Damaged, Manifest, Tip
+from cluster.core.archive import ChainOwner, Damaged, Manifest
 from cluster.core.formats import SPOOL
-from cluster.core.paxos.configuration import Member
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.side import is_side
 from cluster.core.splits import lineage
 from cluster.node.pace import next_turn
 from cluster.node.replicas import payload
+from cluster.node.replicas.archiving.holes import Holes
+from cluster.node.replicas.archiving.lane import ArchiveLane, Segment, find_tip
 from cluster.node.replicas.missing_log import MissingLogReader
 from cluster.node.replicas.reference import place_of, read_manifests
 from cluster.node.rpc import RpcError
 from cluster.node.spool import Spool
-from cluster.store.page_vfs import ImageDamaged
-from cluster.store.snapshot import SnapshotExpired
 from cluster.world import ObjectFailed, ObjectStore
 
 if TYPE_CHECKING:
@@ -47,74 +45,9 @@ AWAY_RETRY_S = 2.0
 PATIENCE_S = 6.0
 PATIENCE_STEP_S = 3.0
 """How long followers leave a whole segment to the leader; the next follower waits longer by the step."""
-LACKING_LOOK_S = 3.0
-LACKING_MAX_S = 20.0
-"""How long a leader that lacks the next segment's log waits for another replica to upload it, with the store there."""
-AFTER_PARENT_S = 6.0
-"""How much of that wait is left at least when a child's parent is archived: before, nobody may upload."""
 DISAGREE_RETRY_S = 30.0
 ENTRIES_PER_LOOK = 4096
 SEGMENTS_PER_STEP = 4
-IMAGE_ROWS = 512
-
-
-class Segment:
-    """A whole segment of a replica's own log, not yet known to be archived."""
-
-    __slots__ = ("begun_ms", "content", "ended_ms", "first", "last", "since")
-
-    def __init__(self, entries: list[Entry], begun_ms: int, ended_ms: int, now: float) -> None:
-        self.first, self.last = entries[0].slot, entries[-1].slot
-        self.begun_ms, self.ended_ms = begun_ms, ended_ms
-        self.content = archive.content_of(entries)
-        """Summed up when it was decided; what is uploaded, maybe much later, must still be that."""
-        self.since = now
-
-
-class ArchiveLane:
-    """What one replica's agent knows: where the archive ends, and how far its own log was cut."""
-
-    __slots__ = (
-        *("cutter", "ended_ms", "lacking_since", "leads", "limit_told", "looked_at", "not_before", "place", "replica"),
-        *("open_since", "spooled", "stands_in_for", "tip", "whole"),
-    )
-
-    def __init__(self, replica: Replica, place: ChainOwner, span_ms: int) -> None:
-        self.replica = replica
-        self.place = place
-        self.tip: Tip | None = None
-        self.cutter = Cutter(1, span_ms)
-        self.ended_ms = 0
-        self.whole: Segment | None = None
-        self.spooled: list[Entry] = []
-        """Where the next segment begins in the spool: its entries, and some more."""
-        self.open_since: float | None = None
-        """When the segment that is being cut was first seen with a write in it."""
-        self.not_before = 0.0
-        self.lacking_since: float | None = None
-        self.leads = False
-        """Whether its replica led when it last looked for a segment: only leaders begin a chain anew."""
-        self.stands_in_for: Member | None = None
-        """The leader that left the last segment to this follower. It may lack the log of the next ones, too."""
-        self.looked_at = 0.0
-        self.limit_told = -1
-        """The end of the archive at which it was last said that log beyond it had to go."""
-
-    def at_rest(self, replica: Replica) -> bool:
-        """Whether nothing in the replica's log was not looked at, and no segment waits for its end."""
-        cutter = self.cutter
-        known = self.replica is replica and self.tip is not None and self.whole is None and not cutter.begun_ms
-        return known and replica.applied < cutter.next and replica.group.first_slot <= cutter.first
-
-    def move(self, tip: Tip) -> None:
-        """The archive ends at ``tip``: the next segment begins behind it."""
-        self.tip = tip
-        self.cutter = Cutter(tip.last + 1, self.cutter.span_ms)
-        self.ended_ms = 0
-        self.whole = None
-        self.spooled = []
-        self.open_since = None
-        self.lacking_since = None
 
 
 class Archiver:
@@ -133,6 +66,7 @@ class Archiver:
         self._wake = asyncio.Event()
         self.spool = Spool(host.world, config.spool_share)
         self._spooling: dict[str, None] = {}
+        self.holes = Holes(host, store, self._lanes)
         MissingLogReader(host, store)
         host.trees.trim = self.trim
         host.archived = self._archived
@@ -239,12 +173,12 @@ class Archiver:
         if now < lane.not_before:
             return
         if lane.tip is None:
-            lane.move(await self._find_tip(lane.place))
+            lane.move(await find_tip(self._store, lane.place))
         # A child is patient while it waits for its parent, or each generation would add its wait to the one before.
         early = await self._awaits_parent(lane)
         for _ in range(SEGMENTS_PER_STEP):
             if not await self._at_hand(lane):
-                await self._lacking(lane, early)
+                await self.holes.lacking(lane, early)
                 return
             segment = self._cut(lane)
             if segment is None:
@@ -260,7 +194,7 @@ class Archiver:
         birth = lane.replica.birth
         if birth is None or lane.tip != archive.ORIGIN:
             return False
-        return (await self._find_tip(lineage.place_of(lane.place, birth.parent))).last < birth.slot
+        return (await find_tip(self._store, lineage.place_of(lane.place, birth.parent))).last < birth.slot
 
     async def _at_hand(self, lane: ArchiveLane) -> bool:
         """Whether the next segment begins in the replica's log, or could be fetched from the spool."""
@@ -506,18 +440,6 @@ class Archiver:
 
     # --- the chain's end ---
 
-    async def _find_tip(self, place: ChainOwner) -> Tip:
-        """Where the archive of a group ends, by its last readable manifest."""
-        names = [name for name in await self._store.list(place.prefix) if name.endswith(".manifest")]
-        for name in sorted(names, key=archive.first_of, reverse=True):
-            data = await self._store.get(name)
-            if data is not None:
-                try:
-                    return archive.tip_after(archive.decode_manifest(data))
-                except Damaged:
-                    continue  # found again, and mended, by whoever comes to its position
-        return archive.ORIGIN
-
     async def _overtaken(self, lane: ArchiveLane) -> bool:
         """Whether an image begins the chain anew where this lane ends, or beyond: then it goes on from there."""
         tip = lane.tip
@@ -536,57 +458,3 @@ class Archiver:
                     lane.move(anew)
                 return anew != tip
         return False
-
-    async def _lacking(self, lane: ArchiveLane, early: bool) -> None:
-        """The log that comes next is not here: this replica was made of a snapshot, or had to let go of it."""
-        now = self._world.now()
-        if lane.lacking_since is None:
-            lane.lacking_since = now
-        if early:
-            lane.lacking_since = max(lane.lacking_since, now - LACKING_MAX_S + AFTER_PARENT_S)
-            return
-        if now - lane.looked_at < LACKING_LOOK_S:
-            return
-        lane.looked_at = now
-        tip, since = await self._find_tip(lane.place), lane.lacking_since
-        if tip != lane.tip:
-            lane.move(tip)
-        elif lane.replica.leading and now - since >= LACKING_MAX_S and not lane.replica.damaged:
-            await self._restart(lane, tip)
-
-    async def _restart(self, lane: ArchiveLane, tip: Tip) -> None:
-        """Nobody has the log that comes next: go on with an image of the rows, and say what is missing."""
-        world, replica, place = self._world, lane.replica, lane.place
-        replica.seal()
-        sealed_ms = replica.time.now_ms()
-        await self._host.flush(replica)
-        async with replica.tree_lock:
-            view = await self._host.trees.view(replica)
-        if view is None:
-            return  # it is being rebuilt
-        parts: list[archive.ManifestPart] = []
-        rows, count = b"", 0
-        try:
-            while page := await world.offload(view.read, IMAGE_ROWS):
-                count += len(page)
-                rows += archive.encode_rows(page)
-                if len(rows) >= archive.IMAGE_PART_BYTES:
-                    parts.append(await self._put_part(place, view.position, len(parts), rows))
-                    rows = b""
-            if rows:
-                parts.append(await self._put_part(place, view.position, len(parts), rows))
-        except (ImageDamaged, SnapshotExpired):
-            return  # tried again at the next look
-        finally:
-            view.close()
-        if await self._find_tip(place) != tip:
-            return  # somebody had the log after all
-        manifest = archive.image_manifest(place, tip, view.position, count, parts, sealed_ms)
-        await self._store.put(archive.manifest_name(place, view.position), archive.encode_manifest(manifest))
-        world.event("archive-restarted", group=place.group, hole=[tip.last + 1, view.position], rows=count)
-        lane.move(archive.tip_after(manifest))
-
-    async def _put_part(self, place: ChainOwner, slot: int, number: int, data: bytes) -> archive.ManifestPart:
-        part = archive.image_part(number, data)
-        await self._store.put(archive.object_name(place, slot, part.suffix), data)
-        return part

@@ -1,0 +1,86 @@
+"""How far one replica's log is archived."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from cluster.core import archive
+from cluster.core.archive import ChainOwner, Cutter, Damaged, Tip
+from cluster.core.paxos.configuration import Member
+from cluster.core.paxos.messages import Entry
+from cluster.world import ObjectStore
+
+if TYPE_CHECKING:
+    from cluster.node.replicas.replica import Replica
+
+
+class Segment:
+    """A whole segment of a replica's own log, not yet known to be archived."""
+
+    __slots__ = ("begun_ms", "content", "ended_ms", "first", "last", "since")
+
+    def __init__(self, entries: list[Entry], begun_ms: int, ended_ms: int, now: float) -> None:
+        self.first, self.last = entries[0].slot, entries[-1].slot
+        self.begun_ms, self.ended_ms = begun_ms, ended_ms
+        self.content = archive.content_of(entries)
+        """Summed up when it was decided; what is uploaded, maybe much later, must still be that."""
+        self.since = now
+
+
+class ArchiveLane:
+    """What one replica's agent knows: where the archive ends, and how far its own log was cut."""
+
+    __slots__ = (
+        *("cutter", "ended_ms", "lacking_since", "leads", "limit_told", "looked_at", "not_before", "place", "replica"),
+        *("open_since", "spooled", "stands_in_for", "tip", "whole"),
+    )
+
+    def __init__(self, replica: Replica, place: ChainOwner, span_ms: int) -> None:
+        self.replica = replica
+        self.place = place
+        self.tip: Tip | None = None
+        self.cutter = Cutter(1, span_ms)
+        self.ended_ms = 0
+        self.whole: Segment | None = None
+        self.spooled: list[Entry] = []
+        """Where the next segment begins in the spool: its entries, and some more."""
+        self.open_since: float | None = None
+        """When the segment that is being cut was first seen with a write in it."""
+        self.not_before = 0.0
+        self.lacking_since: float | None = None
+        self.leads = False
+        """Whether its replica led when it last looked for a segment: only leaders begin a chain anew."""
+        self.stands_in_for: Member | None = None
+        """The leader that left the last segment to this follower. It may lack the log of the next ones, too."""
+        self.looked_at = 0.0
+        self.limit_told = -1
+        """The end of the archive at which it was last said that log beyond it had to go."""
+
+    def at_rest(self, replica: Replica) -> bool:
+        """Whether nothing in the replica's log was not looked at, and no segment waits for its end."""
+        cutter = self.cutter
+        known = self.replica is replica and self.tip is not None and self.whole is None and not cutter.begun_ms
+        return known and replica.applied < cutter.next and replica.group.first_slot <= cutter.first
+
+    def move(self, tip: Tip) -> None:
+        """The archive ends at ``tip``: the next segment begins behind it."""
+        self.tip = tip
+        self.cutter = Cutter(tip.last + 1, self.cutter.span_ms)
+        self.ended_ms = 0
+        self.whole = None
+        self.spooled = []
+        self.open_since = None
+        self.lacking_since = None
+
+
+async def find_tip(store: ObjectStore, place: ChainOwner) -> Tip:
+    """Where the archive of a group ends, by its last readable manifest."""
+    names = [name for name in await store.list(place.prefix) if name.endswith(".manifest")]
+    for name in sorted(names, key=archive.first_of, reverse=True):
+        data = await store.get(name)
+        if data is not None:
+            try:
+                return archive.tip_after(archive.decode_manifest(data))
+            except Damaged:
+                continue  # found again, and mended, by whoever comes to its position
+    return archive.ORIGIN

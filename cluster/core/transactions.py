@@ -226,6 +226,12 @@ def record_item(row: bytes) -> bytes:
     return row[_PENDING.size + _PENDING.unpack_from(row)[2] :]
 
 
+def is_homeless(key: bytes, row: bytes) -> bool:
+    """Whether what is held under ``key`` is a record that names no item. Both children of a split would inherit it, and
+    only one be told to let go of it."""
+    return key.startswith(SIDE) and not record_item(row)
+
+
 def bar(current: Sequence[bytes | None], held: Sequence[Pending | None], stamp: int) -> int | None:
     """Which item to stamp so that a transaction of that timestamp is never carried out whole; -1: it is too late for it
     already; None: all its items are in others' hands, and nobody can say yet.

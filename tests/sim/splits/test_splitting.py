@@ -8,7 +8,7 @@ from chaos.explore.database import TABLE
 from cluster.core.formats import SPLITS
 from cluster.core.paxos.messages import DATA
 from cluster.core.side import TXN
-from cluster.core.transactions import Pending, pack_pending
+from cluster.core.transactions import Pending, pack_pending, record, record_key
 from cluster.node.control.repair import GIVEN_UP_AFTER_S
 from cluster.node.replicas import payload
 from cluster.node.rpc import RpcError
@@ -190,3 +190,22 @@ def test_replicas_of_planned_children_that_are_not_made_yet_are_not_taken_for_lo
     assert catalog(db).groups == planned
     rpc._methods["create-replica"] = create
     db.sim.run_until(lambda: db.sim.count("partition-split") == 1, 5)
+
+
+@pytest.mark.parametrize(("age_s", "waits"), [(1, True), (3600, False)])
+def test_the_record_of_a_transaction_from_before_splits_is_let_go_of_first(age_s: int, waits: bool) -> None:
+    """Seed 7682: both children inherited it, and one kept it for ever."""
+    db = SimDatabase(1, partitions=1)
+    [leader] = db.leaders()
+
+    def hold(row: bytes | None) -> None:
+        leader.proposer.hold(record_key("t1"), row)
+        leader.host.touch(leader)
+
+    hold(pack_pending(record("t1", (leader.time.now_ms() - 1000 * age_s) * 1000)))
+    plan(db)
+    db.sim.run_for(3)
+    assert db.sim.count("partition-split") == (not waits)
+    if waits:
+        hold(None)
+        db.sim.run_until(lambda: db.sim.count("partition-split") == 1, 5)

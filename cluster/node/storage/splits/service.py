@@ -22,6 +22,7 @@ from cluster.core import formats
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.side import CLOCK
 from cluster.core.splits.lineage import BIRTH, FENCE, SPLIT, Split, SplitProgress
+from cluster.core.transactions import is_homeless, unpack_pending
 from cluster.node.replicas import payload
 from cluster.node.replicas.answers import not_leader, replica_of
 from cluster.node.replicas.hand_over import HELD_S, NOT_READY, SETTLED_WITHIN_S
@@ -42,6 +43,14 @@ SPARE_SHARE = 0.1
 """Of a disk: what must stay free beside the copies."""
 SMALL_COPY_S = 0.1
 """A copy that is done by then spares the control plane another turn."""
+HOMELESS_WAIT_MS = 600_000
+"""A transaction's record that is older was left behind for good, and must not keep its group from being split."""
+
+
+def _awaits_ledger(parent: Replica) -> bool:
+    """Whether it has the record of a transaction that cannot go with an item, and will be gone soon."""
+    since_us = (parent.time.now_ms() - HOMELESS_WAIT_MS) * 1000
+    return any(is_homeless(*held) and unpack_pending(held[1]).stamp > since_us for held in parent.proposer.held.items())
 
 
 class SplitService:
@@ -120,6 +129,8 @@ class SplitService:
         config = parent.group.config
         if config.joint or config.learners or config.held():
             raise RpcError(NOT_READY, f"the members of {plan.parent.group} are changing")
+        if _awaits_ledger(parent):
+            raise RpcError(NOT_READY, f"{plan.parent.group} has a transaction from before the activation to finish")
         began = self._world.now()
         parent.dormant = parent.yielding = True
         timer = self._world.call_at(began + SETTLED_WITHIN_S + HELD_S, parent.take_again)

@@ -34,6 +34,8 @@ def unfinished(cluster: ExploredCluster) -> str:
     """What is not finished yet, in words; empty once all is quiet. Lets time pass to look, and raises RpcError where
     somebody does not answer."""
     scenario = cluster.scenario
+    if scenario.drains:
+        _end_drains(cluster)
     return (
         (_transaction(cluster) if scenario.transactions else "")
         or (_restores(cluster) if scenario.backups else "")
@@ -134,14 +136,19 @@ def _plain_rows(cluster: ExploredCluster) -> str:
     return ""
 
 
+def _end_drains(cluster: ExploredCluster) -> None:
+    """Whoever was to take a node back may have met nobody who acts. It is done before anything is waited for, or the
+    time for its replicas' return would begin late."""
+    admin = cluster.acting()
+    if admin is not None and admin.catalog is not None and (drained := admin.catalog.drained):
+        cluster.sim.call(admin.config.name, "drain", {"nodes": drained, "undo": True}, CALL_S)
+
+
 def _drained(cluster: ExploredCluster) -> str:
-    """A node that is still drained, or waits for its share of replicas. Whoever was to take it back may have met
-    nobody who acts, so it is done here."""
+    """A node that is still drained, or waits for its share of replicas."""
     admin = cluster.acting()
     if admin is None or admin.catalog is None:
         return "nobody acts as the control plane"
-    if drained := admin.catalog.drained:
-        cluster.sim.call(admin.config.name, "drain", {"nodes": drained, "undo": True}, CALL_S)
     slow = admin.slowness.disks(admin.world.now())  # these get none for an hour
     waiting = [node for node in admin.catalog.drains if node not in slow]
     return f"{', '.join(waiting)} has not got its replicas back" if waiting else ""

@@ -75,7 +75,7 @@ class Expiring:
         status, answer = await client.carry_out("PutItem", body)
         *before, newest = self.written[name]
         if status == 200 and write is newest and "Attributes" not in msgspec.json.decode(answer) and not self._missed:
-            wrong = misjudged(before, None)
+            wrong = misjudged(before, None, write.sent_s)
             self._missed = wrong and f"{name} {wrong}, as write {write.number} was told"
         write.outcome = "ok" if status == 200 else "unknown" if status == 500 else "refused"
         if status == 200:
@@ -110,10 +110,11 @@ class Expiring:
         return next(bad, "")
 
 
-def misjudged(writes: list[ExpiringWrite], there: int | None) -> str:
+def misjudged(writes: list[ExpiringWrite], there: int | None, asked_s: float = math.inf) -> str:
     """What is wrong with an item of which write number ``there`` is read, or nothing; empty: it is as it should be. A
-    write without an answer may have been carried out at any later time, and a slow one after its successor."""
-    last = next((write for write in reversed(writes) if write.outcome == "ok"), None)
+    write without an answer may have been carried out at any later time, and a slow one after its successor. One
+    that was acknowledged after ``asked_s``, when the look was asked for, may have come after that look."""
+    last = next((one for one in reversed(writes) if one.outcome == "ok" and one.acknowledged_s <= asked_s), None)
     since_s = last.sent_s if last is not None else 0.0
     possible = [write for write in writes if write.outcome != "refused" and write.acknowledged_s >= since_s]
     if there is None:

@@ -297,6 +297,12 @@ def test_a_write_that_was_acknowledged_after_the_next_one_was_sent_may_be_the_la
     assert "overwritten" in misjudged([ExpiringWrite(0, 0.0, False, "ok", 3.9), later], 0)
 
 
+def test_a_write_need_not_meet_what_one_under_way_beside_it_leaves() -> None:
+    """Seed 10011: the slow one was carried out second, and acknowledged first."""
+    assert not misjudged([ExpiringWrite(0, 0.0, False, "ok", 4.2)], None, asked_s=4.0)
+    assert "is gone" in misjudged([ExpiringWrite(0, 0.0, False, "ok", 3.9)], None, asked_s=4.0)
+
+
 def test_a_saved_scenario_with_every_feature_is_judged_by_every_check(tmp_path: Path) -> None:
     wide = msgspec.structs.replace(
         TRANSACTIONS, indexed=True, archive=True, pairs=0.2, ops=TRANSACTIONS.ops | {"put": 1.0}

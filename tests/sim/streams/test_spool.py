@@ -7,10 +7,11 @@ from typing import Any
 import msgspec
 import pytest
 
+from cluster.node.replicas.archiving.lane import ArchiveLane
 from cluster.store.memory import DISK_BYTES
 from loadgen.streams.consumer import CallRefused
 from tests.sim.streams.test_streams import QUICK, Streamed
-from tests.sim.test_archiving import agree
+from tests.sim.test_archiving import agree, place_of
 
 pytestmark = pytest.mark.long
 
@@ -60,6 +61,29 @@ def test_beyond_its_share_there_is_a_hole() -> None:
     db.sim.run_until(lambda: db.sim.count("archive-restarted") > 0, 60)
     with pytest.raises(CallRefused, match="were lost"):
         db.everything()
+
+
+def test_log_that_is_spooled_while_the_spool_is_read_is_not_missing(monkeypatch: pytest.MonkeyPatch) -> None:
+    db = outage(0.5)
+    (leader,) = db.leaders()
+    archiver, group = db.nodes[leader.host.name].role.archiver, leader.group
+    lane = ArchiveLane(leader, place_of(db, group.name), span_ms=60_000)
+    lane.move(archiver._lanes[group.name].tip)
+    lane.cutter.next = leader.applied  # the segment reaches into the log
+    read, in_log = archiver.spool.read, group.decided(archiver.spool.last(group.name) + 1, leader.applied - 1)
+    assert in_log
+
+    async def overtaken(*arguments: Any) -> Any:
+        monkeypatch.undo()
+        found = await read(*arguments)
+        await archiver.spool.keep(group.name, in_log)
+        group.trim(in_log[-1].slot)
+        return found
+
+    monkeypatch.setattr(archiver.spool, "read", overtaken)
+    asked = leader.host.world.spawn(archiver._at_hand(lane), "at-hand")
+    db.sim.run_until(asked.done, 5)
+    assert asked.result()
 
 
 def test_it_gives_way_on_a_disk_that_fills_up() -> None:

@@ -180,6 +180,7 @@ class Archiver:
             if not await self._at_hand(lane):
                 await self.holes.lacking(lane, early)
                 return
+            lane.lacking_since = None
             segment = self._cut(lane)
             if segment is None:
                 lane.spooled = []
@@ -201,7 +202,10 @@ class Archiver:
         replica = lane.replica
         if lane.spooled or lane.cutter.first >= replica.group.first_slot:
             return True
+        first_slot = replica.group.first_slot
         entries = await self.spool.read(replica.spec.group, lane.cutter.first, archive.SEGMENT_BYTES)
+        if replica.group.first_slot != first_slot:
+            return await self._at_hand(lane)  # more went to the spool meanwhile
         if not entries:
             return False
         after = entries[-1].slot + 1

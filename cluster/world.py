@@ -98,7 +98,7 @@ class LogDirectory(Protocol):
         ...
 
     def read_small(self, name: str) -> bytes | None:
-        """The file's bytes, or None where it does not exist."""
+        """The file's bytes, or None where it does not exist. Raises :class:`DiskFailed` on a failing disk."""
         ...
 
 

@@ -98,8 +98,11 @@ class _RealFile:
 class RealLogFile(_RealFile):
     """An append-only file. Its ``fdatasync`` is begun by ``begin_sync`` where that is given, else run in a thread."""
 
-    def __init__(self, path: Path, fd: int, size: int, offload: Offload, begin_sync: BeginSync | None = None) -> None:
+    def __init__(
+        self, path: Path, fd: int, size: int, offload: Offload, begin_sync: BeginSync | None, prove: Callable[[], Space]
+    ) -> None:
         super().__init__(path, fd)
+        self._prove = prove
         self.name = path.name
         self._size = size
         self._ahead = 0
@@ -147,12 +150,14 @@ class RealLogFile(_RealFile):
         self._check()
 
     def read(self, offset: int, length: int) -> bytes:
-        """Bytes of the file; blocks the disk refuses to read come back as zeros, which no checksum of ours accepts."""
+        """Bytes of the file; blocks the disk refuses to read come back as zeros, which no checksum of ours accepts.
+        Raises :class:`DiskFailed` where it refuses everything: votes are not given up for that."""
         if self._ahead:
             length = min(length, self._size - offset)
         try:
             return _read_range(self._fd, offset, length)
         except OSError:
+            self._prove()
             end = min(offset + length, os.fstat(self._fd).st_size)
             return b"".join(
                 _read_or_zeros(self._fd, at, min(READ_BLOCK_BYTES, end - at))
@@ -256,12 +261,12 @@ class RealLogDirectory:
             sync_directory(self._path)
         except OSError as error:
             raise DiskFailed(f"{path}: cannot be created: {error.strerror or error}") from error
-        return RealLogFile(path, fd, 0, self._offload, self._begin_sync)
+        return RealLogFile(path, fd, 0, self._offload, self._begin_sync, self.prove)
 
     def open(self, name: str) -> LogFile:
         path = self._path / name
         fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)
-        return RealLogFile(path, fd, os.fstat(fd).st_size, self._offload, self._begin_sync)
+        return RealLogFile(path, fd, os.fstat(fd).st_size, self._offload, self._begin_sync, self.prove)
 
     def remove(self, name: str) -> None:
         remove_file(self._path / name)
@@ -282,13 +287,17 @@ class RealLogDirectory:
             raise DiskFailed(f"{path}: cannot be written: {error.strerror or error}") from error
 
     def read_small(self, name: str) -> bytes | None:
+        path = self._path / name
         try:
-            return (self._path / name).read_bytes()
+            return path.read_bytes()
         except FileNotFoundError:
             return None
         except OSError:
-            # Present but unreadable: the caller's checksum refuses it, as it must.
-            return b""
+            self.prove()  # on a disk that reads nothing, the file is not to blame
+        try:
+            return path.read_bytes()
+        except OSError:
+            return b""  # present but unreadable: the caller's checksum refuses it, as it must
 
 
 class RealPageFile(_RealFile):

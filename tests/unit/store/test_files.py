@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -36,6 +37,19 @@ def run(main: Awaitable[None]) -> None:
         await asyncio.wait_for(main, 20)
 
     asyncio.run(bounded())
+
+
+def test_a_small_file_is_unreadable_only_on_a_disk_that_works(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*arguments: object) -> None:
+        raise OSError(errno.EIO, "Input/output error")
+
+    directory = log_directory("real", tmp_path)
+    directory.write_small("spool", b"log")
+    monkeypatch.setattr(Path, "read_bytes", fail)
+    assert directory.read_small("spool") == b""
+    monkeypatch.setattr(os, "pread", fail)
+    with pytest.raises(DiskFailed):
+        directory.read_small("spool")
 
 
 @pytest.mark.parametrize("kind", ["real", "memory"])
@@ -167,6 +181,9 @@ def test_blocks_the_disk_cannot_read_come_back_as_zeros(tmp_path: Path, monkeypa
     monkeypatch.setattr(files_module.os, "pread", bad_sector)
     assert file.read_all() == b"x" * 4096 + bytes(4096) + b"x" * (10_000 - 8192)
     assert file.read(4096, 8192) == bytes(4096) + b"x" * (10_000 - 8192)
+    monkeypatch.setattr(files_module.os, "pread", lambda fd, length, offset: refuse(fd))
+    with pytest.raises(DiskFailed):
+        file.read_all()
 
 
 @pytest.mark.parametrize("taken", [0, 1, 3, 5])

@@ -32,6 +32,10 @@ CAPACITY = 4
 """The format from which on storage nodes throttle and report their load (:mod:`cluster.core.capacity`), and a running
 cluster can be given more of them."""
 
+LACKING_LOG = 5
+"""The format from which on replicas are asked whether they lack the log that the archive needs next
+(:mod:`cluster.node.replicas.archiving.holes`). Before, they are waited for."""
+
 LATE_ENCRYPTION = 5
 """The format from which on the items that a table had before its key are encrypted, too
 (:mod:`cluster.node.control.access.late_encryption`)."""

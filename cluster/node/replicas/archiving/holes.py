@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from cluster.core import archive
 from cluster.core.archive import ChainOwner, Tip
+from cluster.core.formats import LACKING_LOG
 from cluster.node.replicas.archiving.lane import ArchiveLane, find_tip
 from cluster.node.rpc import Responder, RpcError
 from cluster.store.page_vfs import ImageDamaged
@@ -64,6 +65,8 @@ class Holes:
     async def _others_lack(self, replica: Replica, tip: Tip) -> bool:
         """Whether every other storage replica says that it cannot go on behind ``tip`` either."""
         host, now = self._host, self._world.now()
+        if host.format < LACKING_LOG:
+            return False
         nodes = [m.node for m in replica.group.config.members() if not m.log_only and m.node != host.name]
         if any(host.liveness.granted(node, now) is None for node in nodes):
             return False  # to ask in vain would hold up the other groups

@@ -19,7 +19,6 @@ import msgspec
 
 from benchmarks import (
     alarm_rules,
-    checking,
     for_tests,
     generator,
     hops,
@@ -32,12 +31,13 @@ from benchmarks import (
     watching,
 )
 from benchmarks.cell import closed_loop, say, spoken
+from benchmarks.checkers import checking, large_histories
 from benchmarks.cpu import cpu_s, resident_mb
 from benchmarks.targets import Blackstart, Etcd, Moto, Running, Target
 from cluster.runtime import RuntimeFailed
 from loadgen.table import Admin
 
-ON_REQUEST = ("endpoints", "page", "checked")
+ON_REQUEST = ("histories", "endpoints", "page", "checked")
 """Parts that take many minutes, and run only if they are named."""
 PARTS = (
     "operations",
@@ -187,6 +187,7 @@ def main(argv: list[str] | None = None) -> None:
         "hops": lambda: hops.measure(arguments.runtime, arguments.seconds),
         "generator": lambda: generator.measure(arguments.seconds),
         "checkers": lambda: checking.measure(arguments.history),
+        "histories": lambda: large_histories.measure(arguments.history),
         "simulator": simulating.measure,
         "scrubbing": scrubbing.measure,
         "watching": lambda: watching.measure(arguments.seconds),

@@ -52,6 +52,7 @@ def show(report: dict[str, Any]) -> None:
             _met(figures["per_second"], CHECKED_PER_SECOND),
         )
     for part, rows in (
+        ("histories", _histories),
         ("simulator", _simulator),
         ("scrubbing", _scrubbing),
         ("transactions", _transactions),
@@ -159,6 +160,15 @@ def _simulator(table: Table, figures: dict[str, Any]) -> None:
         f"{explored['seeds_per_core_minute']:.0f} seeds a minute on one core",
         "",
     )
+
+
+def _histories(table: Table, rows: list[dict[str, Any]]) -> None:
+    for row in rows:
+        table.add_row(
+            f"{row['check']}, {row['operations']:,} operations: {row['shape']}, {'' if row['valid'] else 'in'}valid",
+            f"{row['result']} in {row['check_s']:.1f} s beside {row['read_s']:.1f} s to read, {row['peak_mb']:,.0f} MB",
+            "[green]met[/green]" if row["met"] else "[yellow]missed[/yellow]",
+        )
 
 
 def _scrubbing(table: Table, figures: dict[str, Any]) -> None:

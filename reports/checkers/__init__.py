@@ -71,6 +71,8 @@ CHECKERS: dict[str, Check] = {
     leftovers.NAME: lambda run, history: leftovers.check(run.read_leftovers()),
 }
 
+NOT_REQUIRED = "the run does not require it, or was recorded before this check existed"
+
 
 def check_safely(name: str, check: Callable[[], CheckResult]) -> CheckResult:
     """Run one check; a checker that crashes proves nothing, so its result is unknown. Its time is noted."""
@@ -105,8 +107,6 @@ def run_checks(run: RunDir, history: History, required: Sequence[str]) -> list[C
         else:
             results.append(check_safely(name, lambda check=check: check(run, history)))  # type: ignore[misc]
     results.extend(
-        CheckResult(name=name, result="skipped", why="the playbook does not ask for it")
-        for name in CHECKERS
-        if name not in required
+        CheckResult(name=name, result="skipped", why=NOT_REQUIRED) for name in CHECKERS if name not in required
     )
     return results

@@ -13,6 +13,9 @@ on it, or on any item at all: then it stays as *optional*. Deletes of unknown ou
 write of unknown outcome that was unconditional has no known predecessor: it *floats*, and its fragment may follow any
 state. So does an acknowledged write of a system that does not tell what it replaced.
 
+**Repeated values.** If two writes have the same value, an observation does not identify its write. Every operation is
+then a fragment of its own, and the whole order is left to the search.
+
 **Time within a fragment.** An order is possible when no operation takes effect after one that was invoked after it
 ended. Reads of one value may come in any order between the write of that value and its successor. So one pass with the
 running maximum of invocation times, held against each end, decides a fragment; of the whole fragment only its latest
@@ -21,14 +24,14 @@ invocation and its earliest end matter to the others.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import msgspec
 
-from reports.checkers.evidence import History, Item, describe, item_text
-from reports.rundir.history import ANY_ITEM, NEVER_NS, NO_ITEM, UNTOLD, Operation
+from reports.checkers.evidence import describe, item_text
+from reports.rundir.history import ANY_ITEM, NEVER_NS, NO_ITEM, UNTOLD, WRITES, Operation
 
 ANYTHING = "\x00anything"
 """A fragment's need: any state at all. (Needs are otherwise NO_ITEM, ANY_ITEM or a value id.)"""
@@ -57,6 +60,11 @@ class Fragment(NamedTuple):
     head: Operation
     ends_first: Operation
     starts_last: Operation
+
+    @property
+    def read_only(self) -> bool:
+        """Whether it leaves the state that it needs."""
+        return self.needs == (NO_ITEM if self.leaves is None else self.leaves)
 
 
 class FoldedReads(msgspec.Struct, gc=False):
@@ -91,6 +99,10 @@ class Sorted:
     unknown: list[Operation] = field(default_factory=list)
     blind: list[Operation] = field(default_factory=list)
     """Acknowledged writes whose predecessor was not told."""
+    wrong: list[Contradiction] = field(default_factory=list)
+    """Operations that contradict their own condition."""
+    repeats: bool = False
+    """Whether two writes that may have happened have the same value."""
     looked_at: int = 0
 
 
@@ -101,36 +113,36 @@ def holds(expect: str, state: str | None) -> bool:
     return state is not None if expect == ANY_ITEM else state == expect
 
 
-def sort_operations(operations: Iterable[Operation]) -> tuple[Sorted, list[Contradiction]]:
-    """Sort one item's operations; contradictions between an operation and its own condition come out at once.
+def sort_operations(operations: Iterable[Operation]) -> Sorted:
+    """Sort one item's operations by what they mean.
 
     The innermost loop of the checkers (a million operations in seconds): the usual cases are written out in line.
     """
     into = Sorted()
-    wrong: list[Contradiction] = []
     writers, successor, seen_of = into.writers, into.successor, into.seen
     looked_at = 0
     for operation in operations:
         op, outcome = operation.op, operation.outcome
-        if op == "eget":
-            continue
         observed = operation.observed
         if op == "get" or op == "final":
             if outcome != "ok":
                 continue
+        elif op not in WRITES:
+            continue
         elif outcome == "ok":
-            value = operation.value
+            value, expect = operation.value, operation.expect
             if value is not None and writers.setdefault(value, operation) is not operation:
-                wrong.append(_same_value(writers[value], operation))
-            if operation.expect is not None and not holds(operation.expect, observed):
-                what = f"{describe(operation)} took effect on {item_text(observed)}"
-                wrong.append(Contradiction(f"{what}, but expected {operation.expect!r}", operation))
+                into.repeats = True
+            if expect is not None:
+                observed = _predecessor(operation)
+                if observed != UNTOLD and not holds(expect, observed):
+                    what = f"{describe(operation)} took effect on {item_text(observed)}"
+                    into.wrong.append(Contradiction(f"{what}, but expected {expect!r}", operation))
             if observed is not None:
                 looked_at += 1
                 if observed == UNTOLD:
                     into.blind.append(operation)
                 elif successor.setdefault(observed, operation) is not operation:
-                    wrong.append(_both_replaced(observed, successor[observed], operation))
                     into.forks.setdefault(observed, []).append(operation)
                 continue
             if value is not None:
@@ -138,8 +150,7 @@ def sort_operations(operations: Iterable[Operation]) -> tuple[Sorted, list[Contr
                 into.heads.append(operation)
                 continue
             # a delete that found nothing changes nothing: it is an observation of absence
-        elif not _take_other(into, wrong, operation):
-            looked_at += 1
+        elif not _take_other(into, operation):
             continue
         looked_at += 1
         if observed is None:
@@ -151,16 +162,23 @@ def sort_operations(operations: Iterable[Operation]) -> tuple[Sorted, list[Contr
             else:
                 seen.add(operation)
     into.looked_at = looked_at
-    return into, wrong
+    return into
 
 
-def _take_other(into: Sorted, wrong: list[Contradiction], operation: Operation) -> bool:
+def _predecessor(write: Operation) -> str | None:
+    """What an acknowledged write replaced: as it was reported, or else as its condition implies."""
+    if write.observed != UNTOLD or write.expect in (None, ANY_ITEM):
+        return write.observed
+    return None if write.expect == NO_ITEM else write.expect
+
+
+def _take_other(into: Sorted, operation: Operation) -> bool:
     """Take a write that was refused or never answered; True if it observed the item's state."""
     value = operation.value
     if operation.outcome == "unknown":
         into.unknown.append(operation)
         if value is not None and into.writers.setdefault(value, operation) is not operation:
-            wrong.append(_same_value(into.writers[value], operation))
+            into.repeats = True
         return False
     if value is not None:
         into.refused[value] = operation
@@ -168,13 +186,8 @@ def _take_other(into: Sorted, wrong: list[Contradiction], operation: Operation) 
         return False
     if operation.expect is not None and holds(operation.expect, operation.observed):
         what = f"{describe(operation)} was refused though it found {item_text(operation.observed)}"
-        wrong.append(Contradiction(f"{what}, which its condition asks for", operation))
+        into.wrong.append(Contradiction(f"{what}, which its condition asks for", operation))
     return True
-
-
-def _same_value(first: Operation, second: Operation) -> Contradiction:
-    what = f"{describe(second)} and {describe(first)} wrote the same value: the load's ids are not unique"
-    return Contradiction(what, second, (first,))
 
 
 def _both_replaced(before: str, first: Operation, second: Operation) -> Contradiction:
@@ -182,15 +195,18 @@ def _both_replaced(before: str, first: Operation, second: Operation) -> Contradi
     return Contradiction(what, second, (first,))
 
 
-def resolve_unknown(into: Sorted, wrong: list[Contradiction]) -> tuple[list[Operation], list[Operation]]:
+def resolve_unknown(into: Sorted) -> tuple[list[Operation], list[Operation]]:
     """Decide which writes of unknown outcome happened: ``(floating heads, optional operations)``.
 
-    Those with a predecessor they expected join the chain (``into.successor``, ``into.heads``).
+    Those with a predecessor they expected join the chain (``into.successor``, ``into.heads``). Acknowledged writes
+    without a known predecessor are among the floating ones.
     """
+    if not into.unknown:
+        return into.blind, []
     candidates = {operation.value: operation for operation in into.unknown if operation.value is not None}
     todo = [value for value in candidates if value in into.seen or value in into.successor]
     happened = dict.fromkeys(todo)
-    floating: list[Operation] = []
+    floating = list(into.blind)
     while todo:
         operation = candidates[todo.pop()]
         expect = operation.expect
@@ -199,9 +215,8 @@ def resolve_unknown(into: Sorted, wrong: list[Contradiction]) -> tuple[list[Oper
         elif expect == NO_ITEM:
             into.heads.append(operation)
         else:
-            other = into.successor.setdefault(expect, operation)
-            if other is not operation:
-                wrong.append(_both_replaced(expect, other, operation))
+            if into.successor.setdefault(expect, operation) is not operation:
+                into.forks.setdefault(expect, []).append(operation)
             if expect in candidates and expect not in happened:
                 happened[expect] = None
                 todo.append(expect)
@@ -213,7 +228,7 @@ def resolve_unknown(into: Sorted, wrong: list[Contradiction]) -> tuple[list[Oper
             happened[value] = None
             optional.append(candidates[value])
             wanted.append(candidates[value].expect or "")
-    if any(operation.expect == ANY_ITEM for operation in (*floating, *optional) if operation.value is not None):
+    if any(o.expect == ANY_ITEM and (o.value is not None or o.outcome == "ok") for o in (*floating, *optional)):
         kept = {operation.value for operation in optional}
         optional.extend(candidates[value] for value in candidates if value not in happened and value not in kept)
     return floating, optional
@@ -242,45 +257,19 @@ def _unexplained(into: Sorted, operation: Operation, did: str, value: str) -> Co
     return Contradiction(f"{did}, which {describe(refused)} was refused to write", operation, (refused,))
 
 
-class Resolved(NamedTuple):
-    """One item's operations, sorted, with what is known of those without an answer. Not to be changed: it is shared.
-
-    ``floating`` are writes that happened, with unknown predecessors; ``optional`` may have happened.
-    """
-
-    sorted: Sorted
-    wrong: tuple[Contradiction, ...]
-    floating: tuple[Operation, ...]
-    optional: tuple[Operation, ...]
-
-
-def resolve(operations: Iterable[Operation]) -> Resolved:
-    """Sort one item's operations and decide which of the unanswered ones happened."""
-    into, wrong = sort_operations(operations)
-    floating, optional = resolve_unknown(into, wrong) if into.unknown else ((), ())
-    return Resolved(into, tuple(wrong), (*floating, *into.blind), tuple(optional))
-
-
-def resolved_items(history: History) -> Iterator[tuple[Item, list[Operation], Resolved]]:
-    """Every item of a history, resolved once for all checkers."""
-    for item, operations in history.by_item.items():
-        resolved = history.cache.get(item)
-        if resolved is None:
-            resolved = history.cache[item] = resolve(operations)
-        yield item, operations, resolved
-
-
-def build(resolved: Resolved) -> tuple[list[Fragment], list[Contradiction]]:
+def fragments_of(into: Sorted, operations: Sequence[Operation]) -> tuple[list[Fragment], list[Contradiction]]:
     """One item's fragments, and what contradicts itself; with a contradiction there are no fragments."""
-    into, floating = resolved.sorted, resolved.floating
-    wrong = [*resolved.wrong, *unexplained_values(into)]
-    if wrong:
+    if into.repeats:
+        return _single_operations(into, operations)
+    floating, optional = resolve_unknown(into)
+    forks = [_both_replaced(value, into.successor[value], o) for value, others in into.forks.items() for o in others]
+    if wrong := [*into.wrong, *forks, *unexplained_values(into)]:
         return [], wrong
-    fragments = [_absence(operation) for operation in into.absences]
+    fragments = [_single(operation, NO_ITEM, None) for operation in into.absences]
     walked = 0
-    for needs_of, heads in ((_needs_absence, into.heads), (_needs_expected, floating)):
+    for needs, heads in ((NO_ITEM, into.heads), (None, floating)):
         for head in heads:
-            fragment, problem, length = _walk(into, head, needs_of(head))
+            fragment, problem, length = _walk(into, head, needs or head.expect or ANYTHING)
             walked += length
             if problem is not None:
                 return [], [problem]
@@ -288,25 +277,35 @@ def build(resolved: Resolved) -> tuple[list[Fragment], list[Contradiction]]:
     if walked < len(into.heads) + len(floating) + len(into.successor):
         operation = next(iter(into.successor.values()))
         return [], [Contradiction("writes replaced each other in a circle", operation)]
-    fragments.extend(_lonely(operation) for operation in resolved.optional)
-    return fragments, []
+    return [*fragments, *map(_optional, optional)], []
 
 
-def _needs_absence(_: Operation) -> str:
-    return NO_ITEM
+def _single_operations(into: Sorted, operations: Sequence[Operation]) -> tuple[list[Fragment], list[Contradiction]]:
+    """Each operation as a fragment of its own."""
+    fragments = [_optional(operation) for operation in into.unknown]
+    wrong = list(into.wrong)
+    for operation in operations:
+        if operation.is_write and operation.outcome == "ok":
+            found, leaves = _predecessor(operation), operation.value
+        elif operation.observes and operation.op != "eget":
+            found = leaves = operation.observed
+        else:
+            continue
+        if found == UNTOLD:
+            fragments.append(_single(operation, operation.expect or ANYTHING, leaves))
+        elif found is None or found in into.writers:
+            fragments.append(_single(operation, NO_ITEM if found is None else found, leaves))
+        else:
+            wrong.append(_unexplained(into, operation, f"{describe(operation)} found {found!r}", found))
+    return ([], wrong) if wrong else (fragments, [])
 
 
-def _needs_expected(operation: Operation) -> str:
-    return operation.expect or ANYTHING
+def _single(operation: Operation, needs: str, leaves: str | None) -> Fragment:
+    return Fragment(needs, leaves, operation.ended_ns, operation.invoked_ns, False, operation, operation, operation)
 
 
-def _absence(operation: Operation) -> Fragment:
-    ended, invoked = operation.ended_ns, operation.invoked_ns
-    return Fragment(NO_ITEM, None, ended, invoked, False, operation, operation, operation)
-
-
-def _lonely(operation: Operation) -> Fragment:
-    """An optional operation; a delete of nothing would change nothing, so a delete needs an item."""
+def _optional(operation: Operation) -> Fragment:
+    """An unanswered write; a delete of nothing would change nothing, so a delete needs an item."""
     needs = operation.expect or (ANY_ITEM if operation.value is None else ANYTHING)
     return Fragment(needs, operation.value, NEVER_NS, operation.invoked_ns, True, operation, operation, operation)
 

@@ -1,48 +1,64 @@
-"""Durability: is every acknowledged write present at the end, or rightly superseded?
+"""Durability: is every acknowledged write present at the end, or superseded by a later one?
 
-The closing sweep reads every item strongly (``final``). An acknowledged write is accounted for if the item still holds
-its value, or another write reported it as its predecessor. Three things prove a loss:
+The closing sweep reads every item strongly (``final``). An item has lost a write if either of these holds:
 
-* **undone**: a value is back although an acknowledged operation had replaced it. All that followed it are lost.
-* **forked**: two acknowledged operations replaced the same value. The branch that leads to what the item holds at the
-  end stands, the other is lost (where neither does, the one that goes on longest stands).
-* **unaccounted**: a chain ends in a value that the item does not hold, and nothing can have replaced it. Only
-  operations whose answers never came remain for that: an observed write with no known predecessor, or a delete. Such an
-  operation can have replaced a value only if it began before any answered operation that came after that value, saw
-  something else, and had ended; and it can have replaced one value, so ends are matched to them one to one.
-  Acknowledged writes that do not tell what they replaced are matched in the same way; the count is then a lower bound.
+* **No order.** Its acknowledged writes, with any of the unanswered ones, fit no order that respects real time and the
+  predecessors they reported, and that ends in the value of the closing read.
+* **Rollback.** An operation that began after a write was acknowledged saw an older state, and the write never came
+  back: every write that had begun by then and is seen from then on had ended before that one began. This finds a loss
+  that later writes have covered.
+
+That asks less than linearizability: a read may be stale as long as what it missed is seen again. Where writes do not
+report their predecessors or were not answered, the number of lost writes is a lower bound.
 """
 
 from __future__ import annotations
 
-from reports.checkers.chains import Resolved, Sorted, resolved_items
-from reports.checkers.evidence import History, conclude, describe, finding, item_text
+from collections.abc import Iterator, Sequence
+from heapq import heappop, heappush
+from operator import attrgetter
+
+import msgspec
+
+from reports.checkers.chains import Sorted, resolve_unknown, sort_operations
+from reports.checkers.evidence import History, Item, conclude, describe, finding, item_text
+from reports.checkers.linearizability import Judge, gave_up_on, judged_items
+from reports.checkers.search import STEPS_MAX
 from reports.phrases import counted, every
 from reports.rundir import CheckResult, Finding
-from reports.rundir.history import ANY_ITEM, NEVER_NS, NO_ITEM, WRITES, Operation
+from reports.rundir.history import WRITES, Operation
 
 NAME = "durability"
 
+_invoked = attrgetter("invoked_ns")
+_ended = attrgetter("ended_ns")
 
-def check(history: History) -> CheckResult:
-    """Judge every item that an acknowledged write touched."""
+
+def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
+    """Judge every item that an acknowledged write touched; ``steps_max`` bounds the search for one item."""
     findings: list[Finding] = []
-    unread: list[str] = []
-    judged = 0
-    for (table, key), operations, resolved in resolved_items(history):
-        writes = [o for o in operations if o.outcome == "ok" and o.op in WRITES]
-        if not writes:
+    unread: list[Item] = []
+    undecided: list[Item] = []
+    judged, judge = 0, Judge(steps_max)
+    for item, operations, result in judged_items(history, steps_max):
+        acknowledged = [o for o in operations if o.outcome == "ok" and o.op in WRITES]
+        if not acknowledged:
             continue
-        final = _closing_read(operations)
-        if final is None or final.invoked_ns < max(o.ended_ns for o in writes):
-            unread.append(f"{table}/{key}")
+        final = next((o for o in reversed(operations) if o.op == "final" and o.outcome == "ok"), None)
+        if final is None or final.invoked_ns < max(map(_ended, acknowledged)):
+            unread.append(item)
             continue
-        judged += len(writes)
-        findings.extend(_explain(operation, final, history.start_ns) for operation in lost(operations, resolved, final))
-    unsure = ""
+        judged += len(acknowledged)
+        if result.linearizable:
+            continue
+        found = _losses(operations, final, judge, history.start_ns)
+        if found is None:
+            undecided.append(item)
+        findings += found or ()
+    unsure = gave_up_on(undecided)
     if unread:
         items = counted(len(unread), "item has", "items have")
-        unsure = f"{items} no strong read after the last acknowledged write, {unread[0]} first"
+        unsure = f"{items} no strong read after the last acknowledged write, {'/'.join(unread[0])} first"
     return conclude(
         NAME,
         history,
@@ -54,121 +70,83 @@ def check(history: History) -> CheckResult:
     )
 
 
-def _closing_read(operations: list[Operation]) -> Operation | None:
-    for operation in reversed(operations):
-        if operation.op == "final" and operation.outcome == "ok":
-            return operation
-    return None
+def _losses(operations: list[Operation], final: Operation, judge: Judge, start_ns: int) -> list[Finding] | None:
+    """What one item has lost; None if the search gave up."""
+    writes = [_unconditional(o) for o in operations if o.op in WRITES and o.outcome != "fail"]
+    lost = list(_rolled_back(writes, [o for o in operations if o.observes and o.op != "eget"]))
+    into = sort_operations([*writes, final])
+    if not into.repeats:
+        lost += _off_the_chain(into, final)
+    if not lost:
+        result = judge([*writes, final])
+        if not result.contradictions:
+            return None if result.gave_up else []
+        what, stuck, related = result.contradictions[0]
+        # Some write is lost, and unanswered ones hide which: the likeliest is the last that nothing is known to follow.
+        accounted = {None, final.observed, *into.successor}
+        ends = [o for o in writes if o.outcome == "ok" and o.value not in accounted]
+        lost = [] if into.repeats else [o for o in ends if o.invoked_ns <= stuck.ended_ns][-1:]
+        if not lost:
+            what = f"no order of the item's writes ends in {item_text(final.observed)}: {what}"
+            return [finding(what, stuck, start_ns, related)]
+    unique = {operation.name: operation for operation in lost}
+    return [_explain(operation, final, start_ns) for operation in sorted(unique.values(), key=_invoked)]
 
 
-def lost(operations: list[Operation], resolved: Resolved, final: Operation) -> list[Operation]:
-    """The acknowledged writes of one item that ``final``, its closing read, proves lost; in order of invocation."""
-    into = resolved.sorted
-    gone = _undone(into, final.observed) + _forked(into, final.observed)
-    gone_values = {operation.value for operation in gone}
-    ends = [
-        operation
-        for operation in into.writers.values()
-        if operation.outcome == "ok"
-        and operation.value != final.observed
-        and operation.value not in into.successor
-        and operation.value not in gone_values
-    ]
-    replacers = [*resolved.floating, *resolved.optional]
-    if ends and replacers:
-        ends = _unmatched(
-            ends,
-            [_replaced_by(end, operations, into) for end in ends],
-            replacers,
-            [_seen_by(replacer, into) for replacer in replacers],
-        )
-    unique = {operation.name: operation for operation in gone + ends}
-    return sorted(unique.values(), key=lambda operation: operation.invoked_ns)
+def _unconditional(write: Operation) -> Operation:
+    """A write that ignored its condition lost nothing, if it reports what it replaced."""
+    return msgspec.structs.replace(write, expect=None) if write.expect is not None and write.observes else write
 
 
-def _branch(into: Sorted, operation: Operation) -> list[Operation]:
-    """``operation`` and those that built on it, one after the other."""
-    branch, seen = [operation], {operation.value}
-    while operation.value is not None:
-        following = into.successor.get(operation.value)
-        if following is None or following.value in seen:  # broken histories may go in circles
-            break
-        operation = following
-        branch.append(operation)
-        seen.add(operation.value)
-    return branch
+def _rolled_back(writes: Sequence[Operation], observations: list[Operation]) -> Iterator[Operation]:
+    """The acknowledged writes that a rollback took, in one sweep over the observations."""
+    observations.sort(key=_ended)
+    last_seen = {observation.observed: observation.ended_ns for observation in observations}
+    to_begin = sorted((write for write in writes if write.value in last_seen), key=_invoked, reverse=True)
+    to_end = sorted((write for write in writes if write.outcome == "ok"), key=_ended, reverse=True)
+    seen_again: list[tuple[int, int]] = []  # a heap of (-end, when the value was last seen)
+    acknowledged: list[tuple[int, int, Operation]] = []  # a heap, the latest invocation first
+    now = None
+    for observation in observations:
+        if now is not None and observation.invoked_ns <= now:
+            continue  # it spans an earlier observation, which proves at least as much
+        now = observation.invoked_ns
+        while to_begin and to_begin[-1].invoked_ns <= observation.ended_ns:
+            write = to_begin.pop()
+            heappush(seen_again, (-write.ended_ns, last_seen[write.value]))
+        while seen_again and seen_again[0][1] < now:
+            heappop(seen_again)
+        while to_end and to_end[-1].ended_ns < now:
+            write = to_end.pop()
+            heappush(acknowledged, (-write.invoked_ns, len(to_end), write))
+        while acknowledged and (not seen_again or acknowledged[0][2].invoked_ns > -seen_again[0][0]):
+            yield heappop(acknowledged)[2]
 
 
-def _undone(into: Sorted, value: str | None) -> list[Operation]:
-    """Acknowledged operations that replaced the value the item holds at the end, and those that built on them."""
-    first = None if value is None else into.successor.get(value)
-    return [] if first is None else [operation for operation in _branch(into, first) if operation.outcome == "ok"]
+def _off_the_chain(into: Sorted, final: Operation) -> Iterator[Operation]:
+    """Acknowledged writes that the reported predecessors leave no place for. Values must be unique.
 
-
-def _forked(into: Sorted, value: str | None) -> list[Operation]:
-    """Acknowledged operations on branches that do not lead to ``value``, the item's last."""
-    lost_ones: list[Operation] = []
-    for before, others in into.forks.items():
-        branches = [_branch(into, operation) for operation in (into.successor[before], *others)]
-        leading = [branch for branch in branches if any(o.value == value for o in branch)] if value else []
-        standing = leading[0] if leading else max(branches, key=lambda branch: branch[-1].invoked_ns)
-        for branch in branches:
-            if branch is not standing:
-                lost_ones += [operation for operation in branch if operation.outcome == "ok"]
-    return lost_ones
-
-
-def _replaced_by(end: Operation, operations: list[Operation], into: Sorted) -> int:
-    """The latest time at which whatever replaced ``end`` can have begun.
-
-    While the item held the value, answered operations saw it. One that saw something else came before the write or
-    after the replacement; if it began after the write, or a read of its value, had ended, only the latter is left,
-    and then the replacement began before it ended. Unless the value was read again afterwards: then that answer was
-    stale, which is for the check of linearizability to tell.
+    Of several writes that replaced one value only one stands: that which leads to the closing read, or else to the
+    latest write. None stands that replaced the closing read's own value.
     """
-    seen = into.seen.get(end.value or "")
-    present = end.ended_ns if seen is None else min(end.ended_ns, seen.ends_first.ended_ns)
-    still_there = end.invoked_ns if seen is None else seen.starts_last.invoked_ns
-    others = (o for o in operations if o.observes and o.op != "eget" and o.observed != end.value)
-    return min((o.ended_ns for o in others if o.invoked_ns > present and o.ended_ns >= still_there), default=NEVER_NS)
-
-
-def _seen_by(replacer: Operation, into: Sorted) -> int:
-    """The time by which a write of unknown predecessor had happened: it, or someone who saw its value, had ended."""
-    value = replacer.value
-    if value is None:
-        return NEVER_NS
-    seen, following = into.seen.get(value), into.successor.get(value)
-    return min(
-        replacer.ended_ns,
-        NEVER_NS if seen is None else seen.ends_first.ended_ns,
-        NEVER_NS if following is None else following.ended_ns,
-    )
-
-
-def _unmatched(
-    ends: list[Operation], latest: list[int], replacers: list[Operation], seen_by: list[int]
-) -> list[Operation]:
-    """Ends left over by a largest matching of ends to operations of unknown outcome that may have replaced them."""
-    taken: dict[int, int] = {}
-
-    def place(end: int, tried: set[int]) -> bool:
-        for index, replacer in enumerate(replacers):
-            in_time = replacer.invoked_ns <= latest[end] and seen_by[index] >= ends[end].invoked_ns
-            if in_time and index not in tried and _may_replace(replacer, ends[end].value):
-                tried.add(index)
-                if index not in taken or place(taken[index], tried):
-                    taken[index] = end
-                    return True
-        return False
-
-    return [operation for index, operation in enumerate(ends) if not place(index, set())]
-
-
-def _may_replace(replacer: Operation, value: str | None) -> bool:
-    if replacer.value == value or replacer.expect == NO_ITEM:
-        return False
-    return replacer.expect is None or replacer.expect in (ANY_ITEM, value)
+    floating, optional = resolve_unknown(into)
+    children = {value: [first, *into.forks.get(value, ())] for value, first in into.successor.items()}
+    parent = {id(write): value for value, writes in children.items() for write in writes}
+    heir: dict[str | None, Operation | None] = {final.observed: None}
+    latest_first = sorted((write for writes in children.values() for write in writes), key=_invoked, reverse=True)
+    for write in (into.writers.get(final.observed or ""), *latest_first):
+        while write is not None and id(write) in parent and parent[id(write)] not in heir:
+            heir[parent[id(write)]] = write
+            write = into.writers.get(parent[id(write)])
+    cut = [write for value, writes in children.items() for write in writes if write is not heir[value]]
+    if not floating and not optional:  # nothing can have replaced a value without saying so
+        cut += [write for value, write in into.writers.items() if value not in heir]
+    while cut:
+        write = cut.pop()
+        if write.outcome == "ok":
+            yield write
+        if write.value is not None:
+            cut += children.pop(write.value, ())
 
 
 def _explain(operation: Operation, final: Operation, start_ns: int) -> Finding:
@@ -176,7 +154,7 @@ def _explain(operation: Operation, final: Operation, start_ns: int) -> Finding:
         f"{describe(operation)} was acknowledged and is gone: the item went on without it and ends as "
         f"{item_text(final.observed)}"
     )
-    if operation.value is None:
+    if operation.value is None and operation.observes and operation.observed is not None:
         removed = item_text(operation.observed)
         what = f"{describe(operation)} was acknowledged, and the item it removed is back: {removed}"
         if final.observed != operation.observed:

@@ -15,7 +15,7 @@ NAME = "eventual_reads"
 
 def check(history: History) -> CheckResult:
     """Judge every answered eventual read."""
-    if not history.problems and not any(operation.op == "eget" for operation in history.operations):
+    if history.complete and not any(operation.op == "eget" for operation in history.operations):
         return CheckResult(name=NAME, result="skipped", why="the load sent no eventual reads")
     findings: list[Finding] = []
     looked_at = 0
@@ -24,7 +24,11 @@ def check(history: History) -> CheckResult:
         if not reads:
             continue
         looked_at += len(reads)
-        writers = {operation.value: operation for operation in operations if operation.value is not None}
+        # Of several writes of one value, the first that may have happened stays.
+        writes = sorted(
+            (o for o in operations if o.value is not None), key=lambda o: (o.outcome == "fail", o.invoked_ns)
+        )
+        writers = {write.value: write for write in reversed(writes)}
         for read in reads:
             if read.observed is not None:
                 writer = writers.get(read.observed)

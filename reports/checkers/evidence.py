@@ -31,7 +31,7 @@ class History:
     problems: Sequence[Problem] = ()
     start_ns: int = 0
     cache: dict[Item, Any] = field(default_factory=dict, repr=False)
-    """What checkers worked out about an item and share with each other (:func:`chains.resolved_items`)."""
+    """What checkers worked out about an item and share with each other (:func:`linearizability.judged_items`)."""
     _by_item: dict[Item, list[Operation]] | None = field(default=None, repr=False)
 
     @classmethod
@@ -57,6 +57,11 @@ class History:
                     group.append(operation)
             self._by_item = groups
         return self._by_item
+
+    @property
+    def complete(self) -> bool:
+        """Whether there is a history and all of it was read: only then does it show that something was never sent."""
+        return bool(self.operations) and not self.problems
 
     def damage(self) -> str:
         """A sentence about unreadable history, empty if all was read."""

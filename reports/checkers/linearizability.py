@@ -1,88 +1,116 @@
 """Linearizability per item: did every strong operation take effect at one instant between its invocation and its end?
 
-Judged are strong reads (``get``, ``final``), all writes, and refused conditions (they are observations). Items are
+Judged are strong reads (``get``, ``final``), all writes, and refused conditions that report what they found. Items are
 independent of each other, so each is judged alone: its chain of values in :mod:`reports.checkers.chains`, the order of
 the pieces in :mod:`reports.checkers.arrange`. An item starts out absent: a run's table is its own.
 """
 
 from __future__ import annotations
 
-from reports.checkers.arrange import STEPS_MAX, Exhausted, Impossible, NeverEnded, Stuck, arrange
-from reports.checkers.chains import Contradiction, Resolved, build, resolve, resolved_items
-from reports.checkers.evidence import History, conclude, describe, finding, item_text
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from reports.checkers.arrange import Impossible, NeverEnded, arrange
+from reports.checkers.chains import Contradiction, fragments_of, sort_operations
+from reports.checkers.evidence import History, Item, conclude, describe, finding, item_text
+from reports.checkers.search import STEPS_MAX, Exhausted, Stuck
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding
-from reports.rundir.history import Operation
+from reports.rundir.history import NO_ITEM, Operation
 
 NAME = "linearizability"
 EXHAUSTED_FULLY = 10
 """So many items get the whole search budget; when they have used it up, further ones get a fiftieth."""
 
 
+class ItemResult(NamedTuple):
+    """What contradicts linearizability on one item, and whether the search gave up."""
+
+    contradictions: Sequence[Contradiction]
+    gave_up: bool
+    looked_at: int
+
+    @property
+    def linearizable(self) -> bool:
+        return not self.contradictions and not self.gave_up
+
+
+class Judge:
+    """Judges one item after another. Many that exhaust the search are one problem, and share the time for it."""
+
+    def __init__(self, steps_max: int = STEPS_MAX) -> None:
+        self._steps_max = steps_max
+        self._exhausted = 0
+
+    def __call__(self, operations: Sequence[Operation]) -> ItemResult:
+        into = sort_operations(operations)
+        fragments, contradictions = fragments_of(into, operations)
+        if contradictions or not fragments:
+            return ItemResult(contradictions, False, into.looked_at)
+        outcome = arrange(fragments, self._steps_max // (1 if self._exhausted < EXHAUSTED_FULLY else 50))
+        if isinstance(outcome, Exhausted):
+            self._exhausted += 1
+            return ItemResult((), True, into.looked_at)
+        return ItemResult(() if outcome is None else (_explain(outcome),), False, into.looked_at)
+
+
+def judged_items(history: History, steps_max: int = STEPS_MAX) -> Iterator[tuple[Item, list[Operation], ItemResult]]:
+    """Every item with its result, which is computed once for this check and that of durability."""
+    judge = Judge(steps_max)
+    for item, operations in history.by_item.items():
+        result = history.cache.get(item)
+        if result is None:
+            result = history.cache[item] = judge(operations)
+        yield item, operations, result
+
+
 def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
-    """Judge every item of ``history``; ``steps_max`` bounds the search for one item with unanswered operations."""
+    """Judge every item of ``history``; ``steps_max`` bounds the search for one item."""
     findings: list[Finding] = []
-    exhausted: list[str] = []
+    undecided: list[Item] = []
     looked_at = 0
-    for (table, key), _, resolved in resolved_items(history):
-        # many items that exhaust the search are one problem: do not spend minutes on each
-        steps = steps_max if len(exhausted) < EXHAUSTED_FULLY else steps_max // 50
-        contradictions, gave_up = judge_resolved(resolved, steps)
-        looked_at += resolved.sorted.looked_at
-        if gave_up:
-            exhausted.append(f"{table}/{key}")
-        for contradiction in contradictions:
-            findings.append(
-                finding(contradiction.what, contradiction.operation, history.start_ns, contradiction.related)
-            )
-    unsure = ""
-    if exhausted:
-        unsure = f"the search gave up after {steps_max} steps on {len(exhausted)} items, {exhausted[0]} first"
+    for item, _, result in judged_items(history, steps_max):
+        looked_at += result.looked_at
+        if result.gave_up:
+            undecided.append(item)
+        findings += [finding(c.what, c.operation, history.start_ns, c.related) for c in result.contradictions]
     return conclude(
         NAME,
         history,
         looked_at,
         findings,
-        unsure=unsure,
+        unsure=gave_up_on(undecided),
         fine=f"{looked_at} operations on {len(history.by_item)} items fit one order in real time each",
-        bad=lambda n: f"{counted(n, 'contradiction')} to every possible order: {findings[0]['what']}",
+        bad=lambda n: f"{counted(n, 'linearizability violation')}: {findings[0]['what']}",
     )
 
 
-def judge(operations: list[Operation], steps_max: int = STEPS_MAX) -> tuple[list[Contradiction], bool]:
-    """One item: what contradicts linearizability, and whether the search gave up."""
-    return judge_resolved(resolve(operations), steps_max)
-
-
-def judge_resolved(resolved: Resolved, steps_max: int = STEPS_MAX) -> tuple[list[Contradiction], bool]:
-    """The same for operations that are resolved already."""
-    fragments, contradictions = build(resolved)
-    if contradictions or not fragments:
-        return contradictions, False
-    outcome = arrange(fragments, steps_max)
-    if outcome is None:
-        return [], False
-    if isinstance(outcome, Exhausted):
-        return [], True
-    return [_explain(outcome)], False
+def gave_up_on(items: Sequence[Item]) -> str:
+    """Why a check is unknown; empty without items."""
+    if not items:
+        return ""
+    return (
+        f"the search gave up on {counted(len(items), 'item')}, {'/'.join(items[0])} first: too many writes are "
+        "concurrent, unanswered or of equal values; use more keys, or a client that reports what a write replaced"
+    )
 
 
 def _explain(stuck: Impossible) -> Contradiction:
-    fragment = stuck.fragment
-    operation = fragment.ends_first
     if isinstance(stuck, Stuck):
+        operation = stuck.step.ends_first
         what = (
             f"no order explains {describe(operation)}: {_saw(operation)}; the best order ends before it, with "
-            f"{item_text(stuck.state)}"
+            f"{item_text(None if stuck.state == NO_ITEM else stuck.state)}"
         )
-        return Contradiction(what, operation, (fragment.starts_last,))
-    against = stuck.against
+        return Contradiction(what, operation, (stuck.step.starts_last,))
+    fragment, against = stuck
     if isinstance(stuck, NeverEnded):
         what = (
             f"{describe(fragment.head)} found no item, although what {describe(against.head)} put there was "
             f"never removed"
         )
         return Contradiction(what, fragment.head, (against.head,))
+    operation = fragment.ends_first
     what = (
         f"{describe(operation)}: {_saw(operation)}, but what {describe(against.head)} led to was there both "
         f"before ({describe(against.ends_first)}) and after ({describe(against.starts_last)})"
@@ -91,4 +119,6 @@ def _explain(stuck: Impossible) -> Contradiction:
 
 
 def _saw(operation: Operation) -> str:
-    return f"it saw {item_text(operation.observed)}" if operation.observes else "its answer never came"
+    if operation.observes:
+        return f"it saw {item_text(operation.observed)}"
+    return "it was acknowledged" if operation.outcome == "ok" else "its answer never came"

@@ -1,27 +1,65 @@
-"""Histories of transfers between accounts: money is neither made nor lost, at any moment that anybody can see."""
+"""Histories of transfers between accounts.
+
+Balances do not identify the transfers behind them, so no order is recovered. Each read is held to three invariants:
+the total is the first one, no account is overdrawn, and each balance is one that the transfers can have produced.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+
+from reports.checkers.transactions_lists import Anomaly, Step
+from reports.rundir.history import Operation
+
+_BEGUN, _READ_BEGUN, _READ_ENDED, _ACKNOWLEDGED = range(4)
+"""Events in the order in which those of one instant are taken, which is the one that accuses least."""
 
 
-class Balances(NamedTuple):
-    """One transactional read of all accounts: (account, what it held, what it held at first)."""
+def violations(
+    txns: Sequence[Operation], asked: Callable[[Operation], list[Step]], answered: Callable[[Operation], list[Step]]
+) -> Iterator[Anomaly]:
+    """One anomaly for each read that breaks an invariant."""
+    events = []
+    for number, txn in enumerate(txns):
+        if txn.op == "twrite" and txn.outcome != "fail":
+            events += [(txn.invoked_ns, _BEGUN, number), (txn.ended_ns, _ACKNOWLEDGED, number)]
+        elif txn.outcome == "ok":
+            events += [(txn.invoked_ns, _READ_BEGUN, number), (txn.ended_ns, _READ_ENDED, number)]
+    # By event, the sums of deposits and of withdrawals for each account.
+    deposits: dict[int, Counter[str]] = {_BEGUN: Counter(), _ACKNOWLEDGED: Counter()}
+    withdrawals: dict[int, Counter[str]] = {_BEGUN: Counter(), _ACKNOWLEDGED: Counter()}
+    certain: dict[int, tuple[dict[str, int], dict[str, int]]] = {}
+    for _, event, number in sorted(events):
+        txn = txns[number]
+        if event == _READ_BEGUN:
+            certain[number] = (dict(deposits[_ACKNOWLEDGED]), dict(withdrawals[_ACKNOWLEDGED]))
+        elif event == _READ_ENDED:
+            deposited, withdrawn = certain.pop(number)
+            bounds = {
+                account: (
+                    first + deposited.get(account, 0) - withdrawals[_BEGUN][account],
+                    first,
+                    first + deposits[_BEGUN][account] - withdrawn.get(account, 0),
+                )
+                for _, account, first in asked(txn)
+            }
+            if what := _violation({account: balance for _, account, balance in answered(txn)}, bounds):
+                yield Anomaly("bank", f"{txn.name} found {what}", (number,))
+        else:
+            for _, account, amount in asked(txn):
+                (deposits if amount > 0 else withdrawals)[event][account] += abs(amount)
 
-    name: str
-    accounts: tuple[tuple[str, int, int], ...]
 
-
-def wrong(reads: Sequence[Balances]) -> Iterator[tuple[int, str]]:
-    """By number, each read whose total is not the first one, or that shows an account overdrawn, and why."""
-    for number, read in enumerate(reads):
-        total = sum(balance for _, balance, _ in read.accounts)
-        expected = sum(initial for _, _, initial in read.accounts)
-        if total != expected:
-            yield number, f"{read.name} found {total} in {len(read.accounts)} accounts that hold {expected}"
-            continue
-        overdrawn = [(account, balance) for account, balance, _ in read.accounts if balance < 0]
-        if overdrawn:
-            account, balance = overdrawn[0]
-            yield number, f"{read.name} found {balance} in {account}, which no transfer may overdraw"
+def _violation(balances: dict[str, int], bounds: dict[str, tuple[int, int, int]]) -> str:
+    """``bounds`` are the lowest possible, the first, and the highest possible balance of each account."""
+    total, expected = sum(balances.values()), sum(first for _, first, _ in bounds.values())
+    if total != expected:
+        return f"{total} in {len(balances)} accounts that hold {expected}"
+    for account, (lowest, _, highest) in bounds.items():
+        balance = balances[account]
+        if balance < 0:
+            return f"{balance} in {account}, which no transfer may overdraw"
+        if not lowest <= balance <= highest:
+            return f"{balance} in {account}, where the transfers leave {lowest} to {highest}: one was lost or repeated"
+    return ""

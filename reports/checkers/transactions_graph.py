@@ -1,22 +1,27 @@
-"""Cycles of dependencies between transactions, and what a shortest one proves [Adya; Elle].
+"""Cycles of dependencies between transactions, and the anomaly that each proves [Adya; Elle].
 
 Nodes are numbers, edges have kinds: ``ww`` (the other overwrote it), ``wr`` (the other read it), ``rw`` (the other
 overwrote what it had read), ``rt`` (it ended before the other began). Serial executions have no cycle. What a cycle is
 made of names the anomaly: only ``ww`` is G0; ``ww`` and ``wr`` G1c; with one ``rw`` G-single; with more G2. A cycle
-that needs an ``rt`` edge is called the same with ``-realtime``: the history is serializable perhaps, but not in the
-order that people saw.
+that needs an ``rt`` edge is called the same with ``-realtime``: the history may be serializable, but not in the order
+that clients saw.
+
+Every strongly connected component is reported. Only the choice of the cycle that illustrates it has a budget.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 WW, WR, RW, RT = "ww", "wr", "rw", "rt"
+_ONWARD = ""
+"""The kind of the edges that leave a junction: they continue the edge that entered it."""
 
-SEARCHES_MAX = 400
-"""Starting points tried within one knot; one this large is broken beyond naming the very shortest cycle."""
+_VISITS_A_NODE = 4
+_VISITS_MIN = 2_000
+"""The search for a shorter cycle in a component ends after so many visits of nodes."""
 
 
 class CycleEdge(NamedTuple):
@@ -34,154 +39,134 @@ class Cycle(NamedTuple):
 
 
 class Graph:
-    """Edges between nodes; of several of one kind between two nodes the first is kept."""
+    """Transactions, numbered in order of invocation, and junctions, which stand for all edges from one set of
+    transactions to another so that the graph stays linear in size."""
 
-    def __init__(self, nodes: int) -> None:
-        self.nodes = nodes
-        self._out: list[dict[tuple[int, str], str]] = [{} for _ in range(nodes)]
+    def __init__(self, transactions: int) -> None:
+        self.transactions = transactions
+        self.out: list[list[tuple[int, str, str]]] = [[] for _ in range(transactions)]
+        self.rank = list(range(transactions))
+        """For each node, about the earliest transaction that it stands for."""
 
     def add(self, source: int, target: int, kind: str, about: str = "") -> None:
         if source != target:
-            self._out[source].setdefault((target, kind), about)
+            self.out[source].append((target, kind, about))
 
-    def edges(self, source: int, kinds: frozenset[str]) -> Iterable[CycleEdge]:
-        for (target, kind), about in self._out[source].items():
-            if kind in kinds:
-                yield CycleEdge(source, target, kind, about)
+    def junction(self, targets: Sequence[int]) -> int:
+        """A new node that leads to all ``targets``."""
+        self.out.append([(target, _ONWARD, "") for target in targets])
+        self.rank.append(min(self.rank[target] for target in targets))
+        return len(self.out) - 1
 
-    def knots(self, kinds: frozenset[str]) -> list[list[int]]:
-        """Sets of nodes that reach each other, those of more than one node (Tarjan, without recursion)."""
-        order = [-1] * self.nodes
-        low = [0] * self.nodes
-        on_stack = [False] * self.nodes
+    def add_real_time(self, spans: Mapping[int, tuple[int, int]]) -> None:
+        """Lead from each transaction to all that began after it ended. ``spans`` are (invoked, ended) by node."""
+        to_begin = sorted(spans, key=lambda node: spans[node][0])
+        later: list[int] = []  # the node that leads to all that began after the end at hand
+        for node in sorted(spans, key=lambda node: spans[node][1], reverse=True):
+            begun = []
+            while to_begin and spans[to_begin[-1]][0] > spans[node][1]:
+                begun.append(to_begin.pop())
+            if begun:
+                later = [self.junction(begun + later)]
+            if later:
+                self.add(node, later[0], RT)
+
+    def components(self, nodes: Collection[int], kinds: Collection[str]) -> Iterator[set[int]]:
+        """The strongly connected components of more than one node (Tarjan, without recursion)."""
+        done = len(nodes) + 1
+        low = dict.fromkeys(nodes, 0)  # 0: not visited yet
         stack: list[int] = []
-        found: list[list[int]] = []
-        counter = 0
-        for root in range(self.nodes):
-            if order[root] >= 0:
+        for root in nodes:
+            if low[root]:
                 continue
-            order[root] = low[root] = counter
-            counter += 1
             stack.append(root)
-            on_stack[root] = True
-            work = [(root, iter(self._out[root]))]
+            low[root] = len(stack)
+            work = [(root, len(stack), iter(self.out[root]))]
             while work:
-                node, targets = work[-1]
-                for target, kind in targets:
-                    if kind not in kinds:
-                        continue
-                    if order[target] < 0:
-                        order[target] = low[target] = counter
-                        counter += 1
+                node, depth, edges = work[-1]
+                for target, kind, _ in edges:
+                    reached = low.get(target, done) if kind in kinds else done
+                    if not reached:
                         stack.append(target)
-                        on_stack[target] = True
-                        work.append((target, iter(self._out[target])))
+                        low[target] = len(stack)
+                        work.append((target, len(stack), iter(self.out[target])))
                         break
-                    if on_stack[target]:
-                        low[node] = min(low[node], order[target])
+                    if reached < low[node]:
+                        low[node] = reached
                 else:
                     work.pop()
-                    if work:
+                    if low[node] < depth:
                         low[work[-1][0]] = min(low[work[-1][0]], low[node])
-                    if low[node] == order[node]:
-                        knot = []
-                        while True:
-                            member = stack.pop()
-                            on_stack[member] = False
-                            knot.append(member)
-                            if member == node:
-                                break
-                        if len(knot) > 1:
-                            found.append(sorted(knot))
-        return found
+                        continue
+                    members = stack[depth - 1 :]
+                    del stack[depth - 1 :]
+                    for member in members:
+                        low[member] = done
+                    if len(members) > 1:
+                        yield set(members)
 
-    def path(self, source: int, target: int, kinds: frozenset[str], within: frozenset[int]) -> list[CycleEdge] | None:
-        """A shortest way from ``source`` to ``target``."""
-        came: dict[int, CycleEdge | None] = {source: None}
-        queue = deque([source])
-        while queue:
+    def close(self, first: CycleEdge, kinds: Collection[str], within: set[int]) -> tuple[list[CycleEdge], int]:
+        """The cycle of fewest transactions that begins with ``first``, empty if there is none; and the visits made."""
+        came = {first.target: first}
+        queue = deque([first.target])
+        while queue and first.source not in came:
             node = queue.popleft()
-            for step in self.edges(node, kinds):
-                if step.target in came or step.target not in within:
-                    continue
-                came[step.target] = step
-                if step.target == target:
-                    return _back(came, target)
-                queue.append(step.target)
-        return None
-
-
-def _back(came: dict[int, CycleEdge | None], target: int) -> list[CycleEdge]:
-    steps: list[CycleEdge] = []
-    step = came[target]
-    while step is not None:
-        steps.append(step)
-        step = came[step.source]
-    return steps[::-1]
-
-
-_LEVELS: Sequence[tuple[str, frozenset[str], str]] = (
-    ("G0", frozenset({WW}), WW),
-    ("G1c", frozenset({WW, WR}), WR),
-    ("G-single", frozenset({WW, WR}), RW),
-    ("G2", frozenset({WW, WR, RW}), RW),
-)
-"""By anomaly, the gravest first: the edges its cycles go back over, and the kind of the edge each begins with."""
+            for target, kind, about in self.out[node]:
+                if kind in kinds and target in within and target not in came:
+                    came[target] = CycleEdge(node, target, kind, about)
+                    if target < self.transactions:
+                        queue.append(target)
+                    else:
+                        queue.appendleft(target)
+        steps: list[CycleEdge] = []
+        node = target = first.source
+        while node in came and (node != first.source or not steps):
+            edge = came[node]
+            node = edge.source
+            if edge.kind != _ONWARD:
+                steps.append(edge._replace(target=target))
+                target = node
+        return steps[::-1], len(came)
 
 
 def cycles(graph: Graph) -> list[Cycle]:
-    """For each knot of transactions, its gravest anomaly by a shortest cycle; without the help of time first."""
-    found = _search(graph, frozenset({WW, WR, RW}), frozenset(), "")
-    return found or _search(graph, frozenset({WW, WR, RW, RT}), frozenset({RT}), "-realtime")
+    """For each strongly connected component a cycle of its gravest anomaly; real time is used only where needed."""
+    everything = list(graph.components(range(len(graph.out)), {_ONWARD, WW, WR, RW, RT}))
+    timeless = [part for nodes in everything for part in graph.components(nodes, {_ONWARD, WW, WR, RW})]
+    also, suffix = ({_ONWARD}, "") if timeless else ({_ONWARD, RT}, "-realtime")
+    found = (_gravest(graph, component, also) for component in timeless or everything)
+    return [Cycle(anomaly + suffix, tuple(steps)) for anomaly, steps in found]
 
 
-def _search(graph: Graph, kinds: frozenset[str], also: frozenset[str], suffix: str) -> list[Cycle]:
-    return [cycle for knot in graph.knots(kinds) if (cycle := _gravest(graph, knot, also, suffix)) is not None]
+def _gravest(graph: Graph, component: set[int], also: set[str]) -> tuple[str, list[CycleEdge]]:
+    for anomaly, kinds in (("G0", {WW} | also), ("G1c", {WW, WR} | also)):
+        for part in graph.components(component, kinds):
+            return anomaly, _short_cycle(graph, part, kinds, kinds)
+    # Every G-single is a G2 by Adya's definition, so the name is true even if this search misses one.
+    if steps := _short_cycle(graph, component, {RW}, {WW, WR} | also):
+        return "G-single", steps
+    return "G2", _short_cycle(graph, component, {RW}, {WW, WR, RW} | also)
 
 
-def _gravest(graph: Graph, knot: list[int], also: frozenset[str], suffix: str) -> Cycle | None:
-    within = frozenset(knot)
-    for anomaly, kinds, first in _LEVELS:
-        steps = _shortest(graph, knot, within, kinds | also, first)
-        if steps is not None:
-            return Cycle(anomaly + suffix, tuple(steps))
-    return None
+def _short_cycle(graph: Graph, nodes: set[int], first: Collection[str], kinds: Collection[str]) -> list[CycleEdge]:
+    """A short cycle that begins with an edge of a kind in ``first`` and returns over ``kinds``; empty if none is found.
 
-
-def _shortest(
-    graph: Graph, knot: list[int], within: frozenset[int], kinds: frozenset[str], first: str
-) -> list[CycleEdge] | None:
-    """A shortest cycle that begins with an edge of kind ``first`` and goes back over ``kinds``."""
-    best: list[CycleEdge] | None = None
-    for source in knot[:SEARCHES_MAX]:
-        for step in graph.edges(source, frozenset({first})):
-            if step.target not in within:
-                continue
-            way = graph.path(step.target, source, kinds, within)
-            if way is not None and (best is None or 1 + len(way) < len(best)):
-                best = [step, *way]
-                if len(best) == 2:
-                    return best
-    return best
-
-
-def realtime(graph: Graph, spans: Sequence[tuple[int, int]]) -> None:
-    """Add the edges that say who ended before who began; those that follow from others are left out.
-
-    ``spans`` are (invoked, ended) by node.
+    The edges that lead furthest back in time are tried first: every cycle has one, and a valid history few.
     """
-    events = sorted(
-        [(ended, 1, node) for node, (_, ended) in enumerate(spans)]
-        + [(invoked, 0, node) for node, (invoked, _) in enumerate(spans)]
+    edges: Iterable[tuple[int, int, int, str, str]] = (
+        (graph.rank[target] - source, source, target, kind, about)
+        for source in nodes
+        if source < graph.transactions
+        for target, kind, about in graph.out[source]
+        if kind in first and target in nodes
     )
-    done: dict[int, None] = {}  # ended, and not followed by another that began after its end and has ended itself
-    before: dict[int, list[int]] = {}
-    for _, ended, node in events:
-        if not ended:
-            before[node] = list(done)
-            for earlier in done:
-                graph.add(earlier, node, RT)
-        else:
-            for earlier in before.pop(node):
-                done.pop(earlier, None)
-            done[node] = None
+    best: list[CycleEdge] = []
+    budget = _VISITS_MIN + _VISITS_A_NODE * len(nodes)
+    for edge in sorted(edges):
+        steps, visits = graph.close(CycleEdge(*edge[1:]), kinds, nodes)
+        if steps and (not best or len(steps) < len(best)):
+            best = steps
+        budget -= visits
+        if budget < 0 or len(best) == 2:
+            break
+    return best

@@ -13,7 +13,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from benchmarks import checking
+from benchmarks.checkers import checking
 from benchmarks.closed_loop import Job, Loop
 from benchmarks.cpu import CALLS, CLIENT, IDLE, CpuMeter, resident_mb
 from benchmarks.show import show

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from reports.checkers import durability
 from reports.checkers.evidence import History
 from reports.rundir import Operation, Problem
+from reports.rundir.history import UNTOLD
 from tests.helpers.report_synth import Mix, operation, simulate
 
 
@@ -182,6 +183,22 @@ def test_a_conditional_unanswered_write_excuses_only_what_it_expected() -> None:
     wrong = operation("cput", 2, 20, None, value="z", expect="-")
     assert lost_names([write, right, final(3, "z")]) == set()
     assert lost_names([write, wrong, final(3, "z")]) == {"w#1"}
+
+
+def blind(id: int, invoked: int, ended: int, value: str) -> Operation:
+    return operation("put", id, invoked, ended, value=value, observed=UNTOLD)
+
+
+def test_two_concurrent_writes_do_not_excuse_each_other() -> None:
+    assert lost_names([blind(1, 0, 5, "x"), blind(2, 10, 20, "a"), blind(3, 11, 21, "b"), final(4, "x")]) == {
+        "w#2",
+        "w#3",
+    }
+
+
+def test_a_loss_is_found_although_a_later_write_covers_it() -> None:
+    rolled_back = [blind(1, 0, 5, "x"), blind(2, 10, 20, "y"), operation("get", 3, 30, 35, observed="x")]
+    assert lost_names([*rolled_back, blind(4, 40, 45, "z"), final(5, "z")]) == {"w#2"}
 
 
 def test_no_closing_read_is_unknown() -> None:

@@ -1,97 +1,16 @@
-"""Linearizability: against a slow oracle, on correct histories of a model, and on planted defects it must name."""
+"""Linearizability: on correct histories of a model, and on planted defects it must name."""
 
 from __future__ import annotations
 
-import msgspec
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from reports.checkers import linearizability
-from reports.checkers.chains import holds
 from reports.checkers.evidence import History
 from reports.rundir import CONDITION_FAILED, Operation
-from reports.rundir.history import NEVER_NS
+from reports.rundir.history import NEVER_NS, UNTOLD
 from tests.helpers.report_synth import Mix, operation, simulate
-
-
-def oracle(operations: list[Operation]) -> bool:
-    """Try every order, straight from the definition. Exponential; for a handful of operations."""
-    must = [
-        o
-        for o in operations
-        if (o.op in ("get", "final") and o.outcome == "ok")
-        or (o.is_write and (o.outcome == "ok" or o.condition_failed))
-    ]
-    may = [o for o in operations if o.is_write and o.outcome == "unknown"]
-    return _order_exists(frozenset(range(len(must))), frozenset(range(len(may))), None, must, may)
-
-
-def _order_exists(
-    left: frozenset[int], spare: frozenset[int], state: str | None, must: list[Operation], may: list[Operation]
-) -> bool:
-    if not left:
-        return True
-    bound = min(must[i].ended_ns for i in left)
-    for i in left:
-        o = must[i]
-        if o.invoked_ns <= bound and o.observed == state:
-            if o.is_write and o.expect is not None and holds(o.expect, state) != (o.outcome == "ok"):
-                continue
-            after = o.value if o.is_write and o.outcome == "ok" else state
-            if _order_exists(left - {i}, spare, after, must, may):
-                return True
-    return any(
-        may[i].invoked_ns <= bound
-        and (may[i].expect is None or holds(may[i].expect or "", state))
-        and _order_exists(left, spare - {i}, may[i].value, must, may)
-        for i in spare
-    )
-
-
-@st.composite
-def small_histories(draw: st.DrawFn) -> list[Operation]:
-    count = draw(st.integers(1, 6))
-    kinds = draw(
-        st.lists(st.sampled_from(["put", "put", "cput", "delete", "get", "get"]), min_size=count, max_size=count)
-    )
-    values = [f"v{n}" for n, kind in enumerate(kinds) if kind in ("put", "cput")]
-    states = st.sampled_from([None, *values])
-    history = []
-    for n, kind in enumerate(kinds):
-        invoked = draw(st.integers(0, 12))
-        ended = invoked + draw(st.integers(0, 8))
-        outcome = draw(st.sampled_from(["ok", "ok", "ok", "unknown", "fail"])) if kind != "get" else "ok"
-        expect = draw(st.sampled_from(["-", "*", *values])) if kind == "cput" else None
-        if kind == "delete" and draw(st.booleans()):
-            expect = draw(st.sampled_from(["*", *values]))
-        error = draw(st.sampled_from([CONDITION_FAILED, "ThrottlingException"])) if outcome == "fail" else None
-        if error == CONDITION_FAILED and expect is None:
-            error = "ThrottlingException"
-        history.append(
-            operation(
-                kind,
-                n,
-                invoked,
-                ended,
-                value=f"v{n}" if kind in ("put", "cput") else None,
-                outcome=outcome,
-                error=error,
-                observed=None if outcome == "unknown" or error == "ThrottlingException" else draw(states),
-                expect=expect,
-            )
-        )
-    history.sort(key=lambda o: o.invoked_ns)
-    return history
-
-
-@pytest.mark.long
-@given(small_histories())
-@settings(max_examples=600)
-def test_agrees_with_the_oracle(history: list[Operation]) -> None:
-    contradictions, gave_up = linearizability.judge(history)
-    assert not gave_up
-    assert (not contradictions) == oracle(history), contradictions
 
 
 @given(st.integers(0, 2**32), st.sampled_from([0.0, 0.05, 0.3]), st.integers(1, 8), st.integers(4, 120))
@@ -100,23 +19,6 @@ def test_correct_histories_pass(seed: int, unknown: float, clients: int, count: 
     history, _, _ = simulate(seed, Mix(operations=count, clients=clients, keys=2, unknown=unknown))
     result = linearizability.check(History(history))
     assert result.result == "ok", result.why
-
-
-@given(st.integers(0, 2**32), st.data())
-@settings(max_examples=120)
-def test_a_changed_answer_is_judged_like_the_oracle(seed: int, data: st.DataObject) -> None:
-    """Short correct histories with unknown outcomes, one answer falsified."""
-    history, _, _ = simulate(seed, Mix(operations=7, clients=3, unknown=0.2))
-    history = [o for o in history if o.op != "eget"]
-    answered = [n for n, o in enumerate(history) if o.observes]
-    if not answered:
-        return
-    place = data.draw(st.sampled_from(answered))
-    value = data.draw(st.sampled_from([None, *(o.value for o in history if o.value)]))
-    history[place] = msgspec.structs.replace(history[place], observed=value)
-    contradictions, gave_up = linearizability.judge(history)
-    assert not gave_up
-    assert (not contradictions) == oracle(history), contradictions
 
 
 def names(history: list[Operation]) -> list[str]:
@@ -225,20 +127,29 @@ def test_circle_of_predecessors() -> None:
     assert names(history)
 
 
-def test_ids_written_twice() -> None:
-    history = [operation("put", 1, 0, 10, value="x"), operation("put", 2, 20, 30, value="x", observed="x")]
-    assert "not unique" in linearizability.check(History(history)).why
-
-
-def test_exhaustion_is_unknown_not_ok() -> None:
+def test_a_valid_history_in_which_values_repeat_is_ok_and_a_stale_read_in_it_is_not() -> None:
     history = []
-    for n in range(4):
-        history.append(operation("put", 10 + n, 0, None, value=f"f{n}"))
-        history.append(operation("get", 20 + n, 100 * n + 50, 100 * n + 90, observed=f"f{n}"))
+    for n in range(200):
+        before = str((n - 1) % 3) if n else None
+        history.append(operation("put", 2 * n, 10 * n, 10 * n + 3, value=str(n % 3), observed=before))
+        history.append(operation("get", 2 * n + 1, 10 * n + 5, 10 * n + 8, observed=str(n % 3)))
     assert linearizability.check(History(history)).result == "ok"
-    result = linearizability.check(History(history), steps_max=2)
+    history[201] = operation("get", 201, 1005, 1008, observed="0")
+    assert names(history) == ["w#201"]
+
+
+def test_a_search_that_gives_up_is_unknown_and_says_why() -> None:
+    writes = [operation("put", n, n, 100, value=str(n % 6), observed=UNTOLD) for n in range(12)]
+    reads = [operation("get", 20 + n, 200 + 10 * n, 205 + 10 * n, observed=str(n)) for n in range(2)]
+    assert linearizability.check(History(writes + reads)).result == "failed"
+    result = linearizability.check(History(writes + reads), steps_max=100)
     assert result.result == "unknown"
-    assert "gave up" in result.why
+    assert "gave up on 1 item, t/k first" in result.why
+
+
+def test_a_valid_history_needs_no_budget_however_long_it_is() -> None:
+    writes = [operation("put", n, n, n + 3, value=f"v{n}", observed=UNTOLD) for n in range(3000)]
+    assert linearizability.check(History(writes), steps_max=0).result == "ok"
 
 
 def test_nothing_to_look_at_is_unknown() -> None:

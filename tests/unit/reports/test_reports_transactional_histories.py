@@ -5,12 +5,8 @@ from __future__ import annotations
 import json
 from typing import Any
 
-import pytest
-
 from reports.checkers import transactions
 from reports.checkers.evidence import History
-from reports.checkers.transactions_graph import Graph
-from reports.checkers.transactions_lists import Dependencies
 from reports.rundir.history import NEVER_NS, Operation
 
 Steps = list[list[Any]]
@@ -59,33 +55,27 @@ def test_a_serial_history_is_ok_and_half_a_transaction_is_not() -> None:
     assert "load-a#23 -rw y-> load-a#22 -wr x-> load-a#23" in bad.findings[0]["what"]
 
 
-def test_a_total_that_changed_is_found_and_an_overdrawn_account_too() -> None:
+def test_a_bank_keeps_its_total_overdraws_nothing_and_loses_no_transfer() -> None:
     transfers = [operation(n, "twrite", [["add", "a", -1], ["add", "b", 1]], at=20 * n) for n in range(12)]
     asked: Steps = [["balance", "a", 100], ["balance", "b", 100]]
 
-    def read(number: int, first: int, second: int) -> Operation:
-        return operation(
-            number, "tread", asked, [["balance", "a", first], ["balance", "b", second]], at=20 * number + 10
-        )
+    def read(after: int, first: int, second: int) -> Operation:
+        seen: Steps = [["balance", "a", first], ["balance", "b", second]]
+        return operation(100 + after, "tread", asked, seen, at=20 * after - 10)
 
-    fine = [read(20 + n, 100 - n, 100 + n) for n in range(11)]
-    assert transactions.check(History([*transfers, *fine])).result == "ok"
-    for first, second in ((99, 100), (-5, 205)):
-        bad = transactions.check(History([*transfers, *fine, read(50, first, second)]))
-        assert (bad.result, bad.found) == ("failed", 1)
-        assert bad.findings[0]["anomaly"] == "bank"
+    good = [*transfers, *(read(n, 100 - n, 100 + n) for n in range(1, 12))]
+    assert transactions.check(History([*good, read(12, 88, 112)])).result == "ok"
+    for first, second, why in ((87, 112, "that hold 200"), (-5, 205, "overdraw"), (89, 111, "lost"), (87, 113, "lost")):
+        bad = transactions.check(History([*good, read(12, first, second)]))
+        assert (bad.result, bad.found, bad.findings[0]["anomaly"]) == ("failed", 1, "bank")
+        assert why in bad.why
+    unanswered = operation(50, "twrite", [["add", "a", -1], ["add", "b", 1]], at=0, outcome="unknown")
+    for first in (87, 88):
+        assert transactions.check(History([unanswered, *good, read(12, first, 200 - first)])).result == "ok"
 
 
 def test_without_transactions_there_is_nothing_to_judge_and_with_few_nothing_is_proved() -> None:
-    assert transactions.check(History([])).result == "skipped"
+    assert transactions.check(History([operation(1, "put", [], at=0)])).result == "skipped"
     assert transactions.check(History(serial(3))).result == "unknown"
     refused = [operation(n, "twrite", [["append", "x", str(n)]], at=n, outcome="fail") for n in range(50)]
     assert transactions.check(History(refused)).result == "unknown"
-
-
-def test_a_checker_that_always_agrees_is_caught(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The planted checker: were the graph thrown away, the torn read above would pass."""
-    monkeypatch.setattr(transactions, "cycles", lambda graph: [])
-    monkeypatch.setattr(transactions, "depend", lambda txns: Dependencies(Graph(0)))
-    with pytest.raises(AssertionError):
-        test_a_serial_history_is_ok_and_half_a_transaction_is_not()

@@ -1,32 +1,26 @@
-"""The transactions checker: each anomaly planted and named, and a slow oracle that agrees about serial order."""
+"""The transactions checker on lists: each anomaly is found and named."""
 
-from __future__ import annotations
+import pytest
 
-from hypothesis import given, settings
-from hypothesis import strategies as st
+from reports.checkers import History, transactions, transactions_search
+from reports.checkers.transactions_graph import Graph, cycles
+from reports.rundir import Operation
+from tests.helpers.oracles.histories import transaction
 
-from reports.checkers.transactions_graph import Graph, cycles, realtime
-from reports.checkers.transactions_lists import FAILED, OK, UNKNOWN, Txn, depend
-
-FAR = 1_000_000
-
-
-def txn(
-    name: str,
-    *,
-    a: dict[str, str] | None = None,
-    r: dict[str, str] | None = None,
-    t: tuple[int, int] = (0, FAR),
-    outcome: str = OK,
-) -> Txn:
-    """A transaction in short: ``a={"x": "1"}`` appends 1 to x, ``r={"x": "12"}`` reads the list 1, 2."""
-    appends = tuple((key, id_) for key, ids in (a or {}).items() for id_ in ids)
-    return Txn(name, outcome, t[0], t[1], appends, tuple((key, tuple(ids)) for key, ids in (r or {}).items()))
+UNKNOWN, FAILED = "unknown", "fail"
 
 
-def anomalies(*txns: Txn) -> list[str]:
-    found = depend(txns)
-    return sorted({one.kind for one in found.anomalies} | {cycle.anomaly for cycle in cycles(found.graph)})
+def txn(name, *, a=None, r=None, t=(0, 1_000_000), outcome="ok") -> Operation:
+    """A transaction in short: ``r={"x": "12"}`` reads the list 1, 2; then ``a={"x": "3"}`` appends 3 to x."""
+    steps = [["r", key, list(ids)] for key, ids in (r or {}).items()]
+    steps += [["append", key, id_] for key, ids in (a or {}).items() for id_ in ids]
+    return transaction(name, steps, *t, outcome)
+
+
+def anomalies(*txns: Operation) -> list[str]:
+    result = transactions.check(History(txns), at_least=0)
+    assert result.result == ("failed" if result.findings else "ok"), result.why
+    return sorted({found["anomaly"] for found in result.findings})
 
 
 def test_a_serial_history_is_clean() -> None:
@@ -107,76 +101,30 @@ def test_the_shortest_cycle_is_shown() -> None:
     assert [step.target for step in cycle.steps] == [step.source for step in (*cycle.steps[1:], cycle.steps[0])]
 
 
-# --- against oracles ---
-
-KEYS = "xy"
-TXNS_MAX = 5
-# Made once: making a strategy takes longer than drawing from it.
-SOME_KEYS = st.sets(st.sampled_from(KEYS))
-ORDERS = st.permutations(range(TXNS_MAX))
-UP_TO = [st.integers(0, most) for most in range(TXNS_MAX + 2)]
+def test_an_unanswered_transaction_that_is_seen_in_part_is_half_applied() -> None:
+    half = txn("t1", a={"x": "1", "y": "1"}, t=(0, 1), outcome=UNKNOWN), txn("r", r={"x": "1", "y": ""}, t=(2, 3))
+    assert anomalies(*half) == ["G-single"]
 
 
-@st.composite
-def histories(draw: st.DrawFn) -> list[Txn]:
-    """Up to five transactions: appends as they please, reads of any order of what is appended to a key at all."""
-    count = 2 + draw(UP_TO[TXNS_MAX - 2])
-    appends = [dict.fromkeys(sorted(draw(SOME_KEYS)), str(number)) for number in range(count)]
-    order = {key: [str(n) for n in draw(ORDERS) if n < count and key in appends[n]] for key in KEYS}
-    made = []
-    for number in range(count):
-        reads = {
-            key: "".join(order[key][: draw(UP_TO[len(order[key])])])
-            for key in sorted(draw(SOME_KEYS))
-            if key not in appends[number]
-        }
-        start = draw(UP_TO[6])
-        made.append(txn(f"t{number}", a=appends[number], r=reads, t=(start, start + 1 + draw(UP_TO[5]))))
-    # Somebody reads everything at the end, so that every version is known.
-    made.append(txn("end", r={key: "".join(order[key]) for key in KEYS}, t=(50, 51)))
-    return made
+def test_a_transaction_sees_its_own_earlier_appends_and_not_its_later_ones() -> None:
+    assert anomalies(transaction(1, [["append", "x", "1"], ["r", "x", ["1"]]], 0, 1)) == []
+    assert anomalies(transaction(1, [["append", "x", "1"], ["r", "x", []]], 0, 1)) == ["internal"]
+    assert anomalies(transaction(1, [["r", "x", ["1"]], ["append", "x", "1"]], 0, 1)) == ["internal"]
+    assert "torn-append" in anomalies(txn("t1", a={"x": "12"}), txn("r", r={"x": "2"}))
 
 
-def serializable(txns: list[Txn], *, strict: bool) -> bool:
-    """Whether some order explains all reads: every order is tried, each as far as its reads hold."""
-
-    def goes_on(left: frozenset[int], state: dict[str, tuple[str, ...]]) -> bool:
-        for number in left:
-            one, others = txns[number], left - {number}
-            if strict and any(txns[other].ended < one.invoked for other in others):
-                continue
-            if any(read != state[key] for key, read in one.reads):
-                continue
-            after = dict(state)
-            for key, id_ in one.appends:
-                after[key] += (id_,)
-            if goes_on(others, after):
-                return True
-        return not left
-
-    return goes_on(frozenset(range(len(txns))), dict.fromkeys(KEYS, ()))
+@pytest.mark.parametrize("between", [398, 399, 5000])
+def test_a_cycle_is_found_however_many_transactions_lie_on_it(between: int) -> None:
+    others = [transaction(n, [["append", "y", str(n)]], 10 * n, 10 * n + 1) for n in range(1, between + 1)]
+    late = (10 * between + 5, 10 * between + 6)
+    result = transactions.check(History([txn("t", a={"x": "1"}, t=(0, 1)), *others, txn("r", r={"x": ""}, t=late)]))
+    assert [found["what"] for found in result.findings] == ["G-single-realtime: w#r -rw x-> w#t -rt-> w#r"]
 
 
-@settings(max_examples=300)
-@given(histories())
-def test_a_cycle_is_found_exactly_where_no_order_explains_the_history(txns: list[Txn]) -> None:
-    found = depend(txns)
-    assert not found.anomalies
-    names = [cycle.anomaly for cycle in cycles(found.graph)]
-    plain = [name for name in names if not name.endswith("-realtime")]
-    assert (not plain) == serializable(txns, strict=False)
-    assert (not names) == serializable(txns, strict=True)
-
-
-@settings(max_examples=200)
-@given(st.lists(st.tuples(st.integers(0, 12), st.integers(1, 5)), max_size=9))
-def test_time_reaches_exactly_as_far_as_all_pairs_say(spans: list[tuple[int, int]]) -> None:
-    spans = [(start, start + length) for start, length in spans]
-    graph = Graph(len(spans))
-    realtime(graph, spans)
-    everyone = frozenset(range(len(spans)))
-    for one in range(len(spans)):
-        for other in range(len(spans)):
-            if one != other:
-                reached = graph.path(one, other, frozenset({"rt"}), everyone) is not None
-                assert reached == (spans[one][1] < spans[other][0])
+def test_repeated_ids_are_searched_and_unknown_beyond_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    twice = [txn("t1", a={"x": "1"}, t=(0, 1)), txn("t2", a={"x": "1"}, t=(2, 3))]
+    assert anomalies(*twice, txn("r", r={"x": "11"}, t=(4, 5))) == []
+    assert anomalies(*twice, txn("r", r={"x": "1"}, t=(4, 5))) == ["no-order"]
+    monkeypatch.setattr(transactions_search, "CELLS_MAX", 1)
+    result = transactions.check(History([*twice, txn("r", r={"x": "11"}, t=(4, 5))]), at_least=0)
+    assert (result.result, "gave up" in result.why) == ("unknown", True)

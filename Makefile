@@ -24,7 +24,7 @@ PYTEST ?= -n 3 --dist loadfile --no-loadscope-reorder
 # wait for the others.
 QUICK := tests/tidy tests/core tests/unit tests/contract
 
-.PHONY: help gameday quick test test-slow cluster dashboard lint pin-format format venv system system-test bench soak clean
+.PHONY: help gameday quick test test-slow test-all cluster dashboard lint pin-format format venv system system-test bench soak clean
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
@@ -41,8 +41,11 @@ quick: venv ## the quick tests that need neither Docker nor root (PYTEST=... for
 test: system system-test venv ## set everything up and run the tests (PYTEST=... for flags of pytest)
 	$(BIN)/pytest $(PYTEST) -m "not slow"
 
-test-slow: system system-test venv ## whole game days, planted bugs and a killed controller on real clusters, every earlier release, etcd and Redis
+test-slow: system system-test venv ## the tests that need many seconds: long simulations, whole game days, earlier releases, etcd and Redis
 	$(BIN)/pytest -m slow
+
+test-all: ## every step of CI without its time limit; goes on where it was interrupted (ARGS=... for single steps)
+	.ci/run --all $(ARGS)
 
 cluster: system $(PLAY_STAMP) ## start a cluster and print how to reach it
 	$(BIN)/blackstart cluster up $(ARGS)

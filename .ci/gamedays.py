@@ -1,6 +1,6 @@
 """Play the game days that CI asks for, compare each verdict with what it must be, print where the minutes went.
 
-``.ci/gamedays.py [--runtime docker] [--runtime local] [--all] [--times N] [--only NAME]``:
+``.ci/gamedays.py [--runtime NAME]... [--all] [--times N] [--only NAME]``:
 0 if each verdict is as it must be.
 """
 
@@ -24,8 +24,10 @@ LIMIT_S = 600
 EVERYWHERE = ("az-power-off", "region-power-off", "leader-partition")
 """Played on every runtime."""
 
-AS_INSTALLED = ("az-power-off", "docker")
-"""CI has played it before, in ``installed.sh``."""
+REAL = ("docker", "local")
+
+ALWAYS = "az-power-off"
+"""Every run of CI plays it on both real runtimes, in steps of their own."""
 
 IN_TURN = (
     "hot-partition",
@@ -46,8 +48,8 @@ IN_TURN = (
     "bank-under-partition",
     "identity-and-keys-dark",
 )
-"""Played on the real runtimes in turn: each shows something of kernel, disks or images that the others do not. CI has
-90 minutes, so the remaining playbooks are played in one process only, unless all are asked for (``--all``)."""
+"""Played on the real runtimes in turn: each shows something of kernel, disks or images that the others do not. CI's
+time is limited, so the remaining playbooks are played in one process only, unless all are asked for (``--all``)."""
 
 NEED_A_KERNEL = ("broken-connections", "scarce-resources")
 """Cannot be played in one process. ``blackstart fault selftest`` has their faults."""
@@ -86,24 +88,24 @@ class Game(NamedTuple):
         )
 
 
-def games(runtimes: list[str], times: int, everything: bool) -> list[Game]:
+def games(times: int, everything: bool) -> list[Game]:
     """The playbooks on their runtimes, and all of them in one process; then every planted bug. Each check has to fail
     once on the real clock, and durability on real disks. It finds the other bugs in the simulator, in less time."""
     found = [
         Game(f"playbooks/{playbook}.yaml", runtime)
         for _ in range(times)
-        for at, runtime in enumerate(runtimes)
-        for playbook in (SHIPPED if everything else (*EVERYWHERE, *IN_TURN[at :: len(runtimes)]))
+        for at, runtime in enumerate(REAL)
+        for playbook in (SHIPPED if everything else (*EVERYWHERE, *IN_TURN[at :: len(REAL)]))
     ]
     if times == 1 and not everything:
-        found = [game for game in found if (game.name, game.runtime) != AS_INSTALLED]
+        found = [game for game in found if game.name != ALWAYS]
     found += [Game(f"playbooks/{playbook}.yaml", "embedded") for playbook in SHIPPED if playbook not in NEED_A_KERNEL]
     listed = subprocess.run([BLACKSTART, "plants", "--json"], cwd=ROOT, check=True, capture_output=True, text=True)
     failed: set[str] = set()
     for plant in json.loads(listed.stdout)["plants"]:
         where = "simulated" if plant["caught_by"] in failed else "embedded"
         if plant["name"] in ON_REAL_DISKS:
-            where = "local" if "local" in runtimes else runtimes[0]
+            where = "local"
         failed.add(plant["caught_by"])
         found.append(Game(plant["playbook"], where, plant["seed"], plant["name"], plant["caught_by"]))
     return found
@@ -160,12 +162,13 @@ def faults(game: Game, verdict: dict[str, Any], done: subprocess.CompletedProces
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--runtime", action="append", choices=["docker", "local"])
+    parser.add_argument("--runtime", action="append", choices=[*REAL, "embedded", "simulated"])
     parser.add_argument("--times", type=int, default=1)
     parser.add_argument("--all", action="store_true", help="every playbook on every runtime")
     parser.add_argument("--only", help="play only games whose name contains this")
     arguments = parser.parse_args()
-    chosen = games(arguments.runtime or ["docker", "local"], arguments.times, arguments.all)
+    chosen = games(arguments.times, arguments.all)
+    chosen = [game for game in chosen if not arguments.runtime or game.runtime in arguments.runtime]
     chosen = [game for game in chosen if not arguments.only or arguments.only in game.name]
     began = time.monotonic()
     rows = []

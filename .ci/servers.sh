@@ -1,0 +1,9 @@
+#!/usr/bin/env bash
+# Installs the servers that tests start by themselves. Debian would start them too, on all addresses, so this is done
+# only on a machine that forbids that.
+set -euo pipefail
+[ -x /usr/sbin/policy-rc.d ] && ((EUID == 0)) || { echo "not installed here: see Tests in docs/developing.md"; exit 0; }
+apt-get update -qq
+DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
+  prometheus prometheus-alertmanager etcd-server redis-server openssh-server libfaketime
+command -v docker-compose >/dev/null || apt-get install -y -qq --no-install-recommends docker-compose

@@ -4,9 +4,11 @@ Everything is read from the directory, so ``blackstart run`` and ``blackstart re
 order:
 
 1. any check or promise that failed: ``failed``, even if the run was aborted or interrupted;
-2. a required check or promise that is unknown: ``invalid``;
+2. a required check or promise that is unknown, evidence that cannot be read, or a playbook that cannot work:
+   ``invalid``;
 3. the run was aborted by a stop condition, or interrupted by a person: ``aborted``, ``interrupted``;
-4. the run proved nothing (offered load below its floor, a fault not confirmed, an unhealthy start): ``invalid``;
+4. the run proved nothing (offered load below its floor, a fault not confirmed, nothing about the system checked):
+   ``invalid``;
 5. ``passed``.
 
 An aborted or interrupted run that never came to its verify phase has nothing to check replicas or leftovers by: those
@@ -16,15 +18,14 @@ that it was cut short is the verdict.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 import msgspec
 
-from reports import canaries, elections, metrics, partitions, replacements, splits, throttling, wording
+from reports import canaries, elections, expectations, metrics, partitions, replacements, splits, throttling, wording
 from reports.checkers import History, run_checks
+from reports.pressure import HostPressure
 from reports.review import failover
 from reports.rundir import (
     CheckResult,
@@ -36,7 +37,7 @@ from reports.rundir import (
     Operation,
     Plan,
     Probe,
-    Recovery,
+    Problem,
     RunDir,
     Verdict,
     read_events,
@@ -44,6 +45,7 @@ from reports.rundir import (
     read_node_events,
     read_probes,
 )
+from reports.rundir.host import HostSample, read_host_samples
 from reports.rundir.verdict import Judgement
 
 SKIPPED_SHARE_MAX = 0.5
@@ -51,6 +53,9 @@ SKIPPED_SHARE_MAX = 0.5
 
 WATCHING = ("canaries", "alarms")
 """Checks that are about the whole length of a run, not its end: one that was cut short may have too little for them."""
+
+OF_THE_PLATFORM = ("canaries", "alarms", "leftovers")
+"""Checks of Blackstart's own work, which say nothing about the system under test."""
 
 
 @dataclass(slots=True)
@@ -67,6 +72,8 @@ class Evidence:
     probes: list[Probe] = field(default_factory=list)
     said: list[Event] = field(default_factory=list)
     """What the nodes said of their suspicions and elections, of replicas that were replaced, and of splits."""
+    host: list[HostSample] = field(default_factory=list)
+    """Empty in simulated runs, in older ones, and without Linux's ``/proc``."""
 
     @property
     def seconds(self) -> float:
@@ -88,6 +95,10 @@ def gather(run: RunDir) -> Evidence:
     events, problems = read_events(run.events)
     events = [event for event in events if isinstance(event.get("t"), int | float)]
     history = History.read(run.history, round(run.start_boot_s * 1e9)) if run.history.is_dir() else History([])
+    sent, skipped = metrics.read_load_statistics(run.load, run.start_boot_s)
+    if sent > len(history.operations) and not history.problems:
+        what = f"the load's statistics count {sent} operations, the history has only {len(history.operations)}"
+        history.problems = [Problem("history", 0, what)]
     probes, unreadable = read_probes(run.canaries)
     return Evidence(
         run,
@@ -96,11 +107,12 @@ def gather(run: RunDir) -> Evidence:
         problems + unreadable,
         history,
         metrics.load_operations(history.operations),
-        metrics.read_skipped(run.load, run.start_boot_s),
+        skipped,
         probes,
         read_node_events(
             run.nodes, (*failover.TOLD, *elections.TOLD, *replacements.TOLD, *splits.TOLD), run.start_boot_s
         ),
+        read_host_samples(run.host),
     )
 
 
@@ -124,12 +136,17 @@ def judge(
     )
     recovery = partitions.with_chains(recovery, faults, events, steady, evidence.start_ns)
     alarms = canaries.alarm_records(events)
-    expect = expectations(plan, checks, recovery, events, ended)
+    pressure = HostPressure(evidence.host)
+    expect = expectations.grade(
+        plan, expectations.Measurements(checks, faults, recovery, load, events, pressure, ended)
+    )
     expect += canaries.grade(plan.expect, alarms, faults, evidence.probes, ended)
     expect += throttling.grade(plan.expect, evidence.load, events, evidence.start_ns, ended)
     if ended != "completed":
         expect = [_cut_short(promise, ended) for promise in expect]
-    verdict, reasons = decide(plan, checks, expect, faults, load, ended, reason)
+    # A line of the timeline that is lost may be the one that says what failed.
+    damage = [problem for problem in evidence.event_problems if problem.startswith(evidence.run.events.name)]
+    verdict, reasons = decide(plan, checks, expect, faults, load, ended, reason, damage)
     draft = Verdict(
         verdict=verdict,
         playbook=plan.playbook,
@@ -140,7 +157,7 @@ def judge(
         load=load,
         faults=faults,
         checks=checks,
-        availability=metrics.availability(evidence.load),
+        availability=metrics.availability(evidence.load, faults, evidence.start_ns),
         recovery=recovery,
         expect=expect,
         plant=plan.plant,
@@ -154,6 +171,8 @@ def judge(
         replacements=replacements.replacements(evidence.said, partitions.places(events)),
     )
     why = [wording.headline(draft, plan, reasons), *reasons, *wording.details(draft)]
+    if busy := pressure.describe(0.0, evidence.seconds):
+        why.append(f"Latency and availability may have suffered from the host: {busy}.")
     return msgspec.structs.replace(draft, why=why)
 
 
@@ -211,13 +230,20 @@ def decide(
     load: LoadSummary,
     ended: str,
     reason: str,
+    damage: Sequence[str] = (),
 ) -> tuple[Judgement, list[str]]:
     """The verdict by the rules at the top, and a sentence for each thing that stands against ``passed``."""
+    if plan.extra.get("unworkable"):
+        return "invalid", list(plan.extra["unworkable"])
     failed = [f"{check.name}: {check.why}" for check in checks if check.result == "failed"]
     failed += [f"{promise.name}: {promise.why}" for promise in expect if promise.result == "failed"]
     doubts = [f"{check.name}: {check.why}" for check in checks if check.result == "unknown"]
     doubts += [f"{promise.name}: {promise.why}" for promise in expect if promise.result == "unknown"]
+    doubts += [f"part of the timeline cannot be read: {problem}" for problem in damage[:1]]
     idle = proved_nothing(plan, faults, load)
+    of_the_system = [check for check in checks if check.name not in OF_THE_PLATFORM]
+    if ended == "completed" and all(result.result == "skipped" for result in (*of_the_system, *expect)):
+        idle.append("nothing about the system was checked: add a probe, a health check or a load with a client")
     # Before all doubts: they are what follows from it.
     trouble = [f"the platform failed: {reason}"] if ended == "error" else []
     stopped = [f"the run was {ended}: {reason or 'no reason was given'}"] if ended in ("aborted", "interrupted") else []
@@ -248,141 +274,3 @@ def proved_nothing(plan: Plan, faults: Sequence[FaultRecord], load: LoadSummary)
             effect = fault.effect.replace("-", " ")
             reasons.append(f"the effect of the fault '{fault.name}' is {effect}: {fault.detail or 'no detail'}")
     return reasons
-
-
-def expectations(
-    plan: Plan, checks: Sequence[CheckResult], recovery: Sequence[Recovery], events: Sequence[Event], ended: str
-) -> list[Expectation]:
-    """The promises of the playbook (``expect``) and its steady state (``probe`` events), each with its result."""
-    results: list[Expectation] = []
-    promised = {name: value for name, value in plan.expect.items() if name not in ("alarms", "quiet", "throttled")}
-    # The cluster has nothing to notice of a fault that only spoils answers.
-    unnoticed = {fault.name for fault in plan.faults if fault.kind in metrics.ANSWERS_ONLY}
-    for what, limit in dict(promised.pop("recovery", None) or {}).items():
-        if limit is not None:
-            concerned = [one for one in recovery if what != "detect" or one.fault not in unnoticed]
-            results.extend(_recovery_promise(what, limit, one, ended) for one in concerned)
-    data = dict(promised.pop("data", None) or {})
-    if data.get("lost") is not None:
-        results.append(_loss_promise(int(data["lost"]), checks))
-    results.extend(
-        Expectation(name=name, expected=str(value), measured="", result="unknown", why="this version cannot grade it")
-        for name, value in promised.items()
-        if value
-    )
-    results.extend(_steady_state(events))
-    return results
-
-
-_RECOVERY = {
-    "writes": ("writes_stopped_s", "without acknowledged writes"),
-    "redundancy": ("redundancy_s", "until every write was on three disks again"),
-    "whole": ("whole_s", "until every partition had its three storage replicas again"),
-    "detect": ("detected_s", "until the cluster noticed"),
-}
-
-
-def _recovery_promise(what: str, limit: Any, recovery: Recovery, ended: str) -> Expectation:
-    name = f"recovery.{what}" + (f" ({recovery.fault})" if recovery.fault else "")
-    attribute, words = _RECOVERY.get(what, ("", ""))
-    expected = f"at most {limit:g} s" if isinstance(limit, int | float) else str(limit)
-    if not attribute or not isinstance(limit, int | float):
-        return Expectation(
-            name=name, expected=expected, measured="", result="unknown", why="this version cannot grade it"
-        )
-    measured = getattr(recovery, attribute)
-    if measured is None:
-        lost = _lost(what, recovery)
-        if lost == "kept":
-            return Expectation(name=name, expected=expected, measured="never lost", result="ok")
-        if lost == "unknown":
-            why = "an earlier fault had taken it already, and is held to the promise"
-            return Expectation(name=name, expected=expected, measured="not known", result="skipped", why=why)
-        if what == "writes":
-            return Expectation(name=name, expected=expected, measured="never stopped", result="ok")
-        result = "failed" if what in ("redundancy", "whole") and ended == "completed" else "unknown"
-        return Expectation(
-            name=name,
-            expected=expected,
-            measured="never",
-            result=result,  # type: ignore[arg-type]
-            why=f"it was never seen in this run ({words})",
-        )
-    kept = measured <= limit
-    return Expectation(
-        name=name,
-        expected=expected,
-        measured=f"{measured:.1f} s",
-        result="ok" if kept else "failed",
-        why="" if kept else f"{measured:.1f} s {words}, promised were {limit:g} s",
-    )
-
-
-def _lost(what: str, recovery: Recovery) -> str:
-    """What became of copies or storage replicas that were not seen to come back, as the state of a step; empty for
-    other promises, and where nobody watched."""
-    if what not in ("redundancy", "whole"):
-        return ""
-    if recovery.worst is not None:
-        return recovery.worst.copies.state if what == "redundancy" else recovery.worst.whole.state
-    return "kept" if recovery.redundancy_lost is False else ""
-
-
-def _loss_promise(allowed: int, checks: Sequence[CheckResult]) -> Expectation:
-    expected = f"at most {allowed} acknowledged writes lost"
-    check = next((c for c in checks if c.name == "durability"), None)
-    if check is None or check.result in ("unknown", "skipped"):
-        result = "skipped" if check is not None and check.result == "skipped" else "unknown"
-        return Expectation(
-            name="data.lost",
-            expected=expected,
-            measured="not known",
-            result=result,  # type: ignore[arg-type]
-            why="the durability check has no answer",
-        )
-    kept = check.found <= allowed
-    return Expectation(
-        name="data.lost",
-        expected=expected,
-        measured=f"{check.found} lost",
-        result="ok" if kept else "failed",
-        why="" if kept else f"{check.found} acknowledged writes lost",
-    )
-
-
-_QUERIES = {
-    "availability": "the load's availability at that moment",
-    "operations-per-second": "good operations a second",
-}
-"""What a probe measures, in words: a report has several availabilities."""
-
-
-def _steady_state(events: Sequence[Event]) -> list[Expectation]:
-    """The last word of each probe in each part of the run; a bad start proves nothing, so it is unknown.
-
-    What is to hold continuously is broken by a single moment: there the first bad word stays.
-    """
-    last: dict[tuple[str, str], Event] = {}
-    for event in events:
-        if event.get("event") == "probe":
-            part = (str(event.get("name")), str(event.get("when", "")))
-            before = last.get(part, {})
-            if event.get("mode") != "continuous" or before.get("ok", True):
-                last[part] = event
-    results = []
-    for (name, when), event in last.items():
-        ok, value = bool(event.get("ok")), event.get("value")
-        measured = f"{value:g}" if isinstance(value, int | float) and math.isfinite(value) else str(value)
-        result = "ok" if ok else "unknown" if when == "before" else "failed"
-        query = _QUERIES.get(str(event.get("query")), str(event.get("query", name)))
-        why = "" if ok else f"{query} was {measured}, wanted {event.get('tolerance', '?')}"
-        results.append(
-            Expectation(
-                name=f"steady state: {name}" + (f" ({when})" if when else ""),
-                expected=f"{query} {event.get('tolerance', '')}".rstrip(),
-                measured=measured,
-                result=result,  # type: ignore[arg-type]
-                why=why,
-            )
-        )
-    return results

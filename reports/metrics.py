@@ -8,6 +8,7 @@ that a client that had to wait for a stuck one does not hide the wait (coordinat
 from __future__ import annotations
 
 import math
+from bisect import bisect
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -36,6 +37,9 @@ SLOW_S = 0.25
 
 ANSWERS_ONLY = frozenset({"api-fault", "surge", "restore"})
 """Kinds of faults that hit nothing but answers to clients: no partition loses a copy or a leader by them."""
+
+WITHOUT_RECOVERY = frozenset({"bit-rot", "deploy", "restore"})
+"""Kinds of faults that have checks of their own in place of a recovery time."""
 
 
 @dataclass(slots=True)
@@ -119,12 +123,13 @@ def _at(seconds: list[Second], number: int) -> Second:
     return seconds[number]
 
 
-def read_skipped(directory: Path, start_boot_s: float) -> dict[int, int]:
-    """Arrivals that were never sent, by second of the run, from ``load/*.jsonl``.
+def read_load_statistics(directory: Path, start_boot_s: float) -> tuple[int, dict[int, int]]:
+    """From ``load/*.jsonl``: how many operations were sent, and by second of the run the arrivals that never were.
 
     A line's ``boot`` places it; ``second`` counts from the beginning of the load. Lines without ``second`` are no
     windows (the totals at the end, which would count everything twice).
     """
+    sent = 0
     skipped: dict[int, int] = {}
     for file in sorted(directory.glob("*.jsonl")) if directory.is_dir() else []:
         for line in file.read_bytes().splitlines():
@@ -132,15 +137,17 @@ def read_skipped(directory: Path, start_boot_s: float) -> dict[int, int]:
                 entry = msgspec.json.decode(line, type=_LoadLine)
             except msgspec.DecodeError:
                 continue  # totals, or a torn last line
+            sent += entry.sent
             if entry.skipped:
                 second = int(entry.boot - start_boot_s)
                 skipped[second] = skipped.get(second, 0) + entry.skipped
-    return skipped
+    return sent, skipped
 
 
 class _LoadLine(msgspec.Struct):
     second: float
     boot: float
+    sent: int = 0
     skipped: int = 0
 
 
@@ -171,7 +178,9 @@ def _rounded(value: float | None) -> float | None:
     return None if value is None else round(value, 3)
 
 
-def availability(operations: Iterable[Operation]) -> Availability:
+def availability(
+    operations: Sequence[Operation], faults: Sequence[FaultRecord] = (), start_ns: int = 0
+) -> Availability:
     """Shares of good operations; a zone, endpoint or kind with no operations has none."""
     counts: dict[tuple[str, str], list[int]] = {}
     for operation in operations:
@@ -185,7 +194,22 @@ def availability(operations: Iterable[Operation]) -> Availability:
     def by(kind: str) -> dict[str, float]:
         return {name: share for (what, name), share in shares.items() if what == kind and name}
 
-    return Availability(overall=shares.get(("", "")), by_az=by("az"), by_endpoint=by("endpoint"), by_operation=by("op"))
+    return Availability(
+        overall=shares.get(("", "")),
+        by_az=by("az"),
+        by_endpoint=by("endpoint"),
+        by_operation=by("op"),
+        during_faults=_during(faults, operations, start_ns),
+    )
+
+
+def _during(faults: Sequence[FaultRecord], operations: Sequence[Operation], start_ns: int) -> float | None:
+    """The share of good operations among those that were due while any fault was active."""
+    active = [fault for fault in faults if fault.injected_s is not None]
+    injected = sorted(start_ns + (fault.injected_s or 0.0) * 1e9 for fault in active)
+    healed = sorted(start_ns + fault.healed_s * 1e9 for fault in active if fault.healed_s is not None)
+    good = [is_good(o) for o in operations if bisect(injected, o.intended_ns) > bisect(healed, o.intended_ns)]
+    return round(sum(good) / len(good), 6) if good else None
 
 
 def fault_records(events: Iterable[Event]) -> list[FaultRecord]:
@@ -226,9 +250,7 @@ def recoveries(
 ) -> list[Recovery]:
     """How the cluster took each fault that was injected; damage to disks, deployments and restores are told apart."""
     gaps = write_gaps(operations, start_ns, slices)
-    struck = [
-        fault for fault in faults if fault.injected_s is not None and fault.kind not in ("bit-rot", "deploy", "restore")
-    ]
+    struck = [fault for fault in faults if fault.injected_s is not None and fault.kind not in WITHOUT_RECOVERY]
     return [_recovery(fault, events, gaps) for fault in struck]
 
 
@@ -292,7 +314,7 @@ def _since(moment: float | None, origin: float) -> float | None:
 def write_gaps(operations: Sequence[Operation], start_ns: int, slices: int) -> list[tuple[float, float]]:
     """Times without an acknowledged write, as (from, to) in seconds of the run, in each slice of the key space.
 
-    Between two acknowledgements, and from the last one to the end of the load: silence at the end counts, too.
+    From the first attempt, between two acknowledgements, and from the last one to the end of the load.
     Only those of 0.1 s or more; shorter ones are the ordinary distance between arrivals.
     """
     ends: dict[tuple[str, int], list[int]] = {}
@@ -302,12 +324,13 @@ def write_gaps(operations: Sequence[Operation], start_ns: int, slices: int) -> l
         if operation.op not in CHANGES:
             continue
         last_ns = max(last_ns, operation.intended_ns)
+        item = (operation.table, operation.key)
+        place = slice_of.get(item)
+        if place is None:
+            place = slice_of[item] = (operation.table, encode_hash("S", operation.key)[0] * slices >> 8)
+            ends.setdefault(place, [operation.intended_ns])
         if operation.outcome == "ok":
-            item = (operation.table, operation.key)
-            place = slice_of.get(item)
-            if place is None:
-                place = slice_of[item] = (operation.table, encode_hash("S", operation.key)[0] * slices >> 8)
-            ends.setdefault(place, []).append(operation.ended_ns)
+            ends[place].append(operation.ended_ns)
     gaps: list[tuple[float, float]] = []
     for moments in ends.values():
         moments.sort()

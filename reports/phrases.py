@@ -84,6 +84,11 @@ def percent(share: float) -> str:
     return f"{min(share * 100, 100 - 10**-digits):.{digits}f} %"
 
 
+def whole_percent(share: float) -> str:
+    """A share where decimals would mean nothing: ``28 %``."""
+    return f"{share * 100:.0f} %"
+
+
 def distinct(name: str, taken: Container[str]) -> str:
     """``name``, or the next one like it that is free: after ``power-off 1`` comes ``power-off 2``."""
     stem, number = name, 1

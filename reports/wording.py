@@ -6,7 +6,8 @@ import json
 from collections.abc import Sequence
 
 from cluster.core.keys import decode_key
-from reports.phrases import agreeing, counted, every, listed, named, percent, seconds, shortened, span
+from reports.expectations import STEADY_STATE
+from reports.phrases import agreeing, counted, every, listed, named, percent, seconds, shortened, span, whole_percent
 from reports.rundir import Chain, CheckResult, Expectation, FaultRecord, NodeInfo, Plan, Recovery, Verdict
 
 _VERBS = {
@@ -38,10 +39,9 @@ def headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
 
 def _headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
     story = _story(verdict, plan)
-    checks = {check.name: check for check in verdict.checks}
     subject = "The system" if plan.foreign else "The database"
     if verdict.verdict == "passed":
-        return f"{subject} kept its promises: {story}, {_kept(checks)}{_redundant(verdict, plan)}."
+        return f"{subject} passed: {story}, {_proved(verdict)}{_redundant(verdict, plan)}.{_unjudged(verdict, plan)}"
     if verdict.verdict == "failed":
         broken = [check.name for check in verdict.checks if check.result == "failed"]
         failed = [promise for promise in verdict.expect if promise.result == "failed"]
@@ -53,7 +53,9 @@ def _headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
     if verdict.verdict == "invalid":
         return f"This run proves nothing either way: {reasons[0] if reasons else 'the evidence does not suffice'}."
     ended = "The run was aborted" if verdict.verdict == "aborted" else "A person interrupted the run"
-    return f"{ended}; up to there nothing was found lost or wrong."
+    if _passed(verdict).keys() & _OF_DATA:
+        return f"{ended}; up to there nothing was found lost or wrong."
+    return f"{ended}; no data was checked."
 
 
 def _redundant(verdict: Verdict, plan: Plan) -> str:
@@ -74,18 +76,51 @@ def meanwhile(recovery: Recovery, verdict: Verdict, plan: Plan) -> str:
     return f"with {place(fault.targets, plan.nodes)} still dark"
 
 
-def _kept(checks: dict[str, CheckResult]) -> str:
-    parts = []
-    if (check := checks.get("durability")) and check.result == "ok":
-        parts.append(every(check.looked_at, "acknowledged write") + " survived")
-    for name, words in _KEPT.items():
-        if (check := checks.get(name)) and check.result == "ok":
-            parts.append(words)
-    return listed(parts) or "every check that was asked for was satisfied"
+def _passed(verdict: Verdict) -> dict[str, CheckResult]:
+    return {check.name: check for check in verdict.checks if check.result == "ok"}
 
 
-_KEPT = {
+def _proved(verdict: Verdict) -> str:
+    """What was checked. Where data was, the lesser results are left to the report's tables."""
+    passed, parts = _passed(verdict), []
+    if "durability" in passed:
+        parts.append(every(passed["durability"].looked_at, "acknowledged write") + " survived")
+    parts += [words for name, words in _PROVED.items() if name in passed]
+    if passed.keys() & _OF_DATA:
+        return listed(parts)
+    if "recovered" in passed:
+        parts.append(passed["recovered"].why)
+    if "replicas_agree" in passed:
+        parts.append("the replicas ended identical")
+    held = [result.name for result in verdict.expect if result.result == "ok"]
+    probes = [name.removeprefix(STEADY_STATE).rpartition(" (") for name in held if name.startswith(STEADY_STATE)]
+    if probes:
+        names = list(dict.fromkeys(name for name, _, _ in probes))
+        when = [word for word in ("before", "during", "after") if any(part == f"{word})" for _, _, part in probes)]
+        parts.append(f"the probe{'s' * (len(names) > 1)} {shortened(names)} held {listed(when)} the faults")
+    if others := [name for name in held if not name.startswith(STEADY_STATE)]:
+        parts.append(f"{shortened(others)} {'was' if len(others) == 1 else 'were'} as expected")
+    return listed(parts) or f"the checks {shortened(list(passed))} passed"
+
+
+def _unjudged(verdict: Verdict, plan: Plan) -> str:
+    """What a run that passed has not checked, and what suffered unchecked; further sentences, or nothing."""
+    sentences = [] if _passed(verdict).keys() & _OF_DATA else ["No data was checked."]
+    share = verdict.availability.during_faults
+    modes = plan.extra.get("availability_probes", ())
+    if share is not None and share < 1 and "continuous" not in modes:
+        judged = "a probe judged only their last seconds" if "during" in modes else "no probe judged that"
+        failed = whole_percent(1 - share) if share <= 0.99 else "Under 1 %"
+        sentences.append(f"{failed} of the requests failed during the faults; {judged}.")
+    return "".join(f" {sentence}" for sentence in sentences)
+
+
+_OF_DATA = {"durability", "linearizability", "transactions", "regions", "restores", "stream"}
+"""The checks that judge what clients wrote and read."""
+
+_PROVED = {
     "linearizability": "no strong read was wrong",
+    "transactions": "no transaction showed an anomaly",
     "regions": "the regions ended equal, each item with its last write",
     "restores": "what was restored was exactly as of its moment",
     "stream": "the stream told every change once and in order",

@@ -114,9 +114,11 @@ def play(
     from chaos.engine.stop import StopRequest, signals
 
     def tell(event: dict[str, Any]) -> None:
-        if audience is not None:
-            audience.hear(event)
-        display.take(event)
+        try:
+            if audience is not None:
+                audience.hear(event)
+        finally:
+            display.take(event)
 
     stop = StopRequest()
     with audience or nullcontext(), signals(stop), Display(prepared, people) as display:

@@ -119,6 +119,8 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
     out.print(table)
     for warning in prepared.warnings:
         out.print(f"[yellow]warning:[/yellow] {escape(warning)}")
+    for problem in prepared.unworkable:
+        out.print(f"[yellow]invalid:[/yellow] {escape(problem)}")
 
 
 def load_text(prepared: Prepared) -> str:

@@ -8,13 +8,16 @@ platform cut the run short. Evidence goes to the run directory the moment it is 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+import sys
+import threading
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from chaos.engine import records
 from chaos.engine.backups.restores import WithRestores
 from chaos.engine.capacity.actions import WithCapacity
 from chaos.engine.corruption import CorruptionLedger
+from chaos.engine.host_sampler import host_sampled
 from chaos.engine.method import Method
 from chaos.engine.operating.pause import MethodPause
 from chaos.engine.steady import Monitor
@@ -35,6 +38,7 @@ if TYPE_CHECKING:
 
 QUIESCE_S = 90.0
 CLEAR_LOOK_S = 0.25
+LISTENER_ERRORS_MAX = 10
 
 Listener = Callable[[dict[str, Any]], None]
 
@@ -65,6 +69,7 @@ class GameDay:
         self.failure: BaseException | None = None
         """What the platform failed at; None where all that happened is about the database, the plan or a person."""
         self._restores: WithRestores | None = None
+        self._listener_errors: set[str] = set()
         self._look_away: Callable[[], None] = lambda: None
 
     # The whole.
@@ -89,7 +94,7 @@ class GameDay:
         cluster = self.system.about.cluster
         self.emit("run", state="begin", playbook=self.prepared.name, seed=self.prepared.seed, cluster=cluster)
         try:
-            with aborts(self.stop, self.run.path, self._locked_out):
+            with aborts(self.stop, self.run.path, self._locked_out), self._threads_supervised():
                 self._forward()
         except Stopped:
             pass
@@ -99,12 +104,35 @@ class GameDay:
             self.failure = self.failure or error
             known = isinstance(error, BlackstartError)
             self.stop.request("error", str(error) if known else f"{type(error).__name__}: {error}")
-        self._backward()
+        if not self.prepared.unworkable:
+            self._backward()
         self.emit("run", state="end", ended=self.stop.ended, reason=self.stop.reason)
         try:
             return self._conclude()
         except OSError as error:
             raise self._unwritable(error) from error
+
+    @contextlib.contextmanager
+    def _threads_supervised(self) -> Iterator[None]:
+        """An observer whose thread has crashed would go on showing its last good state, so that ends the run."""
+        previous = threading.excepthook
+
+        def crashed(crash: threading.ExceptHookArgs) -> None:
+            name = crash.thread.name if crash.thread else "?"
+            self.stop.request("error", f"the thread '{name}' failed: {crash.exc_type.__name__}: {crash.exc_value}")
+            previous(crash)
+
+        threading.excepthook = crashed
+        try:
+            yield
+        finally:
+            threading.excepthook = previous
+
+    def _host_sampled(self) -> contextlib.AbstractContextManager[None]:
+        about = self.system.about
+        if about.kind == "simulated":
+            return contextlib.nullcontext()
+        return host_sampled(self.run.host, self.clock.now, about.cluster, "nowhere")
 
     def _forward(self) -> None:
         """Everything up to the end of the method and its steady state; may be cut short anywhere."""
@@ -113,9 +141,10 @@ class GameDay:
             self._phase("preflight", self.system.look_before)
         self._phase("deploy", lambda: self.system.deploy(RunRecords(self.run, self.emit, self.ledger)))
         self._phase("warm-up", self._warm_up)
-        self._phase("steady-before", self._steady_before)
-        self._phase("method", self._method)
-        self._phase("steady-after", self._steady_after)
+        with self._host_sampled():
+            self._phase("steady-before", self._steady_before)
+            self._phase("method", self._method)
+            self._phase("steady-after", self._steady_after)
 
     def _backward(self) -> None:
         """What is always done, each step whatever became of the one before."""
@@ -154,9 +183,16 @@ class GameDay:
         except OSError as error:
             line = {"t": self.clock.now(), "event": event, **fields}
             self._unwritable(error)
-        with contextlib.suppress(Exception):
-            # The display must never be the reason that a run fails.
+        try:
             self.listener(line)
+        except Exception as error:
+            # A display or a notification must never be the reason that a run fails, nor fail unnoticed.
+            text = f"a listener (the display, or --notify) failed: {type(error).__name__}: {error}"
+            if text not in self._listener_errors and len(self._listener_errors) < LISTENER_ERRORS_MAX:
+                self._listener_errors.add(text)
+                with contextlib.suppress(OSError):
+                    print(f"warning: {text}", file=sys.stderr)
+                self.emit("note", text=text)
 
     def _boot_s(self) -> float:
         return self.run.start_boot_s + self.clock.now()
@@ -177,6 +213,8 @@ class GameDay:
     def _resolve(self) -> None:
         self.run.write_plan(records.plan_record(self.prepared, self.run, self.system.about, self.options))
         records.write_resolved(self.prepared, self.run)
+        if self.prepared.unworkable:
+            raise InputError("the playbook cannot work")
 
     def _warm_up(self) -> None:
         parts = self.parts = self._with_restores(self.system.warm_up())

@@ -50,7 +50,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
     from reports.rundir import LoadPlan, NodeInfo, Plan, PlannedFault
 
     playbook, plan = prepared.playbook, prepared.plan
-    load = playbook.load
+    load, probes = playbook.load, playbook.steady_state_hypothesis.probes
     faults = [
         PlannedFault(
             name=action.name,
@@ -101,6 +101,9 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             "partitions": load.partitions,
             "provisioned": {name: [*it.units, it.partitions] for name, it in load.tables.items() if it.units},
             "neighbours": list(load.neighbours),
+            "probes": [[probe.name, probe.mode] for probe in probes],
+            "availability_probes": [probe.mode for probe in probes if probe.query == "availability"],
+            "unworkable": list(prepared.unworkable),
             "before_s": plan.before_s,
             "after_s": plan.after_s,
             # Such a playbook can be played again by its name, wherever Blackstart is.

@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Literal
 
+from chaos.engine.load_window import LoadWindow
 from chaos.engine.probes.outside import OutsideProbes, ProbeReading
-from chaos.engine.traffic import availability
-from chaos.errors import PlatformError
 from chaos.playbook.probes import Tolerance, holds
-from loadgen.stats import percentile_ms
 
 if TYPE_CHECKING:
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import Clock, Emit, Parts
     from chaos.playbook.model import Playbook
-    from chaos.playbook.probes import SteadyStateProbe, StopCondition
+    from chaos.playbook.probes import Query, SteadyStateProbe, StopCondition
 
 WINDOW_S = 4.0
+LOOK_BACK_S = 30.0
+"""How far before the window requests are looked for that are still unanswered."""
+NO_DATA_S = 10.0
+"""A stop condition that has had no data for so long, and for its own ``for``, aborts the run."""
 When = Literal["before", "during", "after"]
 
 
@@ -37,22 +38,10 @@ class Monitor:
         self.phase: When = "before"
         self.fault_in: Callable[[], bool] = lambda: False
         self._since: dict[str, float] = {}
-        self._told: set[tuple[str, When]] = set()
-        self._bad: set[str] = set()
+        self._no_data_since: dict[str, float] = {}
+        self._recorded: dict[tuple[int, When], tuple[bool, bool]] = {}
         self._outside = OutsideProbes(parts.respondent)
         self._deadline = clock.now() + playbook.safety.max_duration
-
-    def measure(self, query: str, seconds: float = WINDOW_S) -> float | None:
-        """A value now: a share for availability and redundancy, operations a second for the load."""
-        if query == "redundancy":
-            return self.watch.redundancy
-        lines = self.load.recent(seconds + 1.0)
-        if query == "availability":
-            return availability(lines)
-        if query == "operations-per-second":
-            spans = {line["second"] for line in lines}
-            return sum(line["ok"] for line in lines) / len(spans) if spans else None
-        raise PlatformError(f"there is no probe query '{query}'")
 
     def edge(self, when: When, seconds: float) -> list[str]:
         """Judge every edge probe now; the sentences of those that do not hold."""
@@ -66,16 +55,16 @@ class Monitor:
         reading = self._read(probe, seconds, wait=not quiet)
         if reading is None:
             return ""
-        ok, value = reading
+        ok, value, no_data = reading
         # While things go on, only the first reading and changes are worth a line.
-        if not quiet or ok == (probe.name in self._bad) or (probe.name, when) not in self._told:
-            self._told.add((probe.name, when))
+        if not quiet or self._recorded.get((id(probe), when)) != (ok, no_data):
+            self._recorded[id(probe), when] = ok, no_data
             self.emit(
                 "probe", name=probe.name, query=probe.asks(), value=value, ok=ok, mode=probe.mode, when=when,
-                tolerance=probe.wants(),
+                tolerance=probe.wants(), **({"no_data": True} if no_data else {}),
             )  # fmt: skip
-        self._bad = self._bad - {probe.name} if ok else self._bad | {probe.name}
-        return "" if ok else f"{probe.name}: {probe.asks()} is {value}, not {probe.wants()}"
+        shown = "without data" if value is None else value
+        return "" if ok else f"{probe.name}: {probe.asks()} is {shown}, not {probe.wants()}"
 
     def _read(self, probe: SteadyStateProbe, seconds: float = WINDOW_S, *, wait: bool) -> ProbeReading | None:
         if probe.outside:
@@ -85,25 +74,49 @@ class Monitor:
         on = self.canaries is not None and probe.alarm in self.canaries.firing()
         return ProbeReading(not on, "on" if on else "off")
 
-    def _compare(self, query: str, tolerance: str, seconds: float = WINDOW_S) -> ProbeReading:
-        if (quantile := Tolerance.of(tolerance).quantile) is None:
-            value = self.measure(query, seconds)
-            return ProbeReading(holds(value, tolerance), None if value is None else round(value, 5))
-        histogram: Counter[int] = Counter()
-        for line in self.load.recent(seconds + 1.0):
-            histogram.update(dict(line["latency"]))
-        ms = percentile_ms(histogram, quantile)
-        return ProbeReading(holds(ms, tolerance), None if ms is None else f"{ms:,.1f} ms")
+    def _compare(self, query: Query, tolerance: str, seconds: float = WINDOW_S) -> ProbeReading:
+        value = self._measure(query, Tolerance.of(tolerance).quantile or 1.0, seconds)
+        if value is None:
+            return ProbeReading(False, None, no_data=True)
+        return ProbeReading(holds(value, tolerance), f"{value:,.1f} ms" if query == "latency" else round(value, 5))
 
-    def _is_met(self, condition: StopCondition) -> bool:
+    def _measure(self, query: Query, quantile: float, seconds: float) -> float | None:
+        if query == "redundancy":
+            return self.watch.redundancy
+        lines = self.load.recent(seconds + 1.0)
+        begin = min((line["boot"] for line in lines), default=0.0)
+        window = LoadWindow(lines, [line for line in self.load.recent(LOOK_BACK_S) if line["boot"] < begin])
+        if query == "latency":
+            return window.latency_ms(quantile)
+        return window.availability() if query == "availability" else window.operations_per_second()
+
+    def _is_met(self, condition: StopCondition) -> bool | None:
+        """None where it has no data."""
         if condition.query is not None and condition.when is not None:
-            return self._compare(condition.query, condition.when).ok
+            measured = self._compare(condition.query, condition.when)
+            return None if measured.no_data else measured.ok
         for probe in self.playbook.steady_state_hypothesis.probes:
             if probe.name == condition.probe:
-                # A load that has only just begun has no figures yet.
-                reading = self._read(probe, wait=False) if self.phase != "before" else None
-                return reading is not None and not reading.ok
+                if self.phase == "before":
+                    return False  # a load that has only just begun has no figures yet
+                reading = self._read(probe, wait=False)
+                return None if reading is None else not reading.ok
         return self.canaries is not None and condition.alarm in self.canaries.firing()
+
+    def _enforce(self, condition: StopCondition, now: float) -> None:
+        """A time without data does not interrupt a condition that held before it."""
+        name, met = condition.name, self._is_met(condition)
+        if met is not None:
+            self._no_data_since.pop(name, None)
+        elif now - self._no_data_since.setdefault(name, now) >= (limit := max(condition.for_, NO_DATA_S)):
+            self.stop.request("aborted", f"stop condition '{name}' had no data for {limit:g} s")
+        if met:
+            self._since.setdefault(name, now)
+        elif met is not None:
+            self._since.pop(name, None)
+        if name in self._since and now - self._since[name] >= condition.for_:
+            what = f": the alarm {condition.alarm} was on" if condition.alarm else ""
+            self.stop.request("aborted", f"stop condition '{name}' held for {condition.for_:g} s{what}")
 
     def look(self) -> None:
         """Ask the run to end where it is too long, blind or beyond a stop condition; judge what must hold all along."""
@@ -118,11 +131,7 @@ class Monitor:
         if died and not self.stop.requested:
             self.stop.request("error", died)
         for condition in safety.stop_conditions:
-            if not self._is_met(condition):
-                self._since.pop(condition.name, None)
-            elif now - self._since.setdefault(condition.name, now) >= condition.for_:
-                what = f": the alarm {condition.alarm} was on" if condition.alarm else ""
-                self.stop.request("aborted", f"stop condition '{condition.name}' held for {condition.for_:g} s{what}")
+            self._enforce(condition, now)
         for probe in self.playbook.steady_state_hypothesis.probes:
             wanted = probe.mode == "continuous" or (probe.mode == "during" and self.fault_in())
             if wanted and self.phase == "during":

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any
 from chaos.errors import PlatformError
 from chaos.playbook.model import TABLE
 from reports.rundir.clock import boot_s
-from reports.rundir.history import REQUEST
 
 if TYPE_CHECKING:
     from chaos.playbook.model import LoadSpec
@@ -29,8 +28,6 @@ READY_LIMIT_S = 90.0
 STOP_LIMIT_S = 20.0
 SWEEP_USERS = 48
 TAIL_S = 0.25
-UNCONDITIONAL = ("put", "delete", "get", "eget", REQUEST)
-"""Operations that only ever fail for want of a good answer; others may rightly fail by their condition."""
 
 Line = dict[str, Any]
 Emit = Callable[..., object]
@@ -212,14 +209,3 @@ def within(lines: Mapping[str, Sequence[Line]], until: float, seconds: float) ->
     """Of the lines of all zones, those whose second lies wholly within the last ``seconds`` before ``until``."""
     newest = [line for own in lines.values() for line in own[-int(seconds + 10) :]]
     return [line for line in newest if until - seconds <= line["boot"] and line["boot"] + 1 <= until]
-
-
-def availability(lines: Sequence[Line]) -> float | None:
-    """The share of good answers among operations that only fail for want of one; None where there were none."""
-    good = bad = 0
-    for line in lines:
-        for op, outcomes in line.get("by_op", {}).items():
-            if op in UNCONDITIONAL:
-                good += outcomes.get("ok", 0)
-                bad += outcomes.get("fail", 0) + outcomes.get("unknown", 0)
-    return good / (good + bad) if good + bad else None

@@ -17,6 +17,7 @@ from chaos.planning.regions import check_regions
 from chaos.planning.series import unroll
 from chaos.planning.targets import CLIENT, NodeRef, in_regions
 from chaos.planning.unmet import unmet
+from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook, load
 from chaos.playbook.units import format_duration
 from cluster.core.placement import REPLICAS
@@ -52,6 +53,8 @@ class Prepared:
     warnings: tuple[str, ...]
     variables: Mapping[str, str]
     """The playbook's and the topology's, as they were put in."""
+    unworkable: tuple[str, ...] = ()
+    """Why the run would be invalid whatever happened; it is not played then."""
 
     @property
     def topology(self) -> Topology:
@@ -115,7 +118,11 @@ def planned(
         *static_warnings(plan, playbook, nodes),
         *(warning for action in plan.actions for warning in unmet(action, playbook)),
     )
-    return Prepared(playbook, path, subject, subject_path, chosen, given is None, plan, warnings, variables.used)
+    has_history = subject.client is not None if isinstance(subject, Foreign) else not subject.regions
+    problems = tuple(unworkable(playbook, plan, checks_durability=has_history and playbook.verify.logical == "all"))
+    return Prepared(
+        playbook, path, subject, subject_path, chosen, given is None, plan, warnings, variables.used, problems
+    )
 
 
 def fragile(topology: Topology) -> list[str]:

@@ -13,7 +13,9 @@ from dataclasses import dataclass, field
 from html import escape
 
 from reports.metrics import Second, percentile
-from reports.phrases import seconds
+from reports.phrases import seconds, whole_percent
+from reports.pressure import SHARE_MAX
+from reports.rundir.host import HostSample
 
 WIDTH = 1080
 LEFT = 64
@@ -117,6 +119,7 @@ def timeline(
     alarms: Sequence[LabelledSpan] = (),
     *,
     apart: bool = False,
+    host: Sequence[HostSample] = (),
 ) -> str:
     """The whole drawing. ``apart``: the zones are endpoints that have nothing to do with each other."""
     top = 42 + LABEL_ROW * _rows(faults, axis)
@@ -135,6 +138,8 @@ def timeline(
         panel(_throughput(columns, axis, y, 150), 150, 30)
     if loaded or any(column.p50 is not None for column in columns):
         panel(_latency(columns, axis, y, 120, LOAD_LATENCY if loaded else CANARY_LATENCY), 120, 34)
+    if host:
+        panel(_host(host, axis, y, 60), 60, 34)
     if loaded:
         panel(_zones(columns, axis, y, zones), _strips(len(zones)), 34)
     if any(column.canaries for column in columns):
@@ -259,6 +264,26 @@ def _latency(columns: Sequence[Bin], axis: Axis, y: float, height: float, note: 
             else:
                 path = " ".join(f"{px:.1f},{py:.1f}" for px, py in points)
                 out.append(f'<polyline class="line {css}" points="{path}"/>')
+    return "".join(out)
+
+
+def _host(samples: Sequence[HostSample], axis: Axis, y: float, height: float) -> str:
+    """Stacked areas, with what can touch a verdict at the bottom, where it can be held against the limit."""
+    note = f"red: other processes and steal time, limit {whole_percent(SHARE_MAX)}; grey: unattributed; green: this run"
+    out = [_title(y, "CPU of the host", note)]
+    layers = {
+        "good": [sample.other + sample.steal + sample.unattributed + sample.own for sample in samples],
+        "skipped": [sample.other + sample.steal + sample.unattributed for sample in samples],
+        "failed": [sample.other + sample.steal for sample in samples],
+    }
+    left, bottom = axis.x(samples[0].begin_s), y + height
+    for css, shares in layers.items():
+        steps = "".join(
+            f"V{y + height * (1 - min(share, 1.0)):.1f}H{axis.x(sample.end_s):g}"
+            for sample, share in zip(samples, shares, strict=True)
+        )
+        out.append(f'<path class="bar {css}" d="M{left:g} {bottom:g}{steps}V{bottom:g}z"/>')
+    out += [_grid(y + height * (1 - share), whole_percent(share)) for share in (0.0, SHARE_MAX, 1.0)]
     return "".join(out)
 
 

@@ -33,7 +33,7 @@ TEMPLATES = Path(__file__).parent / "templates"
 CHECK_TITLES = {
     "durability": (
         "Nothing acknowledged was lost",
-        "Every acknowledged write is present at the end, or another write reported that it replaced it.",
+        "Every acknowledged write is present at the end, or a later write replaced it.",
     ),
     "linearizability": (
         "Strong answers fit one order",
@@ -54,7 +54,8 @@ CHECK_TITLES = {
     ),
     "transactions": (
         "Transactions are as if one at a time",
-        "What transactional reads saw fits one order of all transactions, which is also the order in real time.",
+        "What was read of lists fits one order of all transactions that respects real time. Accounts keep their "
+        "total, and each has a balance that the transfers allow.",
     ),
     "replicas_agree": (
         "Replicas are identical",
@@ -152,6 +153,7 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             review=review(evidence, verdict, each),
             drawing=Markup(drawing),
             columns=columns,
+            host_sampled=bool(evidence.host),
             deployments=stories(evidence.events, evidence.load, evidence.start_ns),
             partition_chart=partition_chart.chart(evidence.events, evidence.said, axis),
             elections=verdict.elections,
@@ -231,6 +233,7 @@ def _drawing(
         _leader_changes(evidence.events),
         zones,
         _alarms(verdict, evidence.seconds),
+        host=evidence.host,
     )
     return drawing, [msgspec.to_builtins(column) for column in columns], axis
 

@@ -11,6 +11,7 @@ load driver in a client container imports it. The layout is that of the design::
       scrub.json       digests per replica (Scrub)             leftovers.json       host before and after (Leftovers)
       corruption.jsonl the ledger of injected damage (DamageEntry)
       indexes.json     tables with indexes, row by row (IndexRows)
+      host.jsonl       who used the machine's CPUs (HostSample)
       verdict.json     the machine-readable result (Verdict)   report.html, junit.xml
 
 Times are seconds since the run began, or boot-clock (``CLOCK_BOOTTIME``) seconds or nanoseconds where a name says so.

@@ -51,6 +51,7 @@ class RunDir:
         self.stream = path / "stream.json"
         self.regions = path / "regions.json"
         self.leftovers = path / "leftovers.json"
+        self.host = path / "host.jsonl"
         self.verdict = path / "verdict.json"
         self.report = path / "report.html"
         self.junit = path / "junit.xml"

@@ -76,6 +76,8 @@ class Availability(msgspec.Struct, kw_only=True, frozen=True):
     by_az: dict[str, float] = {}
     by_endpoint: dict[str, float] = {}
     by_operation: dict[str, float] = {}
+    during_faults: float | None = None
+    """Of the load's operations that were due while a fault was active."""
 
 
 class Step(msgspec.Struct, kw_only=True, frozen=True):

@@ -21,6 +21,8 @@ class ProbeReading(NamedTuple):
 
     ok: bool
     value: float | str | None
+    no_data: bool = False
+    """There was nothing to measure: the probe does not hold, and the system may not be to blame."""
 
 
 class OutsideProbes:
@@ -66,9 +68,9 @@ def _promql(probe: SteadyStateProbe) -> ProbeReading:
     try:
         values = server.values(time.time())
     except UnreadableSource as error:
-        return ProbeReading(False, f"unknown (Prometheus {error})")
+        return ProbeReading(False, f"unknown (Prometheus {error})", no_data=True)
     if not values:
-        return ProbeReading(False, "without data")
+        return ProbeReading(False, "without data", no_data=True)
     bad = [value for value in values if not holds(value, str(probe.tolerance))]
     shown = (bad or values)[0]
     return ProbeReading(not bad, shown if math.isfinite(shown) else str(shown))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import threading
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ from chaos.engine.system import Work
 from chaos.errors import PlatformError
 from cluster.sim.simulation import NodeBug
 from cluster.sim.world import SimWorld
+from reports.judge import gather, judge
 from reports.rundir import is_played
 from tests.helpers.smallest_system import Store, game_day
 
@@ -174,3 +176,33 @@ def test_a_monitor_that_fails_ends_the_run() -> None:
     assert stop.wait(20)
     close()
     assert (stop.ended, stop.reason) == ("error", "the monitor failed: ValueError: odd")
+
+
+def test_a_listener_that_fails_is_reported_once_and_ends_nothing(tmp_path: Path, capsys) -> None:
+    game, _, _ = game_day(tmp_path)
+    game.listener = lambda event: {}["webhook"]
+    assert game.play().verdict == "passed"
+    said = "a listener (the display, or --notify) failed: KeyError: 'webhook'"
+    assert (game.run.events.read_text().count(said), capsys.readouterr().err.count(said)) == (1, 1)
+
+
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
+def test_an_observer_whose_thread_crashes_makes_the_run_invalid(tmp_path: Path) -> None:
+    game, _, _ = game_day(tmp_path)
+
+    def crash_once_the_method_begins(event: dict) -> None:
+        if (event.get("phase"), event.get("state")) == ("method", "begin"):
+            thread = threading.Thread(target=lambda: 1 / 0, name="watcher")
+            thread.start()
+            thread.join()
+
+    game.listener = crash_once_the_method_begins
+    verdict = game.play()
+    assert (verdict.verdict, "the thread 'watcher' failed: ZeroDivisionError" in verdict.why[0]) == ("invalid", True)
+
+
+def test_a_timeline_with_a_line_that_cannot_be_read_is_invalid(tmp_path: Path) -> None:
+    game, _, _ = game_day(tmp_path)
+    assert game.play().verdict == "passed"
+    game.run.events.write_text('{"t": 1, "event": "probe", "ok": fa\n' + game.run.events.read_text())
+    assert judge(gather(game.run)).verdict == "invalid"

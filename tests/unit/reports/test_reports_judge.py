@@ -10,9 +10,10 @@ from xml.etree import ElementTree
 import msgspec
 import pytest
 
-from reports import metrics, wording
+from reports import expectations, metrics, wording
 from reports.conclude import conclude
-from reports.judge import decide, expectations, gather, judge
+from reports.expectations import Measurements
+from reports.judge import decide, gather, judge
 from reports.phrases import percent
 from reports.render.charts import nice_ceiling
 from reports.render.junit import junit
@@ -86,7 +87,7 @@ def test_faults_that_overlap_each_have_their_own_recovery() -> None:
     plan = Plan(playbook="p", expect={"recovery": {"redundancy": 60}})
 
     def grade(recovery: Recovery) -> str:
-        return expectations(plan, [], [recovery], [], "completed")[0].result
+        return expectations.grade(plan, Measurements(recovery=[recovery]))[0].result
 
     (never_back,) = metrics.recoveries(faults[:1], events[:2], [], 0)
     (unwatched,) = metrics.recoveries(faults[:1], [], [], 0)
@@ -235,7 +236,7 @@ def test_broken_promises() -> None:
 
     recovery = [Recovery(fault="f", detected_s=0.4, writes_stopped_s=1.2, redundancy_s=None, redundancy_lost=True)]
     checks = [CheckResult(name="durability", result="failed", found=3)]
-    graded = {e.name.split(" ")[0]: e.result for e in expectations(plan, checks, recovery, [], "completed")}
+    graded = {e.name.split(" ")[0]: e.result for e in expectations.grade(plan, Measurements(checks, recovery=recovery))}
     assert graded == {
         "recovery.writes": "failed",
         "recovery.redundancy": "failed",
@@ -250,7 +251,7 @@ def test_an_unhealthy_start_is_no_failure_of_the_fault() -> None:
         {"event": "probe", "name": "available", "ok": False, "value": 0.5, "when": when, "t": 0.0}
         for when in ("before", "after")
     ]
-    graded = [e.result for e in expectations(Plan(playbook="p"), [], [], events, "completed")]
+    graded = [e.result for e in expectations.grade(Plan(playbook="p"), Measurements(events=events))]
     assert graded == ["unknown", "failed"]
 
 
@@ -358,8 +359,8 @@ def test_the_page_of_an_empty_run_renders(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("mode", "result"), [("continuous", "failed"), ("during", "ok")])
 def test_what_must_hold_continuously_is_broken_by_a_moment(mode: str, result: str) -> None:
     words = [
-        {"event": "probe", "name": "served", "ok": ok, "value": value, "when": "during", "mode": mode}
+        {"event": "probe", "name": "served", "ok": ok, "value": value, "when": "during", "mode": mode, "t": 0}
         for ok, value in ((True, 1.0), (False, 0.5), (True, 1.0))
     ]
-    (promise,) = expectations(Plan(playbook="p"), [], [], words, "completed")
+    (promise,) = expectations.grade(Plan(playbook="p"), Measurements(events=words))
     assert promise.result == result

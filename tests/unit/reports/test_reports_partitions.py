@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from cluster.core.keys import encode_hash
 from reports import metrics, wording
 from reports.conclude import conclude
-from reports.judge import expectations
+from reports.expectations import Measurements, grade
 from reports.partitions import KEPT, NEVER, UNKNOWN, with_chains
 from reports.phrases import seconds
 from reports.rundir import Event, FaultRecord, Operation, Plan, PlannedFault, Recovery, Step, Verdict
@@ -173,7 +173,7 @@ def test_a_promise_binds_the_fault_that_took_the_replicas() -> None:
 
     def graded(*more: Event) -> dict[str, str]:
         recoveries = with_chains(metrics.recoveries(faults, events, [], 0), faults, [*events, *more], [], 0)
-        return {promise.name: promise.result for promise in expectations(plan, [], recoveries, [], "completed")}
+        return {promise.name: promise.result for promise in grade(plan, Measurements(recovery=recoveries))}
 
     back = graded(copies(31, "g0", True, True))
     assert back == {

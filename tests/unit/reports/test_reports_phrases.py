@@ -81,6 +81,6 @@ def test_a_headline_tells_of_a_faulty_job_and_what_was_restored() -> None:
     checks = [CheckResult(name="restores", result="ok")]
     verdict = Verdict(verdict="passed", playbook="p", runtime="local", seed=1, faults=faults, checks=checks)
     assert headline(verdict, Plan(playbook="p", faults=[job]), []) == (
-        "The database kept its promises: when a job overwrote and deleted items of table load for 5 s, "
+        "The database passed: when a job overwrote and deleted items of table load for 5 s, "
         "what was restored was exactly as of its moment."
     )

@@ -28,7 +28,8 @@ def monitor(probe: str, more: str = "") -> Monitor:
     second, stop = LoadSecond(), StopRequest()
     for ms in [10] * 95 + [900] * 5:
         second.complete("get", "ok", ms * 1_000_000)
-    it: Any = SimpleNamespace(recent=lambda _: [second.line()], died=lambda: None, firing=lambda: ["cfa-zone-a"])
+    lines = [{"second": 0, "boot": 0.0, **second.line()}]
+    it: Any = SimpleNamespace(recent=lambda _: lines, died=lambda: None, firing=lambda: ["cfa-zone-a"])
     return Monitor(playbook(probe, more), Parts(Targets((), it, it), it, it), RealClock(stop), lambda *_, **__: 0, stop)
 
 

@@ -1,0 +1,148 @@
+"""Samples who uses this machine's CPUs during a run, from Linux's ``/proc``. Elsewhere nothing is recorded.
+
+A process counts as another's only on evidence, since that can turn a failed run into an invalid one. What may be the
+run's doing, such as the kernel's threads and the container engine, stays unattributed.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import threading
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Literal, NamedTuple
+
+import msgspec
+
+from reports.rundir.host import HostSample
+
+EVERY_S = 1.0
+PROC = Path("/proc")
+ENGINE = ("docker", "containerd", "runc", "crun", "conmon", "fuse-overlayfs", "rootlesskit", "slirp4netns")
+"""How the names of a container engine's processes begin."""
+KERNEL_THREAD = 0x00200000
+"""``PF_KTHREAD`` among a process's flags."""
+_CONTAINER = re.compile(rb"[0-9a-f]{64}")
+
+Owner = Literal["own", "other", "unattributed"]
+Unmarked = Literal["nowhere", "containers", "anywhere"]
+"""Where a system may have processes that neither descend from the controller nor bear the cluster's id."""
+
+
+class ProcessTimes(NamedTuple):
+    """One line of ``/proc/PID/stat``."""
+
+    pid: int
+    name: str
+    parent: int
+    kernel: bool
+    started: int
+    ticks: int
+    """Its own and those of the children that it has waited for, so that short-lived processes count."""
+
+
+class Ticks(NamedTuple):
+    """Clock ticks since boot; those of ``own`` and ``other`` are of the processes that exist now."""
+
+    total: int
+    busy: int
+    steal: int
+    own: int
+    other: int
+
+
+class CpuAccounting:
+    """Attributes CPU time to the run of the process ``controller``, whose cluster has the id ``mark``."""
+
+    def __init__(self, controller: int, mark: str, unmarked: Unmarked, proc: Path = PROC) -> None:
+        self._controller, self._mark, self._unmarked, self._proc = controller, mark.encode(), unmarked, proc
+        self._owners: dict[tuple[int, int, str], Owner] = {}
+        self._own_containers = set(_CONTAINER.findall(self._read(controller, "cgroup")))
+
+    def read(self) -> Ticks:
+        user, nice, system, idle, iowait, irq, softirq, steal = map(int, (self._proc / "stat").read_text().split()[1:9])
+        processes = {process.pid: process for process in self._processes()}
+        known, self._owners = self._owners, {}
+
+        def owner_of(process: ProcessTimes) -> Owner:
+            key = (process.pid, process.started, process.name)
+            if key not in self._owners:
+                parent = processes.get(process.parent)
+                inherited = parent is not None and parent.started <= process.started and owner_of(parent) == "own"
+                self._owners[key] = known.get(key) or ("own" if inherited else self._classify(process))
+            return self._owners[key]
+
+        ticks: dict[Owner, int] = {"own": 0, "other": 0, "unattributed": 0}
+        for process in processes.values():
+            ticks[owner_of(process)] += process.ticks
+        busy = user + nice + system + irq + softirq
+        return Ticks(busy + idle + iowait + steal, busy, steal, ticks["own"], ticks["other"])
+
+    def _processes(self) -> Iterator[ProcessTimes]:
+        for pid in map(int, filter(str.isdigit, os.listdir(self._proc))):
+            head, _, tail = self._read(pid, "stat").decode(errors="replace").rpartition(")")
+            if fields := tail.split():
+                kernel = bool(int(fields[6]) & KERNEL_THREAD)
+                name, ticks = head.partition("(")[2], sum(map(int, fields[11:15]))
+                yield ProcessTimes(pid, name, int(fields[1]), kernel, int(fields[19]), ticks)
+
+    def _classify(self, process: ProcessTimes) -> Owner:
+        if process.pid == self._controller:
+            return "own"
+        # The first process inherits orphans, and with them the time of the run's detached processes.
+        if process.kernel or process.pid == 1 or process.name.startswith(ENGINE):
+            return "unattributed"
+        cgroup = self._read(process.pid, "cgroup")
+        contained = not self._own_containers.issuperset(_CONTAINER.findall(cgroup))
+        mounts = self._read(process.pid, "mountinfo") if contained else b""
+        if self._mark in cgroup + self._read(process.pid, "cmdline") + mounts:
+            return "own"
+        if self._unmarked == "anywhere" or (contained and self._unmarked == "containers"):
+            return "unattributed"
+        # A container that is still being set up has not got its mounts yet.
+        return "unattributed" if contained and not mounts else "other"
+
+    def _read(self, pid: int, name: str) -> bytes:
+        try:
+            return (self._proc / str(pid) / name).read_bytes()
+        except OSError:
+            return b""  # it has ended
+
+
+def sample_between(before: Ticks, after: Ticks, begin_s: float, end_s: float) -> HostSample:
+    """A process that ends takes its ticks out of a sum or hands them to its parent, so differences are bounded by what
+    the machine really did, and the run's own share is served first."""
+    total, busy, steal, own, other = (later - earlier for earlier, later in zip(before, after, strict=True))
+    own = min(max(own, 0), busy)
+    other = min(max(other, 0), busy - own)
+    shares = (round(ticks / max(total, 1), 3) for ticks in (own, other, steal, busy - own - other))
+    return HostSample(round(begin_s, 3), round(end_s, 3), *shares)
+
+
+@contextlib.contextmanager
+def host_sampled(path: Path, now: Callable[[], float], mark: str, unmarked: Unmarked) -> Iterator[None]:
+    """Append a sample to ``path`` every second until the block ends."""
+    if not (PROC / "stat").exists():
+        yield
+        return
+    closing = threading.Event()
+
+    def run() -> None:
+        accounting = CpuAccounting(os.getpid(), mark, unmarked)
+        begin_s, before = now(), accounting.read()
+        # A full disk ends the run through its event log; samples that are missing excuse no failure.
+        with contextlib.suppress(OSError), path.open("ab", buffering=0) as file:
+            while not closing.wait(EVERY_S):
+                end_s, after = now(), accounting.read()
+                file.write(msgspec.json.encode(sample_between(before, after, begin_s, end_s)) + b"\n")
+                begin_s, before = end_s, after
+
+    thread = threading.Thread(target=run, name="host-sampler", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        closing.set()
+        thread.join()

@@ -1,0 +1,49 @@
+"""The load's figures over the last seconds, for probes and stop conditions. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from loadgen.stats import bucket_of, percentile_ms
+
+if TYPE_CHECKING:
+    from chaos.engine.system import Line
+
+
+class LoadWindow:
+    """``lines`` are the statistics of the window, ``earlier`` those of some time before it.
+
+    Requests count as the verdict counts them (:func:`reports.metrics.is_good`). One that was sent before the window and
+    is still unanswered is overdue: it counts as a failure, with the window's length as its latency. A figure without
+    data is None.
+    """
+
+    def __init__(self, lines: Sequence[Line], earlier: Sequence[Line] = ()) -> None:
+        self._lines = lines
+        self._seconds = len({line["second"] for line in lines})
+        unanswered: Counter[str] = Counter()
+        for line in earlier:
+            unanswered[line.get("az", "")] += line["sent"]
+        for line in (*earlier, *lines):
+            unanswered[line.get("az", "")] -= _answered(line)
+        self.overdue = (+unanswered).total() if lines else 0
+        """A lower bound: the statistics do not say which request an answer belongs to."""
+
+    def availability(self) -> float | None:
+        requests = self.overdue + sum(map(_answered, self._lines))
+        return sum(line["ok"] + line["unmet"] for line in self._lines) / requests if requests else None
+
+    def operations_per_second(self) -> float | None:
+        return sum(line["ok"] for line in self._lines) / self._seconds if self._seconds else None
+
+    def latency_ms(self, quantile: float) -> float | None:
+        histogram = Counter({bucket_of(self._seconds * 1_000_000_000): self.overdue})
+        for line in self._lines:
+            histogram.update(dict(line["latency"]))
+        return percentile_ms(histogram, quantile)
+
+
+def _answered(line: Line) -> int:
+    return int(line["ok"] + line["failed"] + line["unknown"])

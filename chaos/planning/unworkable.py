@@ -1,0 +1,58 @@
+"""Stop conditions that can never fire, probes that can never have data, and expectations that nothing measures.
+
+A game day with one of these would pass without having been tested, so it ends as ``invalid`` before it starts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from chaos.planning.plan import RunPlan
+from chaos.playbook.model import Expect, Playbook
+from chaos.playbook.probes import outcomes
+from chaos.playbook.units import format_duration
+from loadgen.profiles import profile_named
+from reports.metrics import WITHOUT_RECOVERY
+from reports.rundir.history import CHANGES
+
+
+def unworkable(playbook: Playbook, plan: RunPlan, *, checks_durability: bool) -> Iterator[str]:
+    """A sentence for each, which names it and says what to change."""
+    yield from _stop_conditions(playbook)
+    yield from _alarms(playbook, plan)
+    faults = [action for action in plan.actions if action.kind != "human"]
+    for probe in playbook.steady_state_hypothesis.probes:
+        if probe.mode == "during" and not faults:
+            yield f"the probe '{probe.name}' can never have data: the method has no fault; use 'mode: continuous'"
+    expect = playbook.expect
+    for name in expect.recovery.model_dump(exclude_none=True):
+        if all(fault.kind in WITHOUT_RECOVERY for fault in faults):
+            yield f"nothing measures expect.recovery.{name}: no fault of the method has a recovery time; remove it"
+    if expect.recovery.writes is not None and CHANGES.isdisjoint(profile_named(playbook.load.profile).weights):
+        yield f"nothing measures expect.recovery.writes: the load profile {playbook.load.profile} does not write"
+    # A resolved playbook has every default written out, which is no request to measure it.
+    if "data" in expect.model_fields_set != set(Expect.model_fields) and not checks_durability:
+        yield (
+            "nothing measures expect.data.lost: it needs 'verify.logical: all' and one region, and with a target file "
+            "a client ('load: {client: FILE.py:CLASS}')"
+        )
+
+
+def _stop_conditions(playbook: Playbook) -> Iterator[str]:
+    longest = playbook.safety.max_duration
+    for condition in playbook.safety.stop_conditions:
+        begin = f"the stop condition '{condition.name}' can never fire"
+        if condition.query and condition.when and True not in outcomes(condition.query, condition.when):
+            yield f"{begin}: {condition.query} is never '{condition.when}'"
+        elif condition.for_ >= longest:
+            yield f"{begin}: its 'for' is not shorter than safety.max-duration ({format_duration(longest)})"
+
+
+def _alarms(playbook: Playbook, plan: RunPlan) -> Iterator[str]:
+    window = playbook.canaries.window
+    needs = f"it needs two bad windows of {format_duration(window)}; shorten canaries.window"
+    for promise in playbook.expect.alarms:
+        if promise.within < window:
+            yield f"the alarm {promise.name} can never fire within {format_duration(promise.within)}: {needs}"
+    if 2 * window > plan.before_s + plan.method_s + plan.after_s:
+        yield from (f"the alarm {name} can never fire in so short a run: {needs}" for name in playbook.expect.quiet)

@@ -1,0 +1,181 @@
+"""Grades a playbook's ``expect.recovery`` and ``expect.data``, and the probes of its steady state."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from reports.metrics import ANSWERS_ONLY
+from reports.pressure import HostPressure, Period
+from reports.rundir import CheckResult, Event, Expectation, FaultRecord, LoadSummary, Plan, Recovery
+from reports.rundir.verdict import Result
+
+GRADED_ELSEWHERE = ("alarms", "quiet", "throttled")
+STEADY_STATE = "steady state: "
+"""How the names of the probes' results begin."""
+
+
+@dataclass(frozen=True, slots=True)
+class Measurements:
+    """What expectations are graded by."""
+
+    checks: Sequence[CheckResult] = ()
+    faults: Sequence[FaultRecord] = ()
+    recovery: Sequence[Recovery] = ()
+    load: LoadSummary = field(default_factory=LoadSummary)
+    events: Sequence[Event] = ()
+    pressure: HostPressure = field(default_factory=HostPressure)
+    ended: str = "completed"
+
+
+def grade(plan: Plan, measured: Measurements) -> list[Expectation]:
+    """Each expectation with its result."""
+    results: list[Expectation] = []
+    expected = {name: value for name, value in plan.expect.items() if name not in GRADED_ELSEWHERE}
+    for what, limit in dict(expected.pop("recovery", None) or {}).items():
+        if limit is not None:
+            results += _recoveries(what, limit, plan, measured)
+    data = dict(expected.pop("data", None) or {})
+    if data.get("lost") is not None:
+        results.append(_loss(int(data["lost"]), measured.checks))
+    results += [_unknown(name, str(value), "this version cannot grade it") for name, value in expected.items() if value]
+    return [*results, *_steady_state(plan, measured)]
+
+
+def _unknown(name: str, expected: str, why: str) -> Expectation:
+    return Expectation(name=name, expected=expected, measured="not known", result="unknown", why=why)
+
+
+_RECOVERY = {
+    "writes": ("writes_stopped_s", "without acknowledged writes"),
+    "redundancy": ("redundancy_s", "until every write was on three disks again"),
+    "whole": ("whole_s", "until every partition had its three storage replicas again"),
+    "detect": ("detected_s", "until the cluster noticed"),
+}
+
+
+def _recoveries(what: str, limit: Any, plan: Plan, measured: Measurements) -> Iterator[Expectation]:
+    """One result for each fault."""
+    name = f"recovery.{what}"
+    if what not in _RECOVERY or not isinstance(limit, int | float):
+        yield _unknown(name, str(limit), "this version cannot grade it")
+        return
+    if not measured.recovery:
+        yield _unknown(name, f"at most {limit:g} s", "no fault was injected that has a recovery time")
+    # The cluster has nothing to notice of a fault that only spoils answers.
+    unnoticed = {fault.name for fault in plan.faults if fault.kind in ANSWERS_ONLY} if what == "detect" else ()
+    injected = {fault.name: fault.injected_s or 0.0 for fault in measured.faults}
+    for recovery in measured.recovery:
+        if recovery.fault not in unnoticed:
+            begin_s, took_s = injected.get(recovery.fault, 0.0), getattr(recovery, _RECOVERY[what][0])
+            period = (begin_s, math.inf if took_s is None else begin_s + took_s)
+            result = _recovery(what, limit, recovery, measured)
+            yield measured.pressure.qualify(result, [period], excusable=what == "writes")
+
+
+def _recovery(what: str, limit: float, recovery: Recovery, measured: Measurements) -> Expectation:
+    name = f"recovery.{what}" + (f" ({recovery.fault})" if recovery.fault else "")
+    attribute, words = _RECOVERY[what]
+    expected, took_s = f"at most {limit:g} s", getattr(recovery, attribute)
+    if took_s is not None:
+        why = "" if took_s <= limit else f"{took_s:.1f} s {words}, promised were {limit:g} s"
+        result: Result = "failed" if why else "ok"
+        return Expectation(name=name, expected=expected, measured=f"{took_s:.1f} s", result=result, why=why)
+    if what == "writes":
+        if not measured.load.acknowledged_writes:
+            return _unknown(name, expected, "no write of the load was ever acknowledged")
+        return Expectation(name=name, expected=expected, measured="never stopped", result="ok")
+    lost = _lost(what, recovery)
+    if lost == "kept":
+        return Expectation(name=name, expected=expected, measured="never lost", result="ok")
+    if lost == "unknown":
+        why = "an earlier fault had taken it already, and is held to the promise"
+        return Expectation(name=name, expected=expected, measured="not known", result="skipped", why=why)
+    result = "failed" if what != "detect" and measured.ended == "completed" else "unknown"
+    why = f"it was never seen in this run ({words})"
+    return Expectation(name=name, expected=expected, measured="never", result=result, why=why)
+
+
+def _lost(what: str, recovery: Recovery) -> str:
+    """What became of copies or storage replicas that were not seen to come back, as the state of a step; empty for
+    other expectations, and where nobody watched."""
+    if what not in ("redundancy", "whole"):
+        return ""
+    if recovery.worst is not None:
+        return recovery.worst.copies.state if what == "redundancy" else recovery.worst.whole.state
+    return "kept" if recovery.redundancy_lost is False else ""
+
+
+def _loss(allowed: int, checks: Sequence[CheckResult]) -> Expectation:
+    expected = f"at most {allowed} acknowledged writes lost"
+    check = next((c for c in checks if c.name == "durability"), None)
+    if check is None or check.result in ("unknown", "skipped"):
+        result: Result = "unknown" if check is None else check.result
+        why = "the durability check has no answer"
+        return Expectation(name="data.lost", expected=expected, measured="not known", result=result, why=why)
+    why = "" if check.found <= allowed else f"{check.found} acknowledged writes lost"
+    return Expectation(
+        name="data.lost", expected=expected, measured=f"{check.found} lost", result="failed" if why else "ok", why=why
+    )
+
+
+_QUERIES = {
+    "availability": "the load's availability at that moment",
+    "operations-per-second": "good operations a second",
+    "latency": "latency",
+}
+"""The probes that measure the load, and what they measure in words: a report has several availabilities."""
+
+PARTS = {"edge": ("before", "after"), "continuous": ("before", "during", "after"), "during": ("during",)}
+"""The parts of a run in which a probe of each mode must have been read."""
+
+
+def _steady_state(plan: Plan, measured: Measurements) -> Iterator[Expectation]:
+    """One result for each probe in each part of the run. Older runs did not record which probes they had."""
+    readings: dict[tuple[str, ...], list[Event]] = {}
+    for event in measured.events:
+        if event.get("event") == "probe":
+            # Probes of the load may share a name.
+            probe = tuple(str(event.get(key, "")) for key in ("name", "when", "query", "tolerance", "mode"))
+            readings.setdefault(probe, []).append(event)
+    for (name, when, *_), events in readings.items():
+        yield _probe(STEADY_STATE + name + (f" ({when})" if when else ""), events, measured)
+    for name, mode in plan.extra.get("probes", ()) if measured.ended == "completed" else ():
+        for when in PARTS[mode]:
+            if not any(probe[:2] == (name, when) for probe in readings):
+                why = "it was never read in that part of the run, which may be too short: let the fault last longer"
+                yield _unknown(f"{STEADY_STATE}{name} ({when})", "a reading", why)
+
+
+def _probe(name: str, events: Sequence[Event], measured: Measurements) -> Expectation:
+    """The last reading counts; of a continuous probe every one. A bad start proves nothing, nor does a reading without
+    data. While faults are active only changes are recorded, so a reading stands until the next."""
+    last = events[-1]
+    counted = events if last.get("mode") == "continuous" else [last]
+    bad = [event for event in counted if not event.get("ok")]
+    failures = [event for event in bad if not event.get("no_data") and event.get("when") != "before"]
+    shown = (failures or bad or [last])[0]
+    value, tolerance = shown.get("value"), shown.get("tolerance", "")
+    text = f"{value:g}" if isinstance(value, int | float) and math.isfinite(value) else str(value)
+    text = "without data" if value is None else text
+    query = _QUERIES.get(str(shown.get("query")), str(shown.get("query", shown.get("name"))))
+    result = Expectation(
+        name=name,
+        expected=f"{query} {tolerance}".rstrip(),
+        measured=text,
+        result="failed" if failures else "unknown" if bad else "ok",
+        why=f"{query} was {text}, wanted {tolerance or '?'}" if bad else "",
+    )
+    periods = [_period(event, events, measured) for event in failures]
+    return measured.pressure.qualify(result, periods, excusable=shown.get("query") in _QUERIES)
+
+
+def _period(reading: Event, events: Sequence[Event], measured: Measurements) -> Period:
+    """For how long a reading stood."""
+    begin_s = float(reading["t"])
+    if reading.get("when") != "during":
+        return begin_s, begin_s
+    ends = [e["t"] for e in measured.events if e.get("phase") == "method" and e.get("state") == "end"]
+    return begin_s, min((t for t in (*ends, *(event["t"] for event in events)) if t > begin_s), default=math.inf)

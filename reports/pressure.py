@@ -1,0 +1,58 @@
+"""When the controller's machine was busy with other work, and which timing results that touches."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import msgspec
+
+from reports.phrases import seconds, whole_percent
+from reports.rundir import Expectation
+from reports.rundir.host import HostSample
+
+SHARE_MAX = 0.25
+"""Above this share of the CPU time for other processes and steal time together, timing says little about the system."""
+LINGERS_S = 6.0
+"""How long pressure shows in a probe: its window of four whole seconds, and the time until that is read."""
+
+Period = tuple[float, float]
+
+
+class HostPressure:
+    """The periods in which other processes and the hypervisor took more than :data:`SHARE_MAX`."""
+
+    def __init__(self, samples: Sequence[HostSample] = ()) -> None:
+        self._samples = [sample for sample in samples if sample.other + sample.steal > SHARE_MAX]
+
+    def describe(self, begin_s: float, end_s: float) -> str:
+        """The pressure within a period, in words; empty if there was none."""
+        within = [sample for sample in self._samples if sample.end_s >= begin_s and sample.begin_s <= end_s]
+        if not within:
+            return ""
+        peak = whole_percent(max(sample.other + sample.steal for sample in within))
+        return (
+            f"other processes and steal time took up to {peak} of this machine's CPU between "
+            f"{seconds(within[0].begin_s)} and {seconds(within[-1].end_s)} (the limit is {whole_percent(SHARE_MAX)})"
+        )
+
+    def covers(self, period: Period) -> bool:
+        """Whether every moment of the period was under pressure, or just after it."""
+        reached, end_s = period
+        for sample in self._samples:
+            if sample.begin_s > reached:
+                break
+            reached = max(reached, sample.end_s + LINGERS_S)
+            if sample.end_s + LINGERS_S >= end_s:
+                return True
+        return False
+
+    def qualify(self, result: Expectation, periods: Sequence[Period], *, excusable: bool) -> Expectation:
+        """A failed timing result with the pressure named that touched the ``periods`` in which it failed. An
+        ``excusable`` one that failed only under pressure is unknown."""
+        if result.result != "failed" or not periods:
+            return result
+        described = self.describe(periods[0][0] - LINGERS_S, periods[-1][1])
+        if excusable and all(map(self.covers, periods)):
+            why = f"{result.why}, but only while {described}; run it again on a quiet machine"
+            return msgspec.structs.replace(result, result="unknown", why=why)
+        return msgspec.structs.replace(result, why=f"{result.why}; {described}") if described else result

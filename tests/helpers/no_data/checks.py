@@ -1,0 +1,66 @@
+"""Every check that a run requires, without its evidence."""
+
+from functools import partial
+from pathlib import Path
+from unittest import mock
+
+import msgspec
+
+from reports.checkers import CHECKERS, History, run_checks
+from reports.judge import gather
+from reports.rundir import CHECKS, NodeInfo, Plan, PlannedFault, RunDir
+from tests.helpers.report_synth import operation, write_history
+
+
+def registered() -> set[str]:
+    return {*CHECKERS, *CHECKS}
+
+
+def requiring_everything(tmp_path: Path) -> RunDir:
+    """A run whose plan gives every check something to look for."""
+    run = RunDir.create(tmp_path, "p", 1)
+    plan = Plan(
+        playbook="p",
+        nodes=[NodeInfo(name=role, role=role, az="a") for role in ("storage", "router", "archive", "memds")],
+        faults=[PlannedFault(name=kind, kind=kind, targets=[], at_s=0) for kind in ("bit-rot", "deploy", "restore")],
+        checks=list(CHECKS),
+        extra={"provisioned": {"t": [10, 10, 1]}},
+    )
+    run.write_plan(msgspec.structs.replace(plan, load=msgspec.structs.replace(plan.load, profile="indexed")))
+    return run
+
+
+def result_of(name: str, run: RunDir) -> str:
+    return run_checks(run, gather(run).history, [name])[0].result
+
+
+def empty(name: str, tmp_path: Path) -> str:
+    return result_of(name, requiring_everything(tmp_path))
+
+
+def truncated(name: str, tmp_path: Path) -> str:
+    """Every file is cut short. The history is cut between two records, where only the load's statistics show it."""
+    run = requiring_everything(tmp_path)
+    for path in (run.scrub, run.indexes, run.restores, run.stream, run.regions, run.leftovers, run.ledger):
+        path.write_text('{"schema": 1, "gro')
+    good = [operation("put", 1, 0, 1, value="x"), operation("final", 2, 2, 3, observed="x")]
+    write_history(run.history, [*good, operation("eget", 3, 4, 5)])
+    (run.load / "a.jsonl").write_text('{"second": 0, "boot": 0, "sent": 4}\n')
+    return result_of(name, run)
+
+
+def unanswered(name: str, tmp_path: Path) -> str:
+    kinds = {"put": "x", "get": None, "eget": None, "final": None, "twrite": '[["append", "x", "1"]]'}
+    history = History([operation(op, n, n, None, value=value) for n, (op, value) in enumerate(kinds.items())])
+    return run_checks(requiring_everything(tmp_path), history, [name])[0].result
+
+
+def crash(name: str, tmp_path: Path) -> str:
+    with mock.patch.dict(CHECKERS, {name: mock.Mock(side_effect=MemoryError)}):
+        return empty(name, tmp_path)
+
+
+CASES = {
+    name: {situation.__name__: partial(situation, name) for situation in (empty, truncated, unanswered, crash)}
+    for name in CHECKERS
+}

@@ -1,0 +1,58 @@
+"""Whose CPU time is whose, on a made-up ``/proc`` and on the real one."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from chaos.engine.host_sampler import KERNEL_THREAD, CpuAccounting, Ticks, sample_between
+
+CONTAINER = "0::/docker/" + "ab" * 32
+PROCESSES = {
+    # name: (pid, parent, cgroup, command line, mounts)
+    "init": (1, 0, "", "", ""),
+    "kworker": (2, 0, "", "", ""),
+    "dockerd": (3, 1, "", "", ""),
+    "controller": (10, 1, "", "", ""),
+    "load (driver)": (11, 10, "", "", ""),
+    "worker": (12, 11, "", "", ""),
+    "reaper": (13, 1, "", "reaper bs123456", ""),
+    "node": (14, 3, CONTAINER, "", "/state/bs123456/node.json"),
+    "compiler": (20, 1, "", "", "/state/bs123456/disk"),
+    "stranger": (21, 3, CONTAINER, "", "/"),
+}
+
+
+@pytest.mark.parametrize(
+    ("unmarked", "others"), [("nowhere", ["compiler", "stranger"]), ("containers", ["compiler"]), ("anywhere", [])]
+)
+def test_a_process_is_anothers_only_on_evidence(tmp_path, unmarked, others):
+    (tmp_path / "stat").write_text("cpu  1 2 3 4 5 6 7 8 0 0\n")
+    for name, (pid, parent, *texts) in PROCESSES.items():
+        (home := tmp_path / str(pid)).mkdir()
+        flags = KERNEL_THREAD if name == "kworker" else 0
+        (home / "stat").write_text(f"{pid} ({name}) S {parent} 0 0 0 0 {flags} 0 0 0 0 {1 << pid} 0 0 0 0 0 1 0 {pid}")
+        for file, text in zip(("cgroup", "cmdline", "mountinfo"), texts, strict=True):
+            (home / file).write_text(text)
+    ticks = CpuAccounting(10, "bs123456", unmarked, tmp_path).read()
+
+    def among(total):
+        return [name for name, (pid, *_) in PROCESSES.items() if total >> pid & 1]
+
+    assert among(ticks.own) == ["controller", "load (driver)", "worker", "reaper", "node"]
+    assert among(ticks.other) == others
+    assert (ticks.total, ticks.busy, ticks.steal) == (36, 19, 8)
+
+
+def test_ticks_that_a_parent_inherits_at_once_are_bounded_by_what_the_machine_did():
+    sample = sample_between(Ticks(0, 0, 0, 0, 0), Ticks(200, 100, 20, 80, 5000), 0, 1)
+    assert (sample.own, sample.other, sample.steal, sample.unattributed) == (0.4, 0.1, 0.1, 0.0)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
+def test_the_time_of_a_child_that_has_ended_is_the_runs_own():
+    accounting = CpuAccounting(os.getpid(), "bs-none", "nowhere")
+    before = accounting.read()
+    subprocess.run([sys.executable, "-c", "import time\nwhile time.process_time() < 0.2: pass"], check=True)
+    assert accounting.read().own - before.own >= 0.15 * os.sysconf("SC_CLK_TCK")

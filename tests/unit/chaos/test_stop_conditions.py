@@ -1,0 +1,43 @@
+"""Stop conditions and probes count requests as the verdict does, and do not wait for answers that never come."""
+
+import pytest
+
+from chaos.engine.load_window import LoadWindow
+from tests.helpers.in_process.monitoring import Monitored, second
+
+
+def stopping(query: str, when: str) -> Monitored:
+    it = Monitored(f"safety: {{stop-conditions: [{{name: bad, query: {query}, when: '{when}', for: 2s}}]}}")
+    return it.run(10, lambda: second(ok=100))
+
+
+@pytest.mark.parametrize(("query", "when"), [("availability", "< 0.5"), ("latency", "p99 > 200ms")])
+def test_requests_that_hang_abort_the_run_once_they_are_overdue(query, when):
+    it = stopping(query, when)
+    assert not it.stop.requested
+    it.run(1, lambda: second(hanging=60)).run(60, second)
+    assert (it.stop.ended, it.stop.reason) == ("aborted", "stop condition 'bad' held for 2 s")
+    assert it.now <= 10 + 9
+
+
+def test_a_load_that_pauses_for_some_seconds_aborts_nothing():
+    it = stopping("availability", "< 0.5")
+    for _ in range(5):
+        it.run(12, second).run(1, lambda: second(ok=1))
+    assert not it.stop.requested
+
+
+@pytest.mark.parametrize("op", ["cput", "update", "twrite"])
+def test_conditional_writes_and_transactions_that_fail_cost_availability_unless_they_fail_rightly(op):
+    it = stopping("availability", "< 0.5")
+    assert not it.run(20, lambda: second(ok=1, unmet=99, op=op)).stop.requested
+    assert it.run(20, lambda: second(ok=1, failed=99, op=op)).stop.ended == "aborted"
+
+
+def test_requests_that_are_merely_under_way_are_not_overdue_and_one_zone_does_not_hide_another():
+    def line(az, **counts):
+        return {"second": 0, "az": az, **second(**counts).line()}
+
+    assert LoadWindow([line("a", ok=100, hanging=50)], [line("a", ok=100)]).availability() == 1.0
+    window = LoadWindow([line("a", ok=80), line("b")], [line("a", ok=80), line("b", hanging=20)])
+    assert (window.overdue, window.availability()) == (20, 0.8)

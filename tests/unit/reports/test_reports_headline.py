@@ -1,0 +1,52 @@
+"""The headline says what was checked, and what suffered without being checked."""
+
+import msgspec
+
+from reports import metrics, wording
+from reports.judge import decide
+from reports.rundir import Availability, CheckResult, Expectation, FaultRecord, LoadSummary, Plan, Verdict
+from tests.helpers.report_synth import operation
+
+SHOP = Plan(playbook="shop", extra={"targets": "shop.yaml", "availability_probes": ["edge"]})
+CRASH = FaultRecord(name="f", kind="pause", targets=["web"], injected_s=1.0, healed_s=3.0, effect="confirmed")
+CLEAN = CheckResult(name="leftovers", result="ok")
+EDGES = [
+    Expectation(name=f"steady state: up ({when})", expected="", measured="", result="ok")
+    for when in ("before", "after")
+]
+
+
+def headline(plan, during_faults, *checks):
+    availability = Availability(during_faults=during_faults)
+    verdict = Verdict(
+        verdict="passed", faults=[CRASH], checks=[CLEAN, *checks], expect=EDGES, availability=availability
+    )
+    return wording.headline(verdict, plan, [])
+
+
+def test_with_edge_probes_only_it_names_them_and_the_requests_that_failed_unjudged():
+    assert headline(SHOP, 0.72) == (
+        "The system passed: when web was frozen for 2 s, the probe up held before and after the faults. "
+        "No data was checked. 28 % of the requests failed during the faults; no probe judged that."
+    )
+
+
+def test_nothing_is_said_to_be_unchecked_that_was_checked():
+    watched = msgspec.structs.replace(SHOP, extra={"targets": "", "availability_probes": ["continuous"]})
+    durable = CheckResult(name="durability", result="ok", looked_at=7)
+    assert headline(watched, 0.72, durable).endswith("for 2 s, all 7 acknowledged writes survived.")
+
+
+def test_a_run_that_checks_nothing_of_the_system_is_invalid():
+    def verdict(*expect):
+        return decide(SHOP, [CLEAN], expect, [CRASH], LoadSummary(), "completed", "")
+
+    assert verdict(*EDGES) == ("passed", [])
+    assert verdict()[0] == "invalid"
+    assert "nothing about the system was checked" in verdict()[1][0]
+
+
+def test_only_requests_that_were_due_during_a_fault_count_for_it():
+    load = [operation("get", n, n * 500_000_000, None if n in (0, 2) else n * 500_000_000) for n in range(10)]
+    assert metrics.availability(load, [CRASH]).during_faults == 0.75
+    assert metrics.availability(load).during_faults is None

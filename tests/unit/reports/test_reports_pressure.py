@@ -1,0 +1,58 @@
+"""The host is evidence: other work on the machine makes a timing failure invalid, and excuses nothing else."""
+
+import msgspec
+import pytest
+
+from reports.expectations import Measurements, grade
+from reports.judge import gather, judge
+from reports.pressure import HostPressure
+from reports.render.page import render
+from reports.rundir import Plan
+from reports.rundir.host import HostSample
+from tests.helpers.report_runs import Shape, make_run
+
+
+def samples(begin, end, *, other=0.0, steal=0.0, unattributed=0.0):
+    return [HostSample(t, t + 1, 0.1, other, steal, unattributed) for t in range(begin, end)]
+
+
+def graded(host, *bad, query="latency"):
+    """A continuous probe that does not hold within each of the periods ``bad``."""
+    probe = {"event": "probe", "name": "p", "query": query, "mode": "continuous", "when": "during", "value": 1}
+    events = [{**probe, "t": t, "ok": ok} for period in bad for t, ok in zip(period, (False, True), strict=True)]
+    (result,) = grade(Plan(playbook="p"), Measurements(events=events, pressure=HostPressure(host)))
+    return result.result, "of this machine's CPU" in result.why
+
+
+@pytest.mark.parametrize(
+    ("host", "bad", "expected"),
+    [
+        (samples(10, 20, other=0.6), [(11, 24)], ("unknown", True)),
+        (samples(10, 20, other=0.15, steal=0.15), [(11, 24)], ("unknown", True)),
+        (samples(10, 20, other=0.6), [(5, 15)], ("failed", True)),
+        (samples(10, 20, other=0.6), [(11, 40)], ("failed", True)),
+        (samples(10, 20, other=0.6), [(11, 15), (50, 52)], ("failed", True)),
+        (samples(10, 12, other=0.6) + samples(30, 40, other=0.6), [(11, 35)], ("failed", True)),
+        (samples(10, 20, other=0.6), [(50, 52)], ("failed", False)),
+        (samples(10, 20, other=0.2), [(11, 15)], ("failed", False)),
+        (samples(10, 20, unattributed=0.9), [(11, 15)], ("failed", False)),
+        ([], [(11, 15)], ("failed", False)),
+    ],
+)
+def test_a_probe_of_the_load_is_unknown_only_if_it_failed_under_pressure_throughout(host, bad, expected):
+    assert graded(host, *bad) == expected
+
+
+def test_other_probes_have_the_pressure_named_and_stay_failed():
+    assert graded(samples(10, 20, other=0.6), (11, 15), query="redundancy") == ("failed", True)
+
+
+def test_lost_data_is_a_failure_whatever_the_host_did_and_the_report_draws_the_host(tmp_path):
+    run = make_run(tmp_path, Shape(lose=3))
+    evidence = gather(run)
+    assert "no record of the host" in render(evidence, judge(evidence))
+    run.host.write_bytes(b"\n".join(map(msgspec.json.encode, samples(0, 80, other=0.8))) + b'\n{"torn')
+    evidence = gather(run)
+    verdict = judge(evidence)
+    assert (verdict.verdict, "up to 80 % of this machine's CPU" in verdict.why[-1]) == ("failed", True)
+    assert "CPU of the host" in render(evidence, verdict)

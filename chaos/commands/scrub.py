@@ -79,7 +79,7 @@ def scrub(
         show(results(), done, checks, found, it.topology.region_of if it.topology.regions else None)
     if bad or found or any(check.result == "failed" for check in checks):
         raise typer.Exit(ExitCode.FAILED)
-    if any(check.result == "unknown" for check in checks):
+    if any(check.result == "unknown" for check in checks) or any(disk.error is not None for disk in done.disks):
         raise typer.Exit(ExitCode.INCONCLUSIVE)
 
 
@@ -125,6 +125,8 @@ def state_of(group: ScrubGroup, damaged: Sequence[str]) -> str:
         return group.error
     said = {replica.digest for replica in group.replicas if replica.digest is not None}
     copy = group.reference
+    if not said:
+        return "no replica answered"
     if len(said) != 1 or (copy is not None and copy.digest not in {None, *said}):
         return "DIFFERENT"
     if damaged:
@@ -164,7 +166,7 @@ def show(
     region_of: Callable[[str], str] | None = None,
 ) -> None:
     """A line for each partition, then what was read and what was found. ``region_of``: a zone's, among several."""
-    for group in done.groups:
+    for group in [group for group in done.groups if group.table]:
         region = f" in {region_of(group.replicas[0].az)}" if region_of and group.replicas else ""
         copy = group.reference
         archived = "no archive" if copy is None else "no copy" if copy.digest is None else f"{copy.segments} segments"

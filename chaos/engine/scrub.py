@@ -41,7 +41,15 @@ OVERTAKEN = "the archive began anew with an image beyond"
 """A problem that another barrier cures."""
 AT_ONCE = 4
 
-DAMAGE_TOLD = ("replica-damage", "scrub-unsettled", "healed", "heal-failed", "archive-disagrees", "archive-refused")
+DAMAGE_TOLD = (
+    "replica-damage",
+    "scrub-unsettled",
+    "scrub-incomplete",
+    "healed",
+    "heal-failed",
+    "archive-disagrees",
+    "archive-refused",
+)
 """What nodes tell of rows and archive by themselves; damaged pages and logs are in the ledger's care."""
 
 Tell = Callable[..., object]
@@ -79,6 +87,10 @@ class PlacedGroup:
     end: bytes
     cluster: str = ""
     """Under which its region archives, where there are several."""
+
+
+UNLISTED = PlacedGroup("(unlisted)", "", 0, b"", b"")
+"""Stands for the groups of a control plane that does not answer, which would otherwise seem not to exist."""
 
 
 class ControlCalls:
@@ -145,7 +157,10 @@ def scrub(
     target = ScrubTarget(getattr(cluster, "id", ""), roles, zones, reader, heal, tell)
     read = read_disks(control, roles, check) if disks else []
     known = [group.view.group for group in view.groups if group.view.table != SYSTEM]
-    parts = partitions(placement(control, roles), known)
+    for _ in range(TRIES):
+        if UNLISTED not in (parts := partitions(placement(control, roles), known)):
+            break
+        time.sleep(RETRY_S)
 
     def job(part: PlacedGroup) -> ScrubGroup:
         return asyncio.run(scrub_one(ControlCalls(control), target, part))
@@ -205,7 +220,8 @@ def partitions(placed: Mapping[str, Any], known: Sequence[str] = ()) -> list[Pla
         for number, part in enumerate(table.get("partitions", []))
     }
     lost = {name: PlacedGroup(name, "", 0, b"", b"") for name in known if name not in found}
-    return [part for _, part in sorted((found | lost).items())]
+    complete = "tables" in placed and not placed.get("partial")
+    return [part for _, part in sorted((found | lost).items())] + ([] if complete else [UNLISTED])
 
 
 def read_disks(control: NodeCalls, roles: Mapping[str, str], check: Callable[[], None]) -> list[ScrubDisk]:
@@ -230,6 +246,8 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
     from reports.rundir import ScrubGroup
 
     about: dict[str, Any] = {"group": part.group, "table": part.table, "partition": part.number}
+    if part == UNLISTED:
+        return ScrubGroup(**about, error="the control plane did not list its partitions")
     for _ in range(TRIES):
         members = await find_members(calls, part.group, target.roles)
         leader = next((node for node, replica in members.items() if replica.get("leader")), None)

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from cluster.node.edge import Edge, EdgeConnection
     from cluster.node.process import Node
     from cluster.node.router.node import Router
+    from cluster.node.storage.node import StorageNode
     from cluster.wire.http import Request
 
 METRICS_PORT: Final = 9100
@@ -29,6 +30,7 @@ FIGURES: Final[dict[str, tuple[str, str, Callable[[Any], float] | None]]] = {
     "blackstart_disk_size_bytes": ("disk_bytes", "Size of the node's disk.", None),
     "blackstart_disk_in_trouble": ("disk_trouble", "1 while the disk fails or is full.", bool),
     "blackstart_scrub_findings_total": ("scrub", "Damage that the scrub found.", lambda scrub: scrub["found"]),
+    "blackstart_scrub_incomplete_total": ("scrub_incomplete", "Comparisons that not every replica answered.", None),
     "blackstart_control_plane_acting": ("acting", "1 on the node that is the control plane now.", bool),
     "blackstart_memds_lookups_total": ("lookups", "Look-ups in the partition map.", None),
 }
@@ -46,6 +48,8 @@ class NodeMetrics:
     def families(self) -> Iterator[MetricFamily]:
         """As they are now."""
         config, status = self._node.config, self._node.status()
+        if config.role == "storage":
+            status["scrub_incomplete"] = cast("StorageNode", self._node.role).scrubber.incomplete
         labels = {"node": config.name, "role": config.role, "az": config.az}
         for name, (field, about, figure) in FIGURES.items():
             if field in status:

@@ -21,7 +21,10 @@ CALL_S = 2.0
 BARRIER_ROUNDS = 10
 BARRIER_PAUSE_S = 0.3
 """How often, and after what pause, the members are asked for a barrier: during a hand-over nobody leads."""
-DIGEST_S = 20.0
+DIGEST_S = 19.0
+"""The least time that a replica is given for its digest, and the most that one call waits for it."""
+DIGEST_BYTES_PER_S = 1 << 20
+"""A replica is given one more second for each so many bytes that its peers have digested."""
 HEAL_S = 60.0
 HEAL_LOOK_S = 0.5
 HEAL_LOOK_MAX_S = 4.0
@@ -51,6 +54,8 @@ class BarrierAnswer:
     items: int = 0
     bytes: int = 0
     error: str | None = None
+    busy: bool = False
+    """It answered, but had not finished its digest."""
 
 
 @dataclass(slots=True)
@@ -85,6 +90,13 @@ class Scrubbed:
     unsettled: bool = False
     """Replicas differ, and nobody can say who is right."""
     error: str | None = None
+    digest_s: float = DIGEST_S
+    """How long each replica was given for a digest."""
+
+    @property
+    def missing(self) -> dict[str, str]:
+        """The replicas that gave no digest, each with the reason."""
+        return {answer.node: answer.error for answer in self.answers if answer.error is not None}
 
 
 async def scrub_group(
@@ -96,19 +108,27 @@ async def scrub_group(
     *,
     heal: bool = False,
     found: Callable[[ReplicaDifference], None] = lambda difference: None,
+    digest_s: float = DIGEST_S,
 ) -> Scrubbed:
     """Scrub a group once. ``members`` are the nodes of its voters and learners; ``rebuild`` gives the reference.
 
-    ``found`` is told of each difference as soon as it is located, before anything is healed.
+    ``found`` is told of each difference as soon as it is located, before anything is healed. ``digest_s`` is the time
+    for each replica's digest; it is extended to fit the size that other replicas report.
     """
-    result = Scrubbed(group)
+    result = Scrubbed(group, digest_s=digest_s)
     try:
         slot = await _barrier(calls, group, leader, members)
     except Exception as error:
         result.error = f"no barrier: {error}"
         return result
     result.slot = slot
-    result.answers = [await _digest(calls, group, node, slot) for node in members]
+    result.answers = [await _digest(calls, group, node, slot, digest_s) for node in members]
+    if more_s := max((answer.bytes for answer in result.answers), default=0) // DIGEST_BYTES_PER_S:
+        result.digest_s += more_s
+        result.answers = [
+            await _digest(calls, group, answer.node, slot, more_s) if answer.busy else answer
+            for answer in result.answers
+        ]
     digests = {answer.node: answer.digest for answer in result.answers if answer.digest is not None}
     right = None
     if rebuild is not None:
@@ -141,12 +161,17 @@ async def _barrier(calls: ScrubCalls, group: str, leader: str, members: Sequence
     raise refusal
 
 
-async def _digest(calls: ScrubCalls, group: str, node: str, slot: int) -> BarrierAnswer:
-    params = {"group": group, "slot": slot, "timeout_s": DIGEST_S - 1.0}
+async def _digest(calls: ScrubCalls, group: str, node: str, slot: int, within_s: float) -> BarrierAnswer:
+    """Ask repeatedly while the replica says that it is still working: nodes limit how long one call may wait."""
+    wait_s = min(within_s, DIGEST_S)
+    params = {"group": group, "slot": slot, "timeout_s": wait_s}
     try:
-        said: Mapping[str, Any] = await calls.call(node, "digest", params, DIGEST_S)
+        said: Mapping[str, Any] = await calls.call(node, "digest", params, wait_s + 1.0)
     except Exception as error:
-        return BarrierAnswer(node, error=str(error) or type(error).__name__)
+        busy = getattr(error, "code", "") == "not-yet"
+        if busy and within_s > wait_s:
+            return await _digest(calls, group, node, slot, within_s - wait_s)
+        return BarrierAnswer(node, error=str(error) or type(error).__name__, busy=busy)
     if int(said.get("slot", slot)) != slot:
         return BarrierAnswer(node, error=f"it answered for slot {said['slot']}, not {slot}")
     return BarrierAnswer(node, str(said["digest"]), int(said.get("items", 0)), int(said.get("bytes", 0)))
@@ -191,14 +216,14 @@ async def _locate(
             if leaf is None:
                 continue
             difference.start, difference.end = leaf_range(leaf)
-            await _first_item(calls, group, leader, members, difference, leaf, agreement, rebuild)
+            await _first_item(calls, result, leader, members, difference, leaf, agreement, rebuild)
         except Exception as error:
             difference.what = difference.what or f"not located: {error}"
 
 
 async def _first_item(
     calls: ScrubCalls,
-    group: str,
+    result: Scrubbed,
     leader: str,
     members: Sequence[str],
     difference: ReplicaDifference,
@@ -206,13 +231,13 @@ async def _first_item(
     agreement: scrub.Agreement,
     rebuild: Rebuild | None,
 ) -> None:
-    asked = [difference.node, *agreement.good[:1]]
+    group, asked = result.group, [difference.node, *agreement.good[:1]]
     for node in asked:
         await calls.call(node, "scrub-watch", {"group": group, "leaf": leaf}, CALL_S)
     slot = await _barrier(calls, group, leader, members)
     rows = {}
     for node in asked:
-        await _digest(calls, group, node, slot)
+        await _digest(calls, group, node, slot, result.digest_s)
         rows[node] = [
             (key, value) for key, value in await calls.call(node, "scrub-rows", {"group": group, "slot": slot}, CALL_S)
         ]
@@ -243,15 +268,15 @@ async def _heal(
             await calls.call(difference.node, "rebuild-replica", params, CALL_S)
         except Exception as error:
             difference.what += f"; not healed: {error}"
-    pause_s = HEAL_LOOK_S
-    while calls.now() - began < HEAL_S and any(d.healed_s is None for d in result.differences):
+    pause_s, limit_s = HEAL_LOOK_S, HEAL_S * result.digest_s / DIGEST_S
+    while calls.now() - began < limit_s and any(d.healed_s is None for d in result.differences):
         await calls.sleep(pause_s)
         pause_s = min(2 * pause_s, HEAL_LOOK_MAX_S)
         try:
             slot = await _barrier(calls, group, leader, members)
         except Exception:
             continue
-        said = {node: (await _digest(calls, group, node, slot)).digest for node in members}
+        said = {node: (await _digest(calls, group, node, slot, result.digest_s)).digest for node in members}
         settled = scrub.judge({n: d for n, d in said.items() if d is not None}, len(members))
         for difference in result.differences:
             if difference.node in settled.good and difference.healed_s is None:

@@ -4,6 +4,9 @@ Two things go round for ever. The disk: every page and every batch of the log is
 (:mod:`cluster.node.replicas.scrub_disk`). And the rows: of each group that is led here the replicas are compared at a
 barrier, and one that differs is healed from those that agree, and looked at again. Comparing with a copy built from the
 archive is for the scrub on demand, which has the time.
+
+A comparison counts only if every replica gave its digest. Any other is reported as ``scrub-incomplete`` and repeated
+after the usual interval, with twice the time if a replica was still working on its digest.
 """
 
 from __future__ import annotations
@@ -12,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.node.replicas.answers import replica_of
 from cluster.node.rpc import RpcError
-from cluster.node.storage.scrub_group import ReplicaDifference, Scrubbed, scrub_group
+from cluster.node.storage.scrub_group import DIGEST_S, ReplicaDifference, Scrubbed, scrub_group
 
 if TYPE_CHECKING:
     from cluster.node.replicas.host import ReplicaHost
@@ -21,6 +24,8 @@ if TYPE_CHECKING:
 
 REST_S = 1.0
 """Between two rounds over the disk."""
+DIGEST_MAX_S = 1200.0
+"""The limit of the doubling: a node compares one group at a time, and the others wait."""
 
 
 class ScrubService:
@@ -32,11 +37,16 @@ class ScrubService:
         self._config = host.config.scrub
         self._compared: dict[str, tuple[float, int]] = {}
         """By group: when its replicas were last compared, and at which slot."""
+        self._retries: dict[str, float] = {}
+        """By group whose last comparison was incomplete: the seconds for each digest of the next one."""
         self.rounds = 0
         self.bytes_read = 0
         self.compared = 0
         self.found = 0
+        self.incomplete = 0
+        """For the node's metrics. It is not in :meth:`status`, which is sent to nodes of other releases."""
         host.on_gone.append(lambda group: self._compared.pop(group, None))
+        host.on_gone.append(lambda group: self._retries.pop(group, None))
         rpc = host.rpc
         rpc.register_async("scrub-leaves", self._on_leaves, dict[str, Any])
         rpc.register_async("scrub-watch", self._on_watch, dict[str, Any])
@@ -118,10 +128,10 @@ class ScrubService:
             await world.sleep(min(REST_S, self._config.every_s))
 
     def _due(self, replica: Replica) -> bool:
-        """Whether a group is led here, has its interval behind it, and was written since. Reading it costs its size:
-        a large group is compared more rarely, so that the rate holds."""
+        """Whether a group is led here, has its interval behind it, and was written since its last complete
+        comparison. Reading it costs its size: a large group is compared more rarely, so that the rate holds."""
         last = self._compared.get(replica.spec.group)
-        if last is not None and replica.applied <= last[1]:
+        if last is not None and replica.applied <= last[1] and replica.spec.group not in self._retries:
             return False
         if not replica.serving or not replica.spec.table or replica.group.config.joint:
             return False
@@ -135,11 +145,21 @@ class ScrubService:
     async def _compare(self, replica: Replica) -> None:
         group = replica.spec.group
         members = [member.node for member in replica.group.config.voting()]
+        digest_s = self._retries.pop(group, DIGEST_S)
         result = await scrub_group(
-            self, group, self._host.name, members, heal=True, found=lambda d: self._tell(group, d)
+            self, group, self._host.name, members, heal=True, found=lambda d: self._tell(group, d), digest_s=digest_s
         )
         self._compared[group] = (self._host.world.now(), max(result.slot, replica.applied))
-        self.compared += 1
+        if result.error is None and not result.missing:
+            self.compared += 1
+        else:
+            self.incomplete += 1
+            busy = any(answer.busy for answer in result.answers)
+            self._retries[group] = min(2 * digest_s, DIGEST_MAX_S) if busy else digest_s
+            detail = result.error or f"no digest from {', '.join(result.missing)}"
+            self._host.world.event(
+                "scrub-incomplete", group=group, slot=result.slot, detail=detail, missing=result.missing
+            )
         self._conclude(result)
 
     def _tell(self, group: str, difference: ReplicaDifference) -> None:

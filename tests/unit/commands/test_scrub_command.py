@@ -111,6 +111,7 @@ CASES = {
     "all differ from the archive": (scrubbed("y", "y", "y"), 1),
     "a bad place on a disk": (scrubbed("x", "x", "x", bad=1), 1),
     "a replica said nothing": (scrubbed("x", "x"), 3),
+    "a disk was not read": (Scrub(disks=[ScrubDisk(node="storage-a1", error="no answer in time")]), 3),
     "no table": (Scrub(), 0),
 }
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
+import pytest
+
 from cluster.node.rpc import RpcError
 from cluster.node.storage.scrub_group import Scrubbed, scrub_group
 
@@ -31,6 +33,26 @@ class HandingOver:
 
     def now(self) -> float:
         return self.time
+
+
+class LargePartition(HandingOver):
+    """Each replica holds 100 MiB; that of zone c has its digest after ``digest_s``."""
+
+    def __init__(self, digest_s: float) -> None:
+        super().__init__(0.0)
+        self.digest_s = digest_s
+
+    async def call(self, node: str, method: str, params: Any, timeout_s: float) -> Any:
+        if (node, method) == ("storage-c1", "digest"):
+            self.time = min(self.time + params["timeout_s"], self.digest_s)
+            if self.time < self.digest_s:
+                raise RpcError("not-yet")
+        return await super().call(node, method, params, timeout_s) | {"bytes": 100 << 20}
+
+
+@pytest.mark.parametrize(("digest_s", "missing"), [(110, {}), (130, {"storage-c1": "not-yet"})])
+def test_the_time_for_a_digest_fits_the_size(digest_s: float, missing: dict[str, str]) -> None:
+    assert asyncio.run(scrub_group(LargePartition(digest_s), "g", "storage-b1", MEMBERS)).missing == missing
 
 
 def scrubbed(elected_s: float) -> Scrubbed:

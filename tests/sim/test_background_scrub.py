@@ -1,0 +1,34 @@
+"""The background scrub counts a comparison only if every replica took part in it."""
+
+from __future__ import annotations
+
+from cluster.node.metrics import NodeMetrics
+from tests.helpers.scrubbing import ScrubbedDatabase
+
+
+def test_a_slow_replica_that_differs_is_reported_and_then_given_the_time_it_needs() -> None:
+    db = ScrubbedDatabase()
+    with db.sim:
+        db.slow_digests(db.follower, 25.0)
+        db.add_stray_row(db.follower)
+        db.write_some()
+        incomplete = db.await_event("scrub-incomplete", 35)
+        assert list(incomplete["missing"]) == [db.follower]
+        assert db.scrubber.status()["compared"] == db.compared_before
+        metrics = {family.name: family for family in NodeMetrics(db.nodes[db.leader]).families()}
+        assert metrics["blackstart_scrub_incomplete_total"].samples[0].value == 1
+
+        damage = db.await_event("replica-damage", 70)  # although nothing was written since
+        assert (damage["node_damaged"], damage["detail"]) == (db.follower, "extra")
+        assert db.await_event("healed", 70)["node_healed"] == db.follower
+        assert db.scrubber.status()["compared"] == db.compared_before + 1
+
+
+def test_a_comparison_that_nobody_answers_is_reported_and_not_counted() -> None:
+    db = ScrubbedDatabase()
+    with db.sim:
+        for node in db.members:
+            db.slow_digests(node, 1e6)
+        db.write_some()
+        assert set(db.await_event("scrub-incomplete", 75)["missing"]) == set(db.members)
+        assert db.scrubber.status()["compared"] == db.compared_before

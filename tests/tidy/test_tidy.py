@@ -1,4 +1,4 @@
-"""Our own rules, enforced: a pure core, what drivers may not use, sizes, dead modules, plants outside the wheel."""
+"""Our own rules, enforced: a pure core, what drivers may not use, sizes, dead modules, what the wheel holds."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 import pytest
 
+from chaos import plants
 from chaos.kinds import built_in
 from tests.helpers.places import ROOT
 
@@ -172,13 +173,16 @@ def test_a_dead_module_is_found() -> None:
     assert unused(["cluster.world", "cluster.nowhere"], sources("cluster/node")) == ["cluster.nowhere"]
 
 
-def test_the_wheel_has_no_planted_bug() -> None:
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text())
-    packages = project["tool"]["hatch"]["build"]["targets"]["wheel"]["packages"]
-    assert "tests" not in packages
-    assert packages
-    for package in ("cluster", "chaos"):
-        assert not [path for path in sources(package) if "plants" in path.parent.name]
+def test_the_wheel_ships_the_seeded_bugs_where_plant_finds_them_and_no_other_tests() -> None:
+    wheel = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["hatch"]["build"]["targets"]["wheel"]
+    included = wheel["force-include"]
+    seeded = plants.DIRECTORY.relative_to(ROOT)
+    assert [Path(path) for path in (*wheel["packages"], *included) if path.startswith("tests")] == [seeded]
+    assert Path(included[seeded.as_posix()]) == Path(included["chaos"]).parent / seeded
+
+
+def test_no_seeded_bug_is_in_a_package_of_the_product() -> None:
+    assert not [path for path in sources(*PACKAGES, "blackstart") if "plants" in path.parent.name]
 
 
 def crowded(modules: Iterable[Path]) -> dict[Path, int]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.node.metrics import NodeMetrics
-from tests.helpers.scrubbing import ScrubbedDatabase
+from tests.helpers.in_process.scrubbing import ScrubbedDatabase
 
 
 def test_a_slow_replica_that_differs_is_reported_and_then_given_the_time_it_needs() -> None:

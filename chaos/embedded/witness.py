@@ -3,7 +3,8 @@
 Two questions are asked at the end of a test:
 
 * Did one call do its work twice? SDKs send a request again whose answer did not come, under the same id. Where both
-  attempts changed the item, the application did twice what it meant to do once.
+  attempts changed the item, the application did twice what it meant to do once. An application's own retry
+  has a new id and looks like new work, so it can only be named as a doubt.
 * Did the database keep its promises? The decisions and a closing read of each item are a history like that of a game
   day, and the same checkers judge it.
 
@@ -13,8 +14,9 @@ watched from within this process.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from dataclasses import dataclass, field
+from itertools import count, groupby, pairwise
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
@@ -22,10 +24,10 @@ import msgspec
 from chaos.errors import PlatformError
 from cluster.api.accounts import account_of
 from cluster.api.tables import own_name, owner_of
-from cluster.core.api_faults import attempt_in
 from cluster.core.commands import Command
 from cluster.core.items import image_body, image_stamp
 from cluster.core.shape import is_index_table
+from cluster.core.transactions import PrepareItems
 from cluster.node.control.node import ControlPlaneNode
 from cluster.node.router.node import Router
 from cluster.node.storage.node import StorageNode
@@ -33,6 +35,7 @@ from cluster.node.storage.node import StorageNode
 if TYPE_CHECKING:
     from cluster.node.process import Node
     from cluster.node.replicas.replica import Replica
+    from cluster.node.routes import CachedTable
     from cluster.sim.simulation import Simulation
     from cluster.wire.http import Request
     from reports.rundir.history import Operation
@@ -47,7 +50,20 @@ LOOK_S: Final = 0.1
 PATIENCE_S: Final = 10.0
 """How long a closing read waits for a leader."""
 CLOSING: Final = b"closing"
-NAMES: Final = {"put": "PutItem", "update": "UpdateItem", "delete": "DeleteItem"}
+READS: Final = ("get", "final")
+NUMBER: Final = "x-blackstart-request"
+"""The header in which a request keeps the number that the witness gave it."""
+CONDITION_FAILED: Final = (b"ConditionalCheckFailed", b"DuplicateItem")
+"""Errors that tell the application the state of the item, so that it has no reason to try again."""
+
+
+class Origin(NamedTuple):
+    """Who asked for a command. Empty for what the database does by itself."""
+
+    call: str = ""
+    """The id that an SDK sends with all attempts of a call; without one, the number of the request."""
+    request: str = ""
+    operation: str = ""
 
 
 class WitnessedDecision(msgspec.Struct):
@@ -59,9 +75,7 @@ class WitnessedDecision(msgspec.Struct):
     table: str
     group: str
     key: bytes
-    call: str
-    """The id of the SDK's call; empty where there is none."""
-    attempt: int
+    origin: Origin
     began_s: float
     before: bytes | None
     after: bytes | None
@@ -75,6 +89,8 @@ class WitnessedAccount:
     """What is remembered of one account."""
 
     decisions: list[WitnessedDecision] = field(default_factory=list)
+    transactions: dict[tuple[bytes, int], Origin] = field(default_factory=dict)
+    """By item key and timestamp, which are all that a leader has when it applies a transaction."""
     size: int = 0
     too_large: bool = False
 
@@ -108,11 +124,14 @@ class Witness:
         self._running = running
         self._accounts: dict[str, WitnessedAccount] = {}
         self._size = 0
+        self._numbers = count()
+        self._unanswered: set[str] = set()
+        """Calls with writes whose result has not reached the application."""
 
     def watch(self, node: Node) -> None:
         """Called for each life of a node, before it begins."""
         if isinstance(node.role, Router):
-            node.role.mark = marked
+            self._watch_router(node.role)
         elif isinstance(node.role, StorageNode):
             node.role.host.on_replica.append(self._watch_replica)
 
@@ -121,8 +140,40 @@ class Witness:
         gone = self._accounts.pop(account_of(access_key), None)
         self._size -= gone.size if gone is not None else 0
 
+    def _account(self, account: str) -> WitnessedAccount:
+        return self._accounts.get(account) or self._accounts.setdefault(account, WitnessedAccount())
+
+    def _origin(self, request: Request) -> Origin:
+        headers = request.headers
+        number = headers.setdefault(NUMBER, str(next(self._numbers)))
+        operation = headers.get("x-amz-target", "").rpartition(".")[2]
+        return Origin(headers.get("amz-sdk-invocation-id") or number, number, operation)
+
+    def _mark(self, request: Request, command: Command) -> Command:
+        """A command that says which call it is for."""
+        origin = self._origin(request)
+        if command.kind != "get":
+            self._unanswered.add(origin.call)
+        return command._replace(collection=msgspec.json.encode(origin))
+
+    def _delivered(self, request: Request, answer: bytes) -> None:
+        if answer.startswith(b"HTTP/1.1 200 ") or any(error in answer for error in CONDITION_FAILED):
+            self._unanswered.discard(self._origin(request).call)
+
+    def _watch_router(self, router: Router) -> None:
+        ask_leader = router.dispatch.ask_leader
+
+        def asking(table: CachedTable, key: bytes, method: str, params: Any, *more: Any, **options: Any) -> Any:
+            if isinstance(params, PrepareItems) and not (known := self._account(owner_of(table.table.name))).too_large:
+                known.transactions |= {(each.key, params.stamp): origin_of(each) for each in params.commands}
+            return ask_leader(table, key, method, params, *more, **options)
+
+        router.mark = self._mark
+        router.on_delivery(self._delivered)
+        router.dispatch.ask_leader = asking  # type: ignore[method-assign]
+
     def _remember(self, account: str, decision: WitnessedDecision) -> None:
-        known = self._accounts.get(account) or self._accounts.setdefault(account, WitnessedAccount())
+        known = self._account(account)
         if known.too_large:
             return
         size = DECISION_BYTES + len(decision.before or b"")  # what comes after it is before the next one
@@ -132,7 +183,7 @@ class Witness:
         if self._size > BYTES_MAX:
             largest = max(self._accounts.values(), key=lambda each: each.size)
             self._size -= largest.size
-            largest.decisions, largest.size, largest.too_large = [], 0, True
+            largest.decisions, largest.transactions, largest.size, largest.too_large = [], {}, 0, True
 
     def _watch_replica(self, replica: Replica) -> None:
         spec = replica.spec
@@ -141,8 +192,8 @@ class Witness:
         execute, stage, account = replica.execute, replica.proposer.stage, owner_of(spec.table)
         deciding = False
 
-        def note(kind: str, key: bytes, before: bytes | None, call: tuple[str, int] = ("", 1)) -> WitnessedDecision:
-            decision = WitnessedDecision(kind, spec.table, spec.group, key, *call, self._sim.now, before, before)
+        def note(kind: str, key: bytes, before: bytes | None, origin: Origin) -> WitnessedDecision:
+            decision = WitnessedDecision(kind, spec.table, spec.group, key, origin, self._sim.now, before, before)
             self._remember(account, decision)
             return decision
 
@@ -158,7 +209,7 @@ class Witness:
                 execute(command, done)  # it is refused
                 return
             kind = "final" if command.collection == CLOSING else command.kind
-            decision = note(kind, command.key, found[0], call_of(command))
+            decision = note(kind, command.key, found[0], origin_of(command))
 
             def decided(code: str, outcome: Any) -> None:
                 decision.ended_s = self._sim.now
@@ -174,7 +225,8 @@ class Witness:
             derived = stage(key, before, after, stamp, origin)
             if not deciding:
                 (now,) = replica.proposer.gather((key,), lambda: None) or (after,)
-                note("other", key, before).after = now
+                asked_by = self._account(account).transactions.get((key, stamp), Origin())
+                note("other", key, before, asked_by).after = now
             return derived
 
         replica.execute = watched  # type: ignore[method-assign]
@@ -188,10 +240,13 @@ class Witness:
         known = self._accounts.get(account_of(access_key), WitnessedAccount())
         if known.too_large:
             return WitnessVerdict(0, [], "there were more requests than can be remembered")
-        decisions, count = known.decisions, len(known.decisions)
-        problems, doubts = list(done_twice(decisions)), []
+        decisions, judged_count = known.decisions, len(known.decisions)
         items = {(one.group, one.key): own_name(one.table) for one in decisions}
         there = {item for item, table in items.items() if self._read(item, table)}
+        writes = list(writes_by_item(decisions))
+        problems = [problem for each in writes for problem in done_twice(each)]
+        retried = [doubt for each in writes for doubt in maybe_retried(each, self._unanswered)]
+        doubts = retried[:1] + ([f"and {len(retried) - 1} more like it"] if retried[1:] else [])
         history = list(operations(decisions))
         kept = [each for each in history if (each.table, bytes.fromhex(each.key)) in there]
         for check, judged in ((linearizability.check, history), (durability.check, kept)):
@@ -199,7 +254,7 @@ class Witness:
             problems += [str(finding["what"]) for finding in result.findings]
             if result.result == "unknown" and result.looked_at:
                 doubts.append(result.why)
-        return WitnessVerdict(count, problems, "; ".join(doubts))
+        return WitnessVerdict(judged_count, problems, "; ".join(doubts))
 
     def _read(self, item: tuple[str, bytes], table: str) -> bool:
         """Have the leader read an item, which is noted like every decision. False where its table is gone. Raises
@@ -226,38 +281,68 @@ class Witness:
         )
 
 
-def marked(request: Request, command: Command) -> Command:
-    """A command that says which call of which SDK it is for."""
-    call = request.headers.get("amz-sdk-invocation-id", "")
-    attempt = attempt_in(request.headers.get("amz-sdk-request", ""))
-    return command._replace(collection=f"{attempt} {call}".encode())
+def origin_of(command: Command) -> Origin:
+    """What :meth:`Witness._mark` put into a command."""
+    if command.collection in (None, CLOSING):
+        return Origin()
+    return msgspec.json.decode(command.collection or b"", type=Origin)
 
 
-def call_of(command: Command) -> tuple[str, int]:
-    """The call's id, and which attempt at it this is."""
-    attempt, _, call = (command.collection or b"").decode().partition(" ")
-    return (call, int(attempt)) if call else ("", 1)
+def writes_by_item(decisions: list[WitnessedDecision]) -> Iterator[list[WitnessedDecision]]:
+    """For each item, in order, the writes of clients that were carried out, whether or not they changed it.
+
+    A decision without an outcome, such as a step of a transaction, counts unless the next one started from another
+    state. Consecutive writes of one request, as in a batch of statements, are merged.
+    """
+
+    def version(image: bytes | None) -> int | None:
+        return None if image is None else image_stamp(image)
+
+    later: dict[tuple[str, bytes], list[WitnessedDecision]] = {}
+    for one in reversed(decisions):
+        done = later.setdefault((one.table, one.key), [])
+        followed = not done or version(done[-1].before) == version(one.after)
+        if one.outcome == "ok" or (one.outcome == "unknown" and followed and one.kind not in READS):
+            done.append(one)
+    for done in later.values():
+        writes = (one for one in reversed(done) if one.origin.call and one.kind not in READS)
+        requests = (list(same) for _, same in groupby(writes, key=lambda one: one.origin.request))
+        yield [msgspec.structs.replace(same[0], after=same[-1].after) for same in requests]
 
 
-def done_twice(decisions: list[WitnessedDecision]) -> Iterator[str]:
-    """Calls of which more than one attempt changed the item."""
-    followed = {(one.group, one.key, image_stamp(one.before)) for one in decisions if one.before is not None}
-    first: dict[tuple[str, str, bytes], WitnessedDecision] = {}
-    for one in decisions:
-        happened = one.outcome == "ok" or (
-            one.outcome == "unknown"
-            and one.after is not None
-            and (one.group, one.key, image_stamp(one.after)) in followed
-        )
-        if not one.call or not happened or body(one.before) == body(one.after):
-            continue
-        earlier = first.setdefault((one.call, one.group, one.key), one)
-        if earlier is not one:
+def done_twice(writes: list[WitnessedDecision]) -> Iterator[str]:
+    """Calls of which more than one attempt changed an item."""
+    first: dict[str, WitnessedDecision] = {}
+    for one in filter(changes, writes):
+        earlier = first.setdefault(one.origin.call, one)
+        if earlier.origin.request != one.origin.request:
             yield (
-                f"{NAMES[one.kind]} did its work twice on an item of {own_name(one.table)}: its first answer got lost, "
-                f"and it was sent again. {shown(earlier.before)} became {shown(earlier.after)}, and later "
-                f"{shown(one.before)} became {shown(one.after)}"
+                f"{one.origin.operation} did its work twice on an item of {own_name(one.table)}: its first answer got "
+                f"lost, and it was sent again. {both_changes(earlier, one)}"
             )
+
+
+def maybe_retried(writes: list[WitnessedDecision], unanswered: Container[str]) -> Iterator[str]:
+    """Calls that changed an item without the application's knowledge, after which the next call changed it again."""
+    calls = [next(filter(changes, same), None) for _, same in groupby(writes, key=lambda one: one.origin.call)]
+    for earlier, one in pairwise(calls):
+        if earlier is not None and one is not None and earlier.origin.call in unanswered:
+            yield (
+                f"{earlier.origin.operation} changed an item of {own_name(one.table)} although the call failed for the "
+                "application, and the next call changed it again. If that was the application's own retry, it did its "
+                f"work twice; assert the item's value. {both_changes(earlier, one)}"
+            )
+
+
+def changes(one: WitnessedDecision) -> bool:
+    return body(one.before) != body(one.after)
+
+
+def both_changes(earlier: WitnessedDecision, one: WitnessedDecision) -> str:
+    return (
+        f"{shown(earlier.before)} became {shown(earlier.after)}, and later {shown(one.before)} became "
+        f"{shown(one.after)}"
+    )
 
 
 def operations(decisions: list[WitnessedDecision]) -> Iterator[Operation]:
@@ -306,6 +391,6 @@ def operations(decisions: list[WitnessedDecision]) -> Iterator[Operation]:
             if one.after is not None and before is not None:
                 names[(*item, image_stamp(one.after))] = before  # written again as it was
             yield operation(number, one, "final" if one.kind == "final" else "get", None, before, "ok")
-        elif one.outcome != "fail" and one.kind not in ("get", "final"):
+        elif one.outcome != "fail" and one.kind not in READS:
             op = "delete" if one.after is None else "put"
             yield operation(number, one, op, name(one, one.after), before if one.outcome == "ok" else None, one.outcome)

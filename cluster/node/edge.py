@@ -163,6 +163,8 @@ class EdgeConnection(asyncio.Protocol):
         while self._queue and self._queue[0].answer is not None:
             slot = self._queue.popleft()
             transport.write(slot.answer or b"")
+            if self._edge.delivered is not None and slot.request is not None and not self._half_closed:
+                self._edge.delivered(slot.request, slot.answer or b"")
             if not (slot.keep_alive and slot.answer):
                 self._queue.clear()
                 self._closing = True
@@ -208,6 +210,8 @@ class Edge:
         self.give_up = give_up
         self.answered: Callable[[Request, bytes, float], None] | None = None
         """Told of each request, its answer and the seconds between them."""
+        self.delivered: Callable[[Request, bytes], None] | None = None
+        """Told of each answer that is written to a client who is still connected."""
         self.refused = 0
         self._server: ListeningSocket | None = None
         self._connections: dict[int, EdgeConnection] = {}

@@ -7,6 +7,7 @@ by a group's leader and answered. The router holds no state that another does no
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from functools import partial
 from typing import Any
 
 from cluster.api import DataOperation, find_operation, read_body
@@ -100,6 +101,10 @@ class Router:
         """Count answers from now on."""
         self._edge.answered = self._meter.count
         return self._meter
+
+    def on_delivery(self, told: Callable[[Request, bytes], None]) -> None:
+        """Tell of each answer that reaches its client from now on."""
+        self._edge.delivered = told
 
     def open(self, request: Request, answer: Answer) -> Exchange:
         """A request with the id that its answer will bear."""
@@ -211,6 +216,8 @@ class Router:
             content = expand(content, request.headers["content-encoding"], BODY_BYTES_MAX)
         body = read_body(content)
         services = self.services.of(who, operation.name, body)
+        if self.mark is not None:
+            services.mark = partial(self.mark, request)
         if who.user:
             operation.check(read_body(content))
             await services.authorize()

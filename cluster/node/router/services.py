@@ -72,6 +72,8 @@ class RouterServices:
         self._region = config.region
         self._unauthorized: tuple[Principal, dict[str, Any]] | None = None
         """Who asks for what, until policies have allowed it."""
+        self.mark: Callable[[Command], Command] = lambda command: command
+        """:attr:`cluster.node.router.node.Router.mark` for one request."""
         self.ledger = TransactionLedger(world, self, dispatch)
         self._coordinator = TransactionCoordinator(world, self, dispatch, self.ledger)
 
@@ -147,10 +149,11 @@ class RouterServices:
             budget.writes.charge(writes)
 
     async def run(self, table: ServedTable, command: Command) -> Outcome:
-        return await self._dispatch.run(cast(CachedTable, table), command)
+        return await self._dispatch.run(cast(CachedTable, table), self.mark(command))
 
     async def run_all(self, commands: Sequence[tuple[ServedTable, Command]]) -> list[Outcome | ApiError]:
-        return await _in_rounds(cast("Sequence[tuple[CachedTable, Command]]", commands), self._dispatch.run_all)
+        marked = [(cast(CachedTable, table), self.mark(command)) for table, command in commands]
+        return await _in_rounds(marked, self._dispatch.run_all)
 
     async def read_range(self, table: ServedTable, read: RangeRead) -> RangePage:
         cached = cast(CachedTable, table)
@@ -171,7 +174,7 @@ class RouterServices:
     async def transact_write(
         self, actions: Sequence[tuple[ServedTable, Command]], token: str, digest: str
     ) -> WriteResult:
-        steps = [ItemAction(cast(CachedTable, table), command) for table, command in actions]
+        steps = [ItemAction(cast(CachedTable, table), self.mark(command)) for table, command in actions]
         return await self._coordinator.write(steps, self._caller.token(token), digest)
 
     async def transact_read(self, wanted: Sequence[tuple[ServedTable, bytes]]) -> list[SeenItem]:

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-import pytest
+import warnings
 
-from blackstart.testing import Database, NotRight, Server
+import pytest
+from botocore.config import Config
+from botocore.exceptions import BotoCoreError, ClientError
+
+from blackstart.testing import Database, NotChecked, NotRight, Server
 from chaos.plants import DIRECTORY, load_plant
 from cluster.sim.disk import SimDisk
 from tests.helpers.embedded import KEYED, client_of, serving
@@ -41,6 +45,107 @@ def test_a_call_that_does_its_work_twice_is_found(database):
         database.check()
     assert '"500"}} became' in str(found.value)
     assert '"1500"' in str(found.value)
+
+
+ADD_ONE = "UPDATE customers SET n = n + 1 WHERE pk = 'ann'"
+SET_ONE = "UPDATE customers SET n = 1 WHERE pk = 'ann'"
+OTHERS = [f"UPDATE customers SET m = 1 WHERE pk = '{name}'" for name in ("ben", "eve")]
+
+
+def with_counters(database: Database, **config: object):
+    """A client for a table whose items have ``n = 0``."""
+    client = database.client(config=Config(**config))
+    for name in ("ann", "ben", "eve"):
+        client.put_item(TableName="customers", Item={"pk": {"S": name}, "n": {"N": "0"}})
+    return client
+
+
+def without_tokens(client) -> None:
+    """As an SDK that does not make up a ``ClientRequestToken``."""
+    client.meta.events.register_last(
+        "before-parameter-build", lambda params, **_: params.pop("ClientRequestToken", None) and None
+    )
+
+
+def send(client, operation: str, statements: list[str]) -> None:
+    listed = [{"Statement": statement} for statement in statements]
+    if operation == "ExecuteStatement":
+        client.execute_statement(**listed[0])
+    elif operation == "BatchExecuteStatement":
+        client.batch_execute_statement(Statements=listed)
+    else:
+        client.execute_transaction(TransactStatements=listed)
+
+
+def check_without_doubt(database: Database) -> None:
+    with warnings.catch_warnings():
+        warnings.simplefilter("error", NotChecked)
+        database.check()
+
+
+@pytest.mark.parametrize(
+    ("operation", "others"),
+    [
+        ("ExecuteStatement", []),
+        ("BatchExecuteStatement", OTHERS),
+        ("ExecuteTransaction", []),
+        ("ExecuteTransaction", OTHERS),
+    ],
+)
+def test_a_statement_that_is_sent_twice_fails_the_check_unless_it_is_idempotent(database, operation, others):
+    client = with_counters(database)
+    without_tokens(client)
+    with database.answer_lost(attempts=1):
+        send(client, operation, [SET_ONE, *others])
+    check_without_doubt(database)
+    with database.answer_lost(attempts=1):
+        send(client, operation, [ADD_ONE, *others])
+    with pytest.raises(NotRight, match=f"{operation} did its work twice") as found:
+        database.check()
+    assert str(found.value).count("did its work twice") == 1
+
+
+def test_a_transaction_with_a_token_is_done_once(database):
+    client = with_counters(database)
+    with database.answer_lost(attempts=1):
+        send(client, "ExecuteTransaction", [ADD_ONE, *OTHERS])
+    check_without_doubt(database)
+
+
+@pytest.mark.parametrize("operation", ["BatchWriteItem", "TransactWriteItems"])
+def test_a_repeated_delete_that_removes_a_newer_item_is_found(database, operation):
+    ours, theirs, key = with_counters(database), database.client(), {"pk": {"S": "ann"}}
+    without_tokens(ours)
+
+    def between_attempts(attempts: int, **_: object) -> None:
+        if attempts == 1:
+            theirs.put_item(TableName="customers", Item=key)
+
+    ours.meta.events.register_first(f"needs-retry.dynamodb.{operation}", between_attempts)
+    with database.answer_lost(attempts=1, operations=operation):
+        if operation == "BatchWriteItem":
+            ours.batch_write_item(RequestItems={"customers": [{"DeleteRequest": {"Key": key}}]})
+        else:
+            ours.transact_write_items(TransactItems=[{"Delete": {"TableName": "customers", "Key": key}}])
+    with pytest.raises(NotRight, match=f"{operation} did its work twice"):
+        database.check()
+
+
+@pytest.mark.parametrize("what", ["cut-after", "error-after", "slow"])
+def test_a_retry_loop_of_the_application_is_named_unless_it_is_idempotent(database, what):
+    client = with_counters(database, retries={"total_max_attempts": 1})
+    impatient = database.client(config=Config(retries={"total_max_attempts": 1}, read_timeout=0.3))
+
+    def retried(statement: str) -> None:
+        with database.answering(what, seconds=20 * (what == "slow")), pytest.raises((BotoCoreError, ClientError)):
+            (impatient if what == "slow" else client).execute_statement(Statement=statement)
+        client.execute_statement(Statement=statement)
+
+    retried(SET_ONE)
+    check_without_doubt(database)
+    retried(ADD_ONE)
+    with pytest.warns(NotChecked, match="ExecuteStatement changed an item of customers.*own retry"):
+        database.check()
 
 
 def test_an_old_value_that_comes_back_is_found(database):

@@ -15,11 +15,14 @@ from chaos.releases.ledger import Ledger, Superseded
 from chaos.releases.plan import Deployment, RollbackCause, RollbackLimits, waves_of
 from chaos.releases.restart import TELL_S, Restarts
 from chaos.releases.signals import Signals
+from cluster.core.formats import OLDEST
 from cluster.runtime.base import NodeFailed
 from cluster.runtime.releases import Release
 
 LOOK_S: Final = 0.4
 ZONES_MIN: Final = 3
+TELLS_LATENCY: Final = 4
+"""Routers of a release that reads this format answer the call ``latency``."""
 
 
 class Surroundings(NamedTuple):
@@ -107,11 +110,13 @@ class Deployer:
 
     def _look(self, *, restarting: bool = False) -> Health:
         health = self.fleet.look()
-        said = dict(health.said)
+        said, silent = dict(health.said), []
         for router in health.routers():
-            said[router] = {**(said[router] or {}), "latency": self.fleet.ask(router, "latency", None, TELL_S)}
+            status = said[router] = {**(said[router] or {}), "latency": self.fleet.ask(router, "latency", None, TELL_S)}
+            if status["latency"] is None and status.get("reads_format", OLDEST) >= TELLS_LATENCY:
+                silent.append(router)  # its latency cannot be judged, so this time must not count as baking
         self.signals.take(self.fleet.now(), said, restarting=restarting)
-        return health
+        return health if restarting else health.without(silent)
 
     def _change(self, batch: list[str], health: Health) -> None:
         it = self.deployment

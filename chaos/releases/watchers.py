@@ -15,6 +15,8 @@ from reports.rundir.tail import Tail
 
 FOLDER: Final = "watched-by"
 READ_BYTES: Final = 4 << 20
+STOPPED: Final = "canaries-stopped"
+"""The alarm of canaries that have ended: their silence says nothing about the release."""
 
 
 def announce(state_dir: Path, run: Path) -> None:
@@ -49,7 +51,8 @@ class Watchers:
                     event = msgspec.json.decode(line, type=dict[str, Any])
                     if event.get("event") == "alarm":
                         self._on[at, event["name"]] = event["state"] == "fired"
-        return [name for (_, name), on in self._on.items() if on]
+        stopped = [] if all(map(_is_running, (run.path for run in self.runs))) else [STOPPED]
+        return [name for (_, name), on in self._on.items() if on] + stopped
 
     def tell(self, told: Mapping[str, Any]) -> None:
         for run in self.runs:

@@ -1,7 +1,7 @@
 """Reading tables with secondary indexes, and these indexes, from the storage nodes, for the check ``indexes``.
 
 The control plane says which tables there are; a partition's leader is asked for all its rows as they are stored. Waits
-first until no partition has index changes on their way.
+first until no index is being built, and no partition has index changes on their way.
 """
 
 from __future__ import annotations
@@ -48,8 +48,8 @@ class Dumper:
         from reports.rundir import IndexRows
 
         try:
-            tables = {str(table[0]): table for table in self._tables()}
-            own = [table for name, table in tables.items() if not is_index_table(name) and not name.startswith("!")]
+            tables = {str(table[0]): table for table in self._built_tables()}
+            own = [table for table in tables.values() if _is_own(table)]
             indexed = [table for table in own if _indexes(_description(table))]
             dumps = [self._table(table, tables) for table in indexed]
             failed = any(one.error or any(index.error for index in one.indexes) for one in dumps)
@@ -58,6 +58,16 @@ class Dumper:
             return IndexRows(looked_at=len(own), tables=dumps)
         except UnreadableRows as error:
             return IndexRows(error=str(error))
+
+    def _built_tables(self) -> list[Any]:
+        """The tables, as soon as no index is being built, or as they are after :data:`DRAIN_S`."""
+        for _ in range(int(DRAIN_S / RETRY_S)):
+            tables = self._tables()
+            entries = [entry for table in tables if _is_own(table) for entry, _ in _indexes(_description(table))]
+            if not any(entry.get("IndexStatus") == "CREATING" for entry in entries):
+                break
+            self._sleep(RETRY_S)
+        return tables
 
     def _tables(self) -> list[Any]:
         why = "no control-plane node answered"
@@ -96,6 +106,8 @@ class Dumper:
         return TableDump(**about, items=items, indexes=indexes, waiting=waiting)
 
     def _global(self, entry: Mapping[str, Any], table: Any) -> IndexDump:
+        if entry["IndexStatus"] == "CREATING":
+            return _dump(entry, [], local=False, error="it is still being built")
         if table is None:
             return _dump(entry, [], local=False, error="it has no partitions")
         try:
@@ -137,6 +149,11 @@ class Dumper:
         raise UnreadableRows(f"group {group}: {why}")
 
 
+def _is_own(table: Any) -> bool:
+    """Whether it is a user's table, not that of an index or of the database itself."""
+    return not is_index_table(str(table[0])) and not str(table[0]).startswith("!")
+
+
 def _description(table: Any) -> dict[str, Any]:
     found: dict[str, Any] = msgspec.json.decode(table[3])
     return found
@@ -148,10 +165,10 @@ def _groups(table: Any) -> list[str]:
 
 def _indexes(description: Mapping[str, Any]) -> list[tuple[dict[str, Any], bool]]:
     """Entries of a description's indexes, and whether they are local; those come first, in the order of their numbers.
-    An index that is being made or unmade promises nothing."""
+    An index that is being deleted promises nothing."""
     found = [(entry, True) for entry in description.get("LocalSecondaryIndexes") or ()]
     entries = description.get("GlobalSecondaryIndexes") or ()
-    return found + [(entry, False) for entry in entries if entry["IndexStatus"] in ("ACTIVE", "UPDATING")]
+    return found + [(entry, False) for entry in entries if entry["IndexStatus"] != "DELETING"]
 
 
 def _dump(entry: Mapping[str, Any], items: list[dict[str, Any]], *, local: bool, error: str | None = None) -> IndexDump:

@@ -7,11 +7,13 @@ an image bridges are told, for they are lost to history, though not to the rows.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
-from reports.checkers.evidence import FINDINGS_MAX
+from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.checkers.replicas_agree import missing_partitions, missing_replicas, planned_partitions
 from reports.phrases import counted
-from reports.rundir import CheckResult, Finding, Scrub, ScrubGroup
+from reports.rundir import CheckResult, Finding, RunDir, Scrub, ScrubGroup
 from reports.wording import key_in_words
 
 NAME = "archive_agrees"
@@ -20,17 +22,25 @@ DISAGREEMENTS = ("archive-disagrees", "archive-refused")
 """What agents tell: what is archived is sound and not what their log says; their own segment failed its checks."""
 
 
-def check(scrub: Scrub | None, *, expected: bool) -> CheckResult:
-    """Judge ``scrub.json``. ``expected``: the topology has an archive."""
+def check_run(run: RunDir, history: History) -> CheckResult:
+    plan = run.read_plan()
+    expected = any(node.role == "archive" for node in plan.nodes)
+    return check(run.read_scrub(), expected=expected, planned=planned_partitions(plan))
+
+
+def check(scrub: Scrub | None, *, expected: bool, planned: Mapping[str, int] | None = None) -> CheckResult:
+    """Judge ``scrub.json``. ``expected``: the topology has an archive. ``planned``: partitions by table, at least."""
     if not expected and not (scrub is not None and scrub.archived):
         return CheckResult(name=NAME, result="skipped", why="this cluster has no archive")
     if scrub is None or not scrub.groups:
         why = "no group was held against its archive: scrub.json is missing or empty"
         return CheckResult(name=NAME, result="unknown", why=why)
     findings: list[Finding] = []
-    doubts: list[str] = []
+    doubts = missing_partitions(scrub, planned or {})
+    if not any(group.table for group in scrub.groups):
+        doubts.append("the scrub names no partition of any table")
     notes: list[str] = []
-    for group in (group for group in scrub.groups if group.table):
+    for group in (group for group in scrub.groups if group.table or group.error):
         findings += _wrong(group)
         doubts += _doubts(group)
         if group.reference is not None:
@@ -85,11 +95,11 @@ def _wrong(group: ScrubGroup) -> list[Finding]:
 
 
 def _doubts(group: ScrubGroup) -> list[str]:
-    if group.error is not None:
-        return [f"{_label(group)} could not be scrubbed: {group.error}"]
-    if group.reference is None:
-        return [f"{_label(group)} was not held against the archive"]
-    return [f"{_label(group)}: {p}" for p in group.reference.problems if p.startswith(AWAY) or _late(p)]
+    reference = group.reference
+    if reference is None or (reference.digest is None and not reference.problems):
+        return missing_replicas(group) or [f"{_label(group)} was not held against the archive"]
+    problems = [f"{_label(group)}: {p}" for p in reference.problems if p.startswith(AWAY) or _late(p)]
+    return problems + missing_replicas(group)
 
 
 def _late(problem: str) -> bool:

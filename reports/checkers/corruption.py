@@ -6,18 +6,27 @@ nothing and are counted by themselves. Whether a wrong answer was given is for t
 
 from __future__ import annotations
 
-from reports.checkers.evidence import FINDINGS_MAX
-from reports.phrases import counted
-from reports.rundir import CheckResult, DamageEntry, Finding
+from collections.abc import Sequence
+
+from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.phrases import counted, shortened
+from reports.rundir import CheckResult, DamageEntry, Finding, RunDir, read_ledger
 
 NAME = "corruption"
 
 
-def check(entries: list[DamageEntry], *, planned: bool) -> CheckResult:
-    """Judge the ledger. ``planned`` says that the run meant to damage something: then an empty one proves nothing."""
+def check_run(run: RunDir, history: History) -> CheckResult:
+    planned = [fault for fault in run.read_plan().faults if fault.kind == "bit-rot"]
+    at_live_bytes = [fault.name for fault in planned if fault.options.get("space") != "free"]
+    return check(read_ledger(run.ledger), planned=bool(planned), faults=at_live_bytes)
+
+
+def check(entries: list[DamageEntry], *, planned: bool, faults: Sequence[str] = ()) -> CheckResult:
+    """Judge the ledger. ``planned`` says that the run meant to damage something: then an empty one proves nothing. Each
+    of ``faults``, which aimed at live bytes, must have an entry."""
     if not entries:
         why = "nothing was damaged" + (", though the playbook asks for it" if planned else "")
-        return CheckResult(name=NAME, result="unknown" if planned else "ok", why=why)
+        return CheckResult(name=NAME, result="unknown" if planned else "skipped", why=why)
     live = [entry for entry in entries if entry.live]
     free = [entry for entry in entries if not entry.live]
     gone = [entry for entry in live if entry.gone_s is not None]
@@ -34,12 +43,20 @@ def check(entries: list[DamageEntry], *, planned: bool) -> CheckResult:
             name=NAME, result="failed", looked_at=len(entries), findings=findings[:FINDINGS_MAX], found=len(findings),
             why=f"{tally}: {findings[0]['what']}",
         )  # fmt: skip
-    if live and not found:
-        why = f"{tally}: nothing was put to proof"
-        return CheckResult(name=NAME, result="unknown", looked_at=len(entries), why=why)
+    if doubt := _doubt(entries, faults) or ("nothing was put to proof" if (live or faults) and not found else ""):
+        return CheckResult(name=NAME, result="unknown", looked_at=len(entries), why=f"{tally}: {doubt}")
     times = [entry.found_s - entry.injected_s for entry in live if entry.found_s is not None]
     slowest = f", the slowest after {max(times):.1f} s" if times else ""
     return CheckResult(name=NAME, result="ok", looked_at=len(entries), why=tally + slowest)
+
+
+def _doubt(entries: list[DamageEntry], faults: Sequence[str]) -> str:
+    recorded = {entry.fault for entry in entries}
+    if "" not in recorded and (missing := [name for name in faults if name not in recorded]):  # "": it does not say
+        return f"the ledger has nothing of {shortened([repr(name) for name in missing])}"
+    if vague := [entry.id for entry in entries if entry.live is None and entry.repaired_s is None]:
+        return f"it is not known whether {shortened(vague)} hit live bytes"
+    return ""
 
 
 def _finding(entry: DamageEntry, fate: str) -> Finding:

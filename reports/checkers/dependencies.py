@@ -47,7 +47,8 @@ class Outage(NamedTuple):
 
 
 def check(run: RunDir, history: History) -> CheckResult:
-    outages = _outages(read_events(run.events)[0], run.read_plan())
+    plan, (events, unreadable) = run.read_plan(), read_events(run.events)
+    outages = _outages(events, plan)
     windows: dict[int, list[Operation]] = {}
     for operation in load_operations(history.operations):
         windows.setdefault(int((operation.invoked_ns - history.start_ns) / 1e9 // WINDOW_S), []).append(operation)
@@ -58,16 +59,25 @@ def check(run: RunDir, history: History) -> CheckResult:
     }
     probes = Counter(int((probe.boot - run.start_boot_s) // WINDOW_S) for probe in read_probes(run.canaries)[0])
     lookups = _lookups(read_node_events(run.nodes, ("lookups",), run.start_boot_s))
-    ratios, findings = _constant_work(calm, probes, lookups, outages)
+    ratios, findings = _constant_work(calm, probes, lookups, outages) if lookups else ([], [])
     served, failed = _static_stability(calm, outages, history.start_ns)
     said = [f"MemDS did {min(ratios):.2f} to {max(ratios):.2f} look-ups a request"] if ratios else []
     said += [f"warm routers served {counted(served, 'request')} during faults of services"] if served else []
+    doubts = [f"the timeline cannot be read ({problem})" for problem in unreadable[:1]]
+    recorded = {event.get("name") for event in events if event.get("event") == "fault"}
+    doubts += [f"the timeline has nothing of '{fault.name}'" for fault in plan.faults if fault.name not in recorded]
+    if not lookups:
+        doubts.append("MemDS left no record of its look-ups")
+    if not said:
+        doubts.append("no window had enough plain requests and no fault of storage nodes")
+    elif not served and _tests_stability(outages):
+        doubts.append("no request to a warm router was served during a fault of services")
     return conclude(
         NAME,
         history,
         sum(map(len, calm.values())),
         findings + failed,
-        unsure="" if said else "no window had enough plain requests and no fault of storage nodes",
+        unsure="; ".join(doubts),
         fine="; ".join(said),
         bad=lambda n: f"{counted(n, 'finding')}: {(findings + failed)[0]['what']}",
     )
@@ -80,6 +90,18 @@ def _outages(events: Iterable[Event], plan: Plan) -> list[Outage]:
         for node in plan.nodes
         if node.name in fault.targets and fault.injected_s is not None
     ]
+
+
+def _tests_stability(outages: Sequence[Outage]) -> bool:
+    """Whether a service was away at a time when storage nodes and routers were left alone."""
+    others = [outage for outage in outages if outage.role in ("storage", "router")]
+    return any(
+        all(
+            other.end_s + AFTERMATH_S < outage.begin_s or outage.end_s + AFTERMATH_S < other.begin_s for other in others
+        )
+        for outage in outages
+        if outage.role in SERVICES
+    )
 
 
 def _lookups(events: Iterable[Event]) -> dict[int, float]:

@@ -25,7 +25,7 @@ BEFORE_S, AFTER_S = 3.0, 5.0
 
 
 def check(run: RunDir, history: History) -> CheckResult:
-    plan, events = run.read_plan(), read_events(run.events)[0]
+    plan, (events, unreadable) = run.read_plan(), read_events(run.events)
     planned = {fault.name: fault for fault in plan.faults if fault.kind == KIND}
     if not planned:
         return CheckResult(name=NAME, result="skipped", why="this run deployed nothing")
@@ -42,8 +42,13 @@ def check(run: RunDir, history: History) -> CheckResult:
         return CheckResult(
             name=NAME, result="failed", looked_at=len(told), findings=findings[:FINDINGS_MAX], found=found, why=why
         )
-    if len(over) < len(planned):
-        return CheckResult(name=NAME, result="unknown", looked_at=len(told), why="not every deployment came to its end")
+    doubts = ["not every deployment came to its end"] if len(over) < len(planned) else []
+    doubts += [f"the timeline cannot be read ({problem})" for problem in unreadable[:1]]
+    doubts += [history.damage()] if history.problems else []
+    doubts += [] if any(run.nodes.glob("*.jsonl")) else ["the nodes left no record of their elections"]
+    doubts += [f"'{story.name}' {text}" for story in over for text in _gaps(story, planned[story.name])]
+    if doubts:
+        return CheckResult(name=NAME, result="unknown", looked_at=len(told), why="; ".join(doubts))
     return CheckResult(name=NAME, result="ok", looked_at=len(told), why="; ".join(map(_summary, told)))
 
 
@@ -54,6 +59,17 @@ def _summary(story: Story) -> str:
         return f"{ended}{why} before it touched a node"
     failed = f"{len(story.failed)} of {counted(len(story.served), 'request')} failed"
     return f"{ended} after {story.ended_s - story.began_s:.1f} s{why}, and {failed}"
+
+
+def _gaps(story: Story, action: PlannedFault) -> Iterator[str]:
+    """What is missing from the evidence about a deployment that has ended."""
+    state, touched = story.last["state"], {node for event in story.restarts for node in event["restarting"]}
+    if state == "done" and (untold := [node for node in action.targets if node not in touched]):
+        yield f"has no record of restarting {shortened(untold)}"
+    if state == "done" and not story.served:
+        yield "met no request of the load, so nothing shows that clients were spared"
+    if state == "rolled-back" and (unseen := sorted(touched - set(story.last["runs"]))):
+        yield f"has no record of what runs on {shortened(unseen)} after the rollback"
 
 
 def _ending(story: Story, action: PlannedFault, plan: Plan) -> Iterator[str]:

@@ -10,11 +10,12 @@ from __future__ import annotations
 from base64 import b64decode
 from typing import Any
 
-from reports.checkers.evidence import FINDINGS_MAX
+from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.phrases import counted
-from reports.rundir import CheckResult, Finding, IndexDump, IndexRows, TableDump
+from reports.rundir import CheckResult, Finding, IndexDump, IndexRows, RunDir, TableDump
 
 NAME = "indexes"
+INDEXED_PROFILE = "indexed"
 
 HASH_BYTES_MAX, SORT_BYTES_MAX = 2048, 1024
 
@@ -22,13 +23,18 @@ Item = dict[str, Any]
 Key = tuple[str, ...]
 
 
-def check(rows: IndexRows | None) -> CheckResult:
-    """Compare the dumps of ``indexes.json``; skipped where no table has an index."""
-    if rows is None:
-        return CheckResult(name=NAME, result="skipped", why="no index was read: the run did not come that far")
-    if rows.error:
+def check_run(run: RunDir, history: History) -> CheckResult:
+    return check(run.read_index_rows(), planned=run.read_plan().load.profile == INDEXED_PROFILE)
+
+
+def check(rows: IndexRows | None, *, planned: bool = False) -> CheckResult:
+    """Compare the dumps of ``indexes.json``. ``planned``: the load writes to a table with indexes. Only without that
+    may there be nothing to compare."""
+    if rows is not None and rows.error:
         return CheckResult(name=NAME, result="unknown", why=f"the indexes could not be read: {rows.error}")
-    if not rows.tables:
+    if rows is None or not rows.tables:
+        if planned:
+            return CheckResult(name=NAME, result="unknown", why="the load's table has indexes, but none was read")
         return CheckResult(name=NAME, result="skipped", why="no table of this run has a secondary index")
     findings: list[Finding] = []
     doubts: list[str] = []
@@ -37,6 +43,10 @@ def check(rows: IndexRows | None) -> CheckResult:
         if table.error:
             doubts.append(f"table {table.name}: {table.error}")
             continue
+        if not table.indexes or (planned and not table.items):
+            doubts.append(f"table {table.name}: no {'item' if table.indexes else 'index'} was read")
+        if len({_key(table, item) for item in table.items}) < len(table.items):
+            doubts.append(f"table {table.name}: an item was read twice")
         if table.waiting:
             changes = counted(table.waiting, "index change was", "index changes were")
             doubts.append(f"table {table.name}: {changes} still on the way when all should have been quiet")

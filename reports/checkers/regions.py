@@ -13,8 +13,9 @@ from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
 
 from reports.checkers.evidence import History, conclude, describe, finding, item_text
+from reports.checkers.stream import unrecorded
 from reports.phrases import counted, listed
-from reports.rundir import CheckResult, Finding, Operation
+from reports.rundir import CheckResult, Finding, Operation, RunDir
 from reports.rundir.regions import RegionItems
 
 NAME = "regions"
@@ -22,27 +23,42 @@ SKEW_S = 0.25
 """By how much the clocks of two regions may differ while no fault is about clocks."""
 
 
-def check(history: History, read: RegionItems | None, *, clocks_agree: bool = True) -> CheckResult:
-    """Without ``clocks_agree``, only what a write has replaced counts as beaten by it."""
+def check_run(run: RunDir, history: History) -> CheckResult:
+    plan = run.read_plan()
+    clocks_agree = not any("clock" in fault.kind for fault in plan.faults)
+    planned = sorted({node.region for node in plan.nodes if node.role == "storage" and node.region})
+    return check(history, run.read_regions(), clocks_agree=clocks_agree, planned=planned)
+
+
+def check(
+    history: History, read: RegionItems | None, *, clocks_agree: bool = True, planned: Sequence[str] = ()
+) -> CheckResult:
+    """Without ``clocks_agree``, only what a write has replaced counts as beaten by it. The regions in ``planned`` must
+    have been read."""
     if read is None:
         return CheckResult(name=NAME, result="unknown", why="the regions were not read: the run did not come that far")
     held = {region: items for region, items in read.regions.items() if items is not None}
+    doubts = [
+        f"{region} could not be read" for region in dict.fromkeys((*read.regions, *planned)) if region not in held
+    ]
+    doubts += [] if read.regions else ["no region was read"]
     loaded = {key: found for (table, key), found in history.by_item.items() if table == read.table}
     findings: list[Finding] = []
     for key in sorted({*loaded, *(key for items in held.values() for key in items)}):
         ends = {region: items.get(key) for region, items in held.items()}
         if len(set(ends.values())) > 1:
             findings.append(_unequal(read, key, ends))
-        elif key in loaded and len(held) == len(read.regions):
+        elif key in loaded and not doubts:
             item = _Item(loaded[key], SKEW_S * 1e9 if clocks_agree else math.inf, history.start_ns)
             findings += [*item.wrong_end(*set(ends.values())), *item.wrong_sights()][:1]
     writes = sum(each.is_write and each.outcome == "ok" for found in loaded.values() for each in found)
+    doubts += unrecorded(history, read.table, (key for items in held.values() for key in items))
     return conclude(
         NAME,
         history,
         writes,
         findings,
-        unsure="; ".join(f"{region} could not be read" for region in read.regions if region not in held),
+        unsure="; ".join(doubts),
         fine=f"{listed(list(held))} are equal, and the last of {writes} acknowledged writes won on each of "
         f"{counted(len(loaded), 'item', 'items')}",
         bad=lambda n: f"the regions are wrong about {counted(n, 'item', 'items')}: {findings[0]['what']}",

@@ -3,32 +3,47 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping
 from typing import Any
 
-from reports.checkers.evidence import FINDINGS_MAX
+from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.phrases import counted
-from reports.rundir import CheckResult, Finding, Scrub, ScrubGroup, ScrubReplica
+from reports.rundir import CheckResult, Finding, Plan, RunDir, Scrub, ScrubGroup, ScrubReplica, read_ledger
 from reports.wording import key_in_words
 
 NAME = "replicas_agree"
+LOAD_TABLE = "load"
 
 
-def check(scrub: Scrub | None, damaged: frozenset[str] = frozenset()) -> CheckResult:
+def check_run(run: RunDir, history: History) -> CheckResult:
+    damaged = frozenset(entry.node for entry in read_ledger(run.ledger))
+    return check(run.read_scrub(), damaged, planned_partitions(run.read_plan()))
+
+
+def planned_partitions(plan: Plan) -> dict[str, int]:
+    """By table of the load: how many partitions it has at least, in all regions together."""
+    regions = len({node.region for node in plan.nodes if node.role == "storage"}) or 1
+    planned = {name: units[2] for name, units in plan.extra.get("provisioned", {}).items()}
+    return planned | {LOAD_TABLE: (plan.extra.get("partitions") or 0) * regions}
+
+
+def check(
+    scrub: Scrub | None, damaged: frozenset[str] = frozenset(), planned: Mapping[str, int] | None = None
+) -> CheckResult:
     """Compare the digests in ``scrub.json``. A replica that did not answer leaves the result unknown, not ok.
 
     What nodes found by themselves during the run counts too, healed or not, except on nodes whose disks the run
-    damaged on purpose (``damaged``): the scrub must not hide what it mended.
+    damaged on purpose (``damaged``): the scrub must not hide what it mended. ``planned`` is :func:`planned_partitions`.
     """
     if scrub is None or not scrub.groups:
         why = "no replica was asked for its digest: scrub.json is missing or empty"
         return CheckResult(name=NAME, result="unknown", why=why)
     findings: list[Finding] = []
-    doubts: list[str] = []
-    looked_at = 0
+    looked_at, doubts = 0, missing_partitions(scrub, planned or {})
     for group in scrub.groups:
         looked_at += len(group.replicas)
         findings.extend(_differences(group))
-        doubts.extend(_doubts(group))
+        doubts.extend(missing_replicas(group))
     findings += [_told(event) for event in scrub.background if _unexplained(event, damaged)]
     if findings:
         why = f"{counted(len(findings), 'replica is', 'replicas are')} wrong: {findings[0]['what']}"
@@ -53,7 +68,7 @@ def check(scrub: Scrub | None, damaged: frozenset[str] = frozenset()) -> CheckRe
 
 def _unexplained(event: dict[str, Any], damaged: frozenset[str]) -> bool:
     if event.get("event") == "scrub-unsettled":
-        return not damaged
+        return damaged.isdisjoint(event.get("said") or damaged)
     return event.get("event") == "replica-damage" and str(event.get("node_damaged")) not in damaged
 
 
@@ -89,7 +104,16 @@ def _differences(group: ScrubGroup) -> list[Finding]:
     return findings
 
 
-def _doubts(group: ScrubGroup) -> list[str]:
+def missing_partitions(scrub: Scrub, planned: Mapping[str, int]) -> list[str]:
+    """Tables of which fewer partitions were scrubbed than the plan or the partitions' own numbers show."""
+    wanted, found = Counter(planned), Counter(table for table, _ in {(it.table, it.group) for it in scrub.groups})
+    for group in scrub.groups:
+        wanted[group.table] = max(wanted[group.table], group.partition + 1)
+    return [f"only {found[table]} of {wanted[table]} partitions of {table} were scrubbed" for table in wanted - found]
+
+
+def missing_replicas(group: ScrubGroup) -> list[str]:
+    """Why the digests of a group are not all there."""
     if group.error:
         return [f"partition {_label(group)} could not be scrubbed: {group.error}"]
     doubts = []
@@ -98,8 +122,8 @@ def _doubts(group: ScrubGroup) -> list[str]:
             doubts.append(f"{replica.node} gave no digest of {_label(group)}: {replica.error or 'no answer'}")
         elif replica.slot != group.slot:
             doubts.append(f"{replica.node} answered for slot {replica.slot} of {_label(group)}, not {group.slot}")
-    if len(group.replicas) < group.expected:
-        doubts.append(f"{_label(group)} has {len(group.replicas)} of {group.expected} replicas")
+    if (nodes := len({replica.node for replica in group.replicas})) < group.expected:
+        doubts.append(f"{_label(group)} has {nodes} of {group.expected} replicas")
     return doubts
 
 

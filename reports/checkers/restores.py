@@ -13,17 +13,26 @@ from collections.abc import Iterator
 from reports.checkers.evidence import History, conclude, describe, finding, item_text
 from reports.checkers.transactions import steps_of
 from reports.phrases import counted
-from reports.rundir import CheckResult, Finding, Operation
+from reports.rundir import CheckResult, Finding, Operation, RunDir
 from reports.rundir.restores import RestoredTable, RestoredTables
 
 NAME = "restores"
+WINDOW_MAX_S = 2.0
+"""How wide the window around a restore's moment may be. Writes within it may be in or out, so a wider one could hide a
+restore to the wrong second. It is normally 0.8 s; a wall clock that is set, or a slow ``CreateBackup``, widens it."""
 
 Wrong = tuple[str, Operation | None]
 
 
-def check(history: History, restored: RestoredTables | None) -> CheckResult:
-    """Judge every restore of the run."""
-    if restored is not None and not restored.tables:
+def check_run(run: RunDir, history: History) -> CheckResult:
+    return check(history, run.read_restores(), planned=sum(it.kind == "restore" for it in run.read_plan().faults))
+
+
+def check(
+    history: History, restored: RestoredTables | None, *, planned: int = 0, window_max_s: float = WINDOW_MAX_S
+) -> CheckResult:
+    """Judge every restore of the run, of which there must be ``planned`` at least."""
+    if restored is not None and not restored.tables and not planned:
         return CheckResult(name=NAME, result="skipped", why="no table was restored")
     tables = restored.tables if restored is not None else []
     findings: list[Finding] = []
@@ -35,16 +44,27 @@ def check(history: History, restored: RestoredTables | None) -> CheckResult:
             what = f"{table.name}: {what}"
             findings.append(finding(what, operation, history.start_ns) if operation is not None else {"what": what})
     items = sum(len(table.values) + len(table.lists) + len(table.gains) for table in tables)
+    doubts = [doubt for table in tables for doubt in _doubts(table, window_max_s)]
+    if (recorded := len({table.name for table in tables})) < planned:
+        doubts.append(f"only {recorded} of {counted(planned, 'planned restore')} left a record")
     return conclude(
         NAME,
         history,
         looked_at,
         findings,
-        unsure=next((f"{table.name} could not be read: {table.unread}" for table in tables if table.unread), ""),
+        unsure="; ".join(doubts),
         fine=f"{counted(len(tables), 'restored table holds', 'restored tables hold')} exactly what had been "
         f"acknowledged by then: {counted(items, 'item', 'items')}",
         bad=lambda n: f"{counted(n, 'thing is', 'things are')} wrong with what was restored: {findings[0]['what']}",
     )
+
+
+def _doubts(table: RestoredTable, window_max_s: float) -> Iterator[str]:
+    window_s = (table.until_ns - table.from_ns) / 1e9
+    if table.unread:
+        yield f"{table.name} could not be read: {table.unread}"
+    elif not table.failure and not 0 <= window_s <= window_max_s:
+        yield f"the moment of {table.name} is known only to within {window_s:.1f} s; the limit is {window_max_s:g} s"
 
 
 class _Judge:
@@ -68,6 +88,7 @@ class _Judge:
         for key in self.keys:
             yield from self._item(key)
         yield from self._lists()
+        yield from self._list_order()
         yield from self._accounts()
         if table.within_s is not None and table.took_s > table.within_s:
             yield f"it took {table.took_s:.1f} s, and was to take {table.within_s:g} s at most", None
@@ -105,6 +126,22 @@ class _Judge:
                 yield f"transaction {write.name} is missing, but was acknowledged before the moment", write
         for key, value in +left:
             yield f"{key} holds {value!r} more often than it was appended", None
+
+    def _list_order(self) -> Iterator[Wrong]:
+        """No append stands behind one that was sent after it had been acknowledged."""
+        appends: dict[tuple[str, str], list[Operation]] = {}
+        for write in self.transactions:
+            for kind, key, value in steps_of(write):
+                if kind == "append":
+                    appends.setdefault((key, value), []).append(write)
+        for key, values in self._table.lists.items():
+            latest_ns = -1
+            for value in values:
+                if len(writes := appends.get((key, value), [])) != 1:
+                    continue  # it is not known which write this is
+                if writes[0].ended_ns < latest_ns:
+                    yield f"{key} has {value!r} behind an append that was sent later", writes[0]
+                latest_ns = max(latest_ns, writes[0].invoked_ns)
 
     def _accounts(self) -> Iterator[Wrong]:
         gains = self._table.gains

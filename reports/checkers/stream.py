@@ -7,35 +7,59 @@ must have made. A write without an answer may have a record or none; once somebo
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from reports.checkers.evidence import History, conclude, describe, finding, item_text
-from reports.phrases import counted
-from reports.rundir import CheckResult, Finding, Operation
+from reports.phrases import counted, shortened
+from reports.rundir import CheckResult, Finding, Operation, RunDir
+from reports.rundir.history import CHANGES
 from reports.rundir.streams import Delivery, Reading, StreamReadings
 
 NAME = "stream"
+CONSUMERS = ("live", "replay")
+OTHER_WRITERS = ("canary-", "expiring-")
+"""How the keys of those begin who share the load's table and are not in the history."""
 
 Wrong = tuple[str, Operation | None]
 
 
-def check(history: History, read: StreamReadings | None) -> CheckResult:
-    """Hold each reading against the history."""
+def check_run(run: RunDir, history: History) -> CheckResult:
+    return check(history, run.read_stream(), CONSUMERS)
+
+
+def check(history: History, read: StreamReadings | None, consumers: Sequence[str] = ()) -> CheckResult:
+    """Hold each reading against the history. Each of ``consumers`` must have one."""
     if read is None:
         return CheckResult(name=NAME, result="unknown", why="the stream was not read: the run did not come that far")
     findings = [found for reading in read.readings for found in _findings(history, read.table, reading)]
     counts = [len(reading.records) for reading in read.readings]
     shards = len({record.shard for reading in read.readings for record in reading.records})
+    doubts = [f"the {each.consumer} consumer gave up: {each.error}" for each in read.readings if each.error]
+    present = {each.consumer for each in read.readings}
+    doubts += [f"the {name} consumer left no record" for name in consumers if name not in present]
+    doubts += unrecorded(history, read.table, (record.key for each in read.readings for record in each.records))
     return conclude(
         NAME,
         history,
         sum(counts),
         findings,
-        unsure="; ".join(f"the {each.consumer} consumer gave up: {each.error}" for each in read.readings if each.error),
+        unsure="; ".join(doubts),
         fine=f"{counted(len(counts), 'consumer', 'consumers')} got every change once and in order: "
         f"{max(counts, default=0)} records of {counted(shards, 'shard', 'shards')}",
         bad=lambda n: f"the stream is wrong about {counted(n, 'item', 'items')}: {findings[0]['what']}",
     )
+
+
+def unrecorded(history: History, table: str, keys: Iterable[str]) -> list[str]:
+    """A doubt if the history lacks the writes of some of these items, or of all: they cannot be judged then. The items
+    of transactions are not in :attr:`History.by_item`, so a load with transactions is exempt."""
+    writes = {each.op for each in history.operations if each.table == table and each.op in CHANGES}
+    if not writes:
+        return [f"the history has no write to {table}"]
+    unknown = sorted(
+        key for key in set(keys) if (table, key) not in history.by_item and not key.startswith(OTHER_WRITERS)
+    )
+    return [f"the history has nothing about {shortened(unknown)}"] if unknown and "twrite" not in writes else []
 
 
 def _findings(history: History, table: str, reading: Reading) -> Iterator[Finding]:

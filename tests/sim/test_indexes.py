@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from chaos.engine.index_dump import Dumper
 from cluster.api import OPERATIONS
 from cluster.api.operation import DataOperation
 from cluster.api.tables import TableSchema
@@ -73,6 +74,9 @@ def test_a_global_index_filled_in_later_under_writes_and_leader_changes() -> Non
     entry = database.index("later")
     assert entry is not None
     assert (entry["IndexStatus"], entry["Backfilling"]) == ("CREATING", False)
+    roles = {config.name: config.role for config in database.configs}
+    (unfinished,) = Dumper(sim, roles, lambda seconds: None).dump().tables
+    assert {index.name: index.error for index in unfinished.indexes}["later"] == "it is still being built"
     database.until(lambda: (database.index("later") or {}).get("Backfilling") is not False, 20)
     for name in database.zone("a"):
         for replica in database.replicas(name):

@@ -12,6 +12,8 @@ import msgspec
 from chaos.playbook.model import TABLE
 from loadgen.transactions import FIRST_BALANCE
 from loadgen.translate import filler
+from reports.checkers.restores import WINDOW_MAX_S
+from reports.checkers.stream import OTHER_WRITERS
 from reports.rundir.restores import RestoredTable
 
 if TYPE_CHECKING:
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
 LOOK_S = 0.1
 CLOCKS_NS = 400_000_000
 """How far a partition's time may be from the history's: with one wrong clock, by the time between two heartbeats."""
+BACKUP_TRIES = 3
+"""A backup that a fault delays has a moment too vague to be judged; another one is made then."""
 PASSING = ("Throttling", "ThroughputExceeded", "BackupInUse")
 
 
@@ -59,8 +63,8 @@ def contents(items: Iterable[Json], item_bytes: int) -> dict[str, Any]:
     found: dict[str, dict[str, Any]] = {"values": {}, "lists": {}, "gains": {}}
     for item in items:
         key = item["pk"]["S"]
-        if key.startswith(("canary-", "expiring-")):
-            continue  # their writers share the table, and are not in the history
+        if key.startswith(OTHER_WRITERS):
+            continue
         if "ids" in item:
             found["lists"][key] = [entry["S"] for entry in item["ids"]["L"]]
         elif "balance" in item:
@@ -124,14 +128,17 @@ class Drill:
             self.served = True
 
     async def _source(self, second: int | None) -> tuple[str, Json]:
-        now_ns = self._clocks.boot_ns()
         if second is not None:
             first_ns, last_ns = self._clocks.when(second)
             self._note(from_ns=first_ns - CLOCKS_NS, until_ns=last_ns + CLOCKS_NS)
             return "RestoreTableToPointInTime", {"SourceTableName": TABLE, "RestoreDateTime": second}
-        made = await self._ask("CreateBackup", {"TableName": TABLE, "BackupName": self.found.name})
-        self.accepted = True
-        self._note(from_ns=now_ns - CLOCKS_NS, until_ns=self._clocks.boot_ns() + CLOCKS_NS)
+        for _ in range(BACKUP_TRIES):
+            now_ns = self._clocks.boot_ns()
+            made = await self._ask("CreateBackup", {"TableName": TABLE, "BackupName": self.found.name})
+            self.accepted = True
+            self._note(from_ns=now_ns - CLOCKS_NS, until_ns=self._clocks.boot_ns() + CLOCKS_NS)
+            if self.found.until_ns - self.found.from_ns <= WINDOW_MAX_S * 1e9:
+                break
         return "RestoreTableFromBackup", {"BackupArn": made["BackupDetails"]["BackupArn"]}
 
     async def _serves(self) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable
 from contextlib import suppress
 from random import Random
@@ -144,7 +145,8 @@ class ExploredRestores:
                 continue
             tables.append(RestoredTable(name=name, source=TABLE, **times | found))
         self.read = RestoredTables(tables=tables)
-        result = restores.check(history, self.read)
+        # Faults and skewed clocks widen the windows here, and a search for bugs need not prove that there are none.
+        result = restores.check(history, self.read, window_max_s=math.inf)
         return [result] if result.looked_at else []
 
     def _items(self, table: str) -> list[Any]:

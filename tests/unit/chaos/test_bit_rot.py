@@ -284,4 +284,4 @@ def test_free_space_need_not_be_found_but_is_counted(tmp_path: Path) -> None:
 
 def test_a_run_that_meant_to_damage_something_and_did_not_proves_nothing() -> None:
     assert corruption.check([], planned=True).result == "unknown"
-    assert corruption.check([], planned=False).result == "ok"
+    assert corruption.check([], planned=False).result == "skipped"

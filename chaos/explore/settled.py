@@ -56,7 +56,7 @@ def scrubbed(cluster: ExploredCluster) -> Scrub:
     target = ScrubTarget(cluster.configs[0].cluster, roles, zones, SimReader(sim))
 
     def listed() -> list[PlacedGroup]:
-        return partitions(placement(sim, roles))
+        return partitions({**placement(sim, roles), "partial": False})  # a second region is not among the roles
 
     def scrub(parts: list[PlacedGroup]) -> list[ScrubGroup]:
         return [sim.run(scrub_one(SimCalls(sim), target, part), SCRUB_S) for part in parts]

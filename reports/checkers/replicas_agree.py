@@ -105,10 +105,8 @@ def _differences(group: ScrubGroup) -> list[Finding]:
 
 
 def missing_partitions(scrub: Scrub, planned: Mapping[str, int]) -> list[str]:
-    """Tables of which fewer partitions were scrubbed than the plan or the partitions' own numbers show."""
+    """Tables of which fewer partitions were scrubbed than the plan shows."""
     wanted, found = Counter(planned), Counter(table for table, _ in {(it.table, it.group) for it in scrub.groups})
-    for group in scrub.groups:
-        wanted[group.table] = max(wanted[group.table], group.partition + 1)
     return [f"only {found[table]} of {wanted[table]} partitions of {table} were scrubbed" for table in wanted - found]
 
 

@@ -22,7 +22,7 @@ def group(reference: ScrubReference | None, *, odd: bool = False, **more: Any) -
             replica="3", node="storage-c1", az="c", digest="bad", items=3, slot=9, start="40", end="50", key="4711",
             difference="missing",
         )  # fmt: skip
-    return ScrubGroup(group="g", table="load", slot=9, replicas=replicas, reference=reference, **more)
+    return ScrubGroup(group="g", table="load", partition=1, slot=9, replicas=replicas, reference=reference, **more)
 
 
 GOOD = ScrubReference(digest="good", items=4, segments=3, archived_bytes=900)

@@ -31,7 +31,7 @@ from reports.checkers import (
     transactions,
 )
 from reports.checkers.evidence import History
-from reports.rundir import CheckResult, RunDir, read_events, read_ledger, read_probes
+from reports.rundir import CheckResult, RunDir, read_events, read_probes
 
 __all__ = ["CHECKERS", "History", "check_safely", "run_checks"]
 
@@ -42,24 +42,14 @@ CHECKERS: dict[str, Check] = {
     linearizability.NAME: lambda run, history: linearizability.check(history),
     eventual_reads.NAME: lambda run, history: eventual_reads.check(history),
     transactions.NAME: lambda run, history: transactions.check(history),
-    replicas_agree.NAME: lambda run, history: replicas_agree.check(
-        run.read_scrub(), frozenset(entry.node for entry in read_ledger(run.ledger))
-    ),
-    archive_agrees.NAME: lambda run, history: archive_agrees.check(
-        run.read_scrub(), expected=any(node.role == "archive" for node in run.read_plan().nodes)
-    ),
-    indexes.NAME: lambda run, history: indexes.check(run.read_index_rows()),
-    stream.NAME: lambda run, history: stream.check(history, run.read_stream()),
-    restores.NAME: lambda run, history: restores.check(history, run.read_restores()),
-    regions.NAME: lambda run, history: regions.check(
-        history, run.read_regions(), clocks_agree=not any("clock" in fault.kind for fault in run.read_plan().faults)
-    ),
-    corruption.NAME: lambda run, history: corruption.check(
-        read_ledger(run.ledger), planned=any(fault.kind == "bit-rot" for fault in run.read_plan().faults)
-    ),
-    fair_share.NAME: lambda run, history: fair_share.check(
-        history, run.read_plan().extra.get("provisioned", {}), run.read_plan().load.item_bytes
-    ),
+    replicas_agree.NAME: replicas_agree.check_run,
+    archive_agrees.NAME: archive_agrees.check_run,
+    indexes.NAME: indexes.check_run,
+    stream.NAME: stream.check_run,
+    restores.NAME: restores.check_run,
+    regions.NAME: regions.check_run,
+    corruption.NAME: corruption.check_run,
+    fair_share.NAME: fair_share.check_run,
     dependencies.NAME: dependencies.check,
     deployments.NAME: deployments.check,
     canaries.NAME: lambda run, history: canaries.check(

@@ -97,6 +97,7 @@ def _notes(scrub: Scrub) -> list[str]:
         "healed": "healed {node_healed} in {group}, {seconds} s",
         "heal-failed": "could not heal {node_damaged} in {group}",
         "scrub-unsettled": "could not tell who is right in {group} at slot {slot}",
+        "scrub-incomplete": "could not compare all replicas of {group}",
         "archive-disagrees": "has another log of {group} than is archived from slot {first} on",
         "archive-refused": "would not upload its segment of {group} at slot {first}",
     }

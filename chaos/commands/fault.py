@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 app = typer.Typer(add_completion=False, no_args_is_help=False, help="List, inject and heal faults by hand.")
 JsonOption = Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")]
-OR_UNSAFE = "Choose fewer targets, or say --unsafe."
+OR_UNSAFE = "Active faults count too (blackstart fault list). Choose fewer targets, or say --unsafe."
 
 
 @app.callback()

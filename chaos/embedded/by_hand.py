@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     import asyncio
 
     from chaos.embedded.condition import Condition
+    from chaos.planning.guard import Disturbance
     from cluster.node.process import Node
     from cluster.sim.simulation import Simulation
 
@@ -116,13 +117,13 @@ class FaultsByHand:
             self._condition.wait_until_whole(SETTLE_S, self._away())
             self._ended = False
         self._look()
-        targets = Targets(self._nodes, self._watch, self._faults)
+        targets = Targets(self._nodes, self._watch, self._faults, active_harm=self._active_harm)
         method = Method(playbook, plan, targets, self._ledger, self._clock, _ignore, StopRequest(), explain=False)
         method.preflight()
         self._last += 1
         fault_id = f"f{self._last}"
         with found_by_hand(playbook, self._nodes):
-            standing = method.inject(plan.actions[0], fault_id, [entry.standing for entry in self._standing.values()])
+            standing = method.inject(plan.actions[0], fault_id)
         effect = method.verify(standing)
         action, lasting_s = standing.action, playbook.safety.lease
         found = InForce(fault_id, action.kind, list(action.targets), effect.state, effect.detail, lasting_s)
@@ -157,6 +158,9 @@ class FaultsByHand:
         if problems := entry.method.heal_rest():
             raise PlatformError("; ".join(problems))
         return entry.fault
+
+    def _active_harm(self) -> list[Disturbance]:
+        return [entry.standing.harm for entry in self._standing.values()]
 
     def _away(self) -> set[str]:
         """Nodes of which nothing can be expected: a fault has them."""

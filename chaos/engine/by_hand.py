@@ -43,7 +43,8 @@ def inject_by_hand(cluster: Cluster, playbook: Playbook, seed: int) -> tuple[str
         it.poll()
         it.poll()  # who is behind shows only against an earlier round
         catch_up(ledger, cluster, it.view)
-        method = Method(playbook, plan, Targets(nodes, it, faults), ledger, RealClock(stop), _ignore, stop)
+        targets = Targets(nodes, it, faults, active_harm=faults.active_harm)
+        method = Method(playbook, plan, targets, ledger, RealClock(stop), _ignore, stop)
         method.preflight()
         reaper.start(cluster.id, cluster.state_dir)
         with faults.journal.lock("by-hand"):

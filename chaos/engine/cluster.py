@@ -155,7 +155,8 @@ class ClusterSystem:
             for name in grow(cluster, control, racks, watcher.include):
                 events.include(cluster.nodes[name].events)
 
-        targets = Targets(node_refs(cluster), watcher, faults, RealFleet(cluster, control), add_nodes)
+        fleet = RealFleet(cluster, control)
+        targets = Targets(node_refs(cluster), watcher, faults, fleet, add_nodes, faults.active_harm)
         api = ApiAccess(lambda: calls_to(cluster, cluster.region), in_thread, Clocks(time.time, boot_ns))
         return Parts(targets, traffic, canaries, inspector, self._use.told, api=api, readings=readings)
 

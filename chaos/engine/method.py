@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Mapping, Sequence
+from functools import reduce
 from typing import TYPE_CHECKING, NamedTuple
 
 from chaos.engine.operating.pause import MethodPause
@@ -78,6 +79,7 @@ class Method:
         self.nodes = list(targets.nodes)
         self.watch = targets.watch
         self.faults = targets.faults
+        self.active_harm = targets.active_harm
         self.ledger = ledger
         self.clock = clock
         self.emit = emit
@@ -182,19 +184,15 @@ class Method:
         if why:
             raise BeyondBudget(f"'{action.name}' waited in vain: {why}")
 
-    def inject(self, planned: Planned, fault_id: str, beside: Sequence[ActiveFault] = ()) -> ActiveFault:
-        """Resolve, guard, inject. One at a time: each is held against what the others have broken, and those ``beside``
-        that are not of this method."""
+    def inject(self, planned: Planned, fault_id: str) -> ActiveFault:
+        """Resolve, guard, inject. Call it for one fault at a time: the guard counts those that are active."""
         view = self.watch.view
         action = resolve_late(planned, self.playbook, self.nodes, self.plan.seed, view.group_views())
         for attempt in range(ATTEMPTS_MAX):
-            fault = self.faults.prepare(action.kind, fault_id, self._spec(action, attempt))
             harm = disturbance(action, self.playbook, self.nodes, self.plan.seed)
+            fault = self.faults.prepare(action.kind, fault_id, self._spec(action, attempt, harm))
             harm = harm.and_also(harm_of(fault.damage, action.options, view))
-            total = harm.and_also(self.ledger.standing())
-            for other in [*self.active.values(), *beside]:
-                total = total.and_also(other.harm)
-            self._guard(action, total)
+            self._guard(action, harm.and_also(self._disturbed()))
             standing = self.active[action.number] = ActiveFault(action, fault, harm)
             if fault.damage:
                 self.ledger.planned(action.name, action.kind, fault.damage)
@@ -211,6 +209,11 @@ class Method:
             return standing
         raise PlatformError(f"'{action.name}': its place was rewritten {ATTEMPTS_MAX} times while it was looked at")
 
+    def _disturbed(self) -> Disturbance:
+        """Everything that is broken already: by this method's faults, by anybody else's, and by unrepaired damage."""
+        own = [standing.harm for standing in list(self.active.values())]
+        return reduce(Disturbance.and_also, [*own, *self.active_harm()], self.ledger.standing())
+
     def verify(self, standing: ActiveFault) -> Effect:
         """Read a fault's effect back, and put it on record."""
         action, fault, _ = standing
@@ -220,7 +223,7 @@ class Method:
             self.ledger.injected(action.name)
         return effect
 
-    def _spec(self, action: Planned, attempt: int) -> Spec:
+    def _spec(self, action: Planned, attempt: int, harm: Disturbance) -> Spec:
         written = self.playbook.method[action.number]
         pairs = frozenset[Pair]()
         if isinstance(written, PartitionAction):
@@ -229,7 +232,8 @@ class Method:
             pairs = peer_pairs(action, written, self.nodes)
         groups = tuple(self.watch.view.group_views())
         seed = f"{self.plan.seed}/{action.kind}/{action.number}/{attempt}"
-        return Spec(action.name, action.targets, action.options, pairs, seed, groups, hurt_groups(self.ledger, groups))
+        avoid = hurt_groups(self.ledger, groups)
+        return Spec(action.name, action.targets, action.options, pairs, seed, groups, avoid, harm)
 
     def _guard(self, action: Planned, total: Disturbance) -> None:
         """Hold what would be broken, with what already is, against the live membership."""

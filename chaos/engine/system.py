@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from chaos.engine.watch import View
     from chaos.faults.base import Effect, Spec
     from chaos.faults.damage import Damage
+    from chaos.planning.guard import Disturbance
     from chaos.planning.targets import NodeRef
     from chaos.releases.fleet import DeployableFleet
     from reports.rundir import CheckResult, DamageEntry, RunDir, Scrub
@@ -263,6 +264,8 @@ class Targets(NamedTuple):
     """None where the nodes cannot be given another release."""
     grow: Callable[[Sequence[str]], None] | None = None
     """Starts one more storage node in each of these racks."""
+    active_harm: Callable[[], Sequence[Disturbance]] = tuple
+    """What each active fault disturbs, whoever injected it. Not needed where only one method can inject faults."""
 
 
 class Parts(NamedTuple):

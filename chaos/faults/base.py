@@ -19,6 +19,7 @@ from chaos.planning.targets import CLIENT, GroupView, NodeRef, in_regions
 if TYPE_CHECKING:
     from chaos.faults.journal import JournalEntry
     from chaos.planning.cuts import Pair
+    from chaos.planning.guard import Disturbance
     from cluster.runtime.base import Cluster
 
 __all__ = ["Changed", "Effect", "Fault", "FaultUnavailable", "Spec", "addresses", "node_refs"]
@@ -43,6 +44,8 @@ class Spec:
     """The groups as they are at that moment."""
     avoid: frozenset[str] = frozenset()
     """Groups that must not be hurt: they have a damaged replica already."""
+    harm: Disturbance | None = None
+    """What the guard counts while the fault is active."""
 
 
 class Fault(Protocol):

@@ -7,6 +7,8 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+import msgspec
+
 from chaos.errors import PlatformError
 from chaos.faults import fault_of
 from chaos.faults.base import Changed, Effect, Spec
@@ -14,6 +16,7 @@ from chaos.faults.damage import damage_of
 from chaos.faults.healing import heal_entry
 from chaos.faults.journal import Journal, JournalEntry, host_boot_id
 from chaos.faults.lockout import LockedOut, refuse_if_locked, why_locked
+from chaos.planning.guard import NOTHING, Disturbance
 from reports.rundir.clock import boot_s
 
 if TYPE_CHECKING:
@@ -38,6 +41,17 @@ class LeasedFaults:
     def prepare(self, kind: str, fault_id: str, spec: Spec) -> LeasedFault:
         """Compute what undoing the fault will need; touches nothing."""
         return LeasedFault(self, kind, fault_id, spec)
+
+    def active_harm(self) -> list[Disturbance]:
+        """What each fault in the journal disturbs. Damage is left to the corruption ledger, which knows of repairs."""
+        return [self._harm_of(entry) for entry in self.journal.entries() if "damage" not in entry.undo]
+
+    def _harm_of(self, entry: JournalEntry) -> Disturbance:
+        if (recorded := entry.undo.get("harm")) is not None:
+            return msgspec.convert(recorded, Disturbance)
+        # An older release wrote the entry: assume the worst.
+        zones = frozenset(node.az for name, node in self.cluster.nodes.items() if name in entry.targets and node.az)
+        return NOTHING._replace(down=frozenset(entry.targets), zones=zones)
 
     def hold(self, note: Callable[[str], object]) -> None:
         """Renew leases until :meth:`close`, as long as this process lives. ``note`` receives failures."""
@@ -76,7 +90,8 @@ class LeasedFault:
             kind=kind,
             name=spec.name,
             targets=spec.targets,
-            undo=undo,
+            # Not a field of the entry: the reaper of an older release could not read that.
+            undo=undo | {"harm": msgspec.to_builtins(spec.harm)},
             lease_s=faults.lease_s,
             expires_boot_s=boot_s() + faults.lease_s,
             boot_id=host_boot_id(),

@@ -8,14 +8,12 @@ disk that nobody damaged. No group may have two damaged replicas at once: mendin
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from chaos.errors import InputError
+from chaos.planning.cuts import Pair
 from chaos.planning.targets import GroupView, NodeRef
 from chaos.playbook.model import Budget
-
-if TYPE_CHECKING:
-    from chaos.planning.cuts import Pair
 
 
 class Hurt(NamedTuple):

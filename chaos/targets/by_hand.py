@@ -46,10 +46,9 @@ def inject_on_targets(path: Path, playbook: Playbook, seed: int) -> tuple[str, t
         at_once(health.poll, cluster.nodes)
         refuse_impossible(plan, playbook, cluster, health.view.group_views())
         faults = ForeignFaults(cluster, health, playbook.safety.lease)
-        for entry in faults.leased.journal.entries():  # the budget counts their targets as down, whatever they answer
-            health.trouble.update(dict.fromkeys(entry.targets, f"'{entry.name}' is in"))
         ledger = CorruptionLedger(cluster.state_dir / LEDGER, 0.0, _unrecorded)
-        method = Method(playbook, plan, Targets(nodes, health, faults), ledger, RealClock(stop), _unrecorded, stop)
+        system = Targets(nodes, health, faults, active_harm=faults.leased.active_harm)
+        method = Method(playbook, plan, system, ledger, RealClock(stop), _unrecorded, stop)
         method.preflight()
         reaper.start(cluster.id, cluster.state_dir)
         fault_id = faults.leased.journal.free_id()

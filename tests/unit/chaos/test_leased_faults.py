@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -15,6 +16,8 @@ from chaos.faults import FAULTS, reaper
 from chaos.faults.base import Changed, Effect, Spec
 from chaos.faults.journal import Journal, JournalEntry
 from chaos.faults.leased import LeasedFaults
+from chaos.faults.one_fault import one_action_playbook
+from chaos.planning.guard import BeyondBudget
 from chaos.playbook import parse
 from reports.rundir.clock import boot_s
 
@@ -129,11 +132,44 @@ class Control:
         return {"replicas": [replica]} if method == "status" else {}
 
 
-def test_by_hand_each_fault_has_an_id_of_its_own_and_the_budget_holds(
-    cluster: Any, paper: Paper, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture
+def inject(cluster: Any, paper: Paper, monkeypatch: pytest.MonkeyPatch) -> Any:
+    """Injects an ad hoc fault of any kind. Every node goes on answering, as it does behind a partition."""
     monkeypatch.setattr("cluster.runtime.control.Control", Control)
     monkeypatch.setattr(reaper, "start", lambda *_: None)
+    monkeypatch.setattr("chaos.faults._form_of", lambda *_: paper)
+
+    def inject(kind: str, select: str, *, unsafe: bool = False) -> object:
+        return inject_by_hand(cluster, one_action_playbook(kind, [select], "all", "9s", "{}", unsafe=unsafe), 1)
+
+    return inject
+
+
+@pytest.mark.parametrize("first", ["partition", "connection-reset", "pause", "disk-full", "power-off"])
+def test_the_guard_counts_the_ad_hoc_faults_that_are_active(inject: Any, paper: Paper, first: str) -> None:
+    inject(first, "az=a")
+    with pytest.raises(BeyondBudget, match=r"2 zones \(a, b\).*write quorum"):
+        inject("partition", "az=b")
+    inject("partition", "az=b", unsafe=True)
+    for entry in paper.journal.entries():
+        paper.journal.remove(entry.id)
+    inject("partition", "az=c")
+
+
+def test_an_active_fault_that_takes_no_node_away_leaves_the_budget_alone(inject: Any) -> None:
+    inject("latency", "az=a")
+    inject("partition", "az=b")
+
+
+def test_the_targets_of_an_older_releases_fault_count_as_down(inject: Any, paper: Paper) -> None:
+    inject("partition", "az=a")
+    paper.journal.write(replace(paper.journal.entries()[0], undo={}))
+    with pytest.raises(BeyondBudget, match=r"2 zones \(a, b\).*write quorum"):
+        inject("partition", "az=b")
+
+
+@pytest.mark.usefixtures("inject")
+def test_by_hand_each_fault_has_an_id_of_its_own_and_the_budget_holds(cluster: Any, paper: Paper) -> None:
     for name in ("h0", "h1"):
         done = inject_by_hand(cluster, parse(BY_HAND.format("node=storage-b"), "x"), 1)
         assert done == (name, ("storage-b",), Effect("confirmed", "it is down"))

@@ -5,12 +5,14 @@ from __future__ import annotations
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from docker.errors import APIError
 
 from chaos import cli
 from chaos.engine import game
+from chaos.faults.base import Effect, Fault
 from chaos.playbook.questions import Question
 from chaos.targets import aim, system, tenancy
 from chaos.targets.file import TargetRole
@@ -86,6 +88,21 @@ def test_a_restart_policy_is_put_back_although_the_container_is_just_ending() ->
     nodes = Containers(record_of("a"), SimpleNamespace(update_container=update_container), SimpleNamespace())
     nodes.set_restart_policy("a", {"Name": "always"})
     assert policies == [{"Name": "always"}]
+
+
+def test_the_guard_counts_the_active_faults_of_a_target_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    (path := tmp_path / "t.yaml").write_text("compose: x")
+    monkeypatch.setattr(aim, "discover", lambda *_: record_of("abc", str(path)))
+    monkeypatch.setattr(tenancy, "cluster_of", Machines)
+    monkeypatch.setattr(system.reaper, "start", lambda *_: None)
+    fault = Mock(Fault, undo_record=lambda *_: {}, inject=lambda *_: "", verify=lambda *_: Effect("confirmed", ""))
+    monkeypatch.setattr("chaos.faults._form_of", lambda *_: fault)
+    inject = ["fault", "inject", "partition", "--targets", str(path), "--select"]
+    assert [cli.run([*inject, "az=a"]), cli.run([*inject, "az=b"])] == [0, 2]
+    assert "disturbs 2 zones (a, b)" in capsys.readouterr().err
 
 
 @pytest.fixture

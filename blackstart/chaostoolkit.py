@@ -32,12 +32,9 @@ def inject(
     """
     flags = [f"--select={select}", f"--for={duration}", f"--mode={mode}", f"--with={json.dumps(options or {})}"]
     try:
-        effect = _fault(["inject", kind, *flags, *["--unsafe"] * (unsafe is True)], targets, cluster)
+        return _fault(["inject", kind, *flags, *["--unsafe"] * (unsafe is True)], targets, cluster)
     except ActivityFailed as error:
         raise SystemExit(str(error)) from None
-    if effect["state"] != "confirmed":
-        raise SystemExit(f"the effect of {kind} is {effect['state']}: {effect['detail']}")
-    return effect
 
 
 def heal(targets: str | None = None, cluster: str | None = None) -> dict[str, Any]:

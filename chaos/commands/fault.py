@@ -11,7 +11,7 @@ import typer
 
 from chaos.commands.operating.venue import TargetsOption, Venue
 from chaos.commands.whose import ClusterOption, ForceOption, attach_to_change
-from chaos.errors import InputError
+from chaos.errors import Deviation, InputError
 
 if TYPE_CHECKING:
     from chaos.playbook import Playbook
@@ -162,7 +162,10 @@ def inject(
     force: ForceOption = False,
     as_json: JsonOption = False,
 ) -> None:
-    """Inject one fault; the reaper lifts it when its time is over, whether or not anybody watches."""
+    """Inject one fault; the reaper lifts it when its time is over, whether or not anybody watches.
+
+    Exits with 3 if its effect is not confirmed. The fault is left active then, too.
+    """
     from chaos.commands.show import results
     from chaos.faults.lockout import refuse_if_locked
     from chaos.faults.one_fault import by_hand, one_action_playbook, options_in
@@ -188,16 +191,19 @@ def inject(
         if error.status != HTTPStatus.CONFLICT:
             raise
         raise InputError(error.reason, hint=OR_UNSAFE) from None  # its own hint is for requests over HTTP
+    after = format_duration(playbook.safety.lease)
+    ending = f"It lifts itself after {after}; sooner: blackstart fault heal --{what} {name}"
+    if kind == "bit-rot":
+        ending = "It is never undone: the database has to find and mend it."
+    seen = f"{effect['state']}: {effect['detail']}"
     if as_json:
         print(json.dumps({"schema": 1, what: name, **effect}))
-        return
-    out = results()
-    out.print(f"{effect['state']}: {effect['detail']}", markup=False)
-    if kind == "bit-rot":
-        out.print("It is never undone: the database has to find and mend it.")
     else:
-        after = format_duration(playbook.safety.lease)
-        out.print(f"It lifts itself after {after}; sooner: blackstart fault heal --{what} {name}", markup=False)
+        results().print(seen, markup=False)
+    if effect["state"] != "confirmed":
+        raise Deviation(f"the effect of {kind} is {seen}", hint=f"The fault was injected and is left active. {ending}")
+    if not as_json:
+        results().print(ending, markup=False)
 
 
 def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, Any]:

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
+from chaos import cli
 from chaos.errors import InputError
+from chaos.faults.base import Effect
 from chaos.faults.one_fault import by_hand, found_by_hand, one_action_playbook
 from chaos.planning.guard import BeyondBudget, Impact, enforce
 from chaos.planning.plan import make_plan, resolve_late
@@ -102,3 +106,15 @@ def test_an_api_fault_needs_a_router_among_those_selected() -> None:
         found_by_hand(wanted, NODES),
     ):
         make_plan(wanted, NODES, 1)
+
+
+@pytest.mark.parametrize(("state", "code"), [("confirmed", 0), ("not-confirmed", 3), ("mismatch", 3)])
+def test_only_a_confirmed_fault_exits_with_0(state, code, tmp_path, monkeypatch, capsys) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.setattr("chaos.targets.by_hand.inject_on_targets", lambda *_: ("h0", ("a",), Effect(state, "seen")))
+    inject = ["fault", "inject", "pause", "--select", "az=a", "--targets", "t.yaml"]
+    assert cli.run(inject) == code
+    assert "fault heal --targets t.yaml" in "".join(capsys.readouterr())
+    assert cli.run([*inject, "--json"]) == code
+    said = capsys.readouterr()
+    assert (json.loads(said.out)["state"], "left active" in said.err) == (state, bool(code))

@@ -37,6 +37,11 @@ def test_beyond_the_budget_the_advice_is_a_flag(cluster: EmbeddedCluster, capsys
     assert run([*asked, "--unsafe"]) == 0
 
 
+def test_an_unconfirmed_fault_exits_with_3_and_stays_active(cluster: EmbeddedCluster) -> None:
+    assert run(["fault", "inject", "api-fault", "--with", "{what: throttled}", "--cluster", cluster.id, "--force"]) == 3
+    assert [fault["state"] for fault in cluster.ask("GET", "/faults")] == ["not-confirmed"]
+
+
 @pytest.mark.long
 def test_canaries_see_faults_that_come_and_go(cluster: EmbeddedCluster, tmp_path: Path) -> None:
     """Each has a name of its own, whatever was in before."""

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from chaos.engine.operating.pause import MethodPause
 from chaos.errors import InputError, PlatformError
-from chaos.faults.base import Changed, Spec
+from chaos.faults.base import Changed, Effect, Spec
 from chaos.faults.bit_rot import hurt
 from chaos.planning.cuts import Pair
 from chaos.planning.growth import with_added
@@ -41,13 +41,18 @@ if TYPE_CHECKING:
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import Ask, Clock, Emit, Injection, Scheduler, Targets, Work
     from chaos.engine.watch import View
-    from chaos.faults.base import Effect
     from chaos.faults.damage import Damage
     from chaos.planning.targets import GroupView, NodeRef
     from chaos.releases.actions import Deployments
 
 BUDGET_POLL_S = 0.4
 ATTEMPTS_MAX = 4
+CONFIRMED_AT_END = ("api-fault", "grow", "restore", "surge")
+"""Actions whose effect builds up, so that the read-back at their end replaces the one at their start."""
+
+
+class NoTargets(InputError):
+    """The action's target set is empty. Nothing was injected."""
 
 
 class ActiveFault(NamedTuple):
@@ -93,6 +98,7 @@ class Method:
         self.pause = MethodPause(None, clock, emit)
         self.deployments: Deployments | None = None
         self._turn = threading.Lock()
+        self._unconfirmed: set[int] = set()
 
     def preflight(self) -> None:
         """Ask for the mechanism of every fault, and hold what is known of the whole schedule against the budget.
@@ -155,8 +161,14 @@ class Method:
                     if self.stop.requested:
                         return
                     self._wait_alone(action)
+                    self._wait_for_power(action)
                     standing = self.inject(action, f"f{action.number}")
                 break
+            except NoTargets as error:  # on-empty: skip
+                self._event(action, "skipped", str(error))
+                self.finished.add(action.number)
+                yield began + moved_s + action.end_s
+                return
             except BeyondBudget as error:
                 late = self.clock.now() >= began + moved_s + action.start_s + patience_s
                 if not patience_s or (late and action.kind != "power-off"):
@@ -184,10 +196,19 @@ class Method:
         if why:
             raise BeyondBudget(f"'{action.name}' waited in vain: {why}")
 
+    def _wait_for_power(self, action: Planned) -> None:
+        """Raise :class:`BeyondBudget` where a delayed power-off still keeps a target of this one off."""
+        if action.kind == "power-off" and patience_of(action, self.playbook):
+            for other, _, _ in list(self.active.values()):
+                if other.kind == action.kind and set(other.targets) & set(action.targets):
+                    raise BeyondBudget(f"'{action.name}' waited in vain: '{other.name}' keeps its target off")
+
     def inject(self, planned: Planned, fault_id: str) -> ActiveFault:
         """Resolve, guard, inject. Call it for one fault at a time: the guard counts those that are active."""
         view = self.watch.view
         action = resolve_late(planned, self.playbook, self.nodes, self.plan.seed, view.group_views())
+        if not action.targets:
+            raise NoTargets(f"'{action.name}' has no targets")
         for attempt in range(ATTEMPTS_MAX):
             harm = disturbance(action, self.playbook, self.nodes, self.plan.seed)
             fault = self.faults.prepare(action.kind, fault_id, self._spec(action, attempt, harm))
@@ -215,9 +236,14 @@ class Method:
         return reduce(Disturbance.and_also, [*own, *self.active_harm()], self.ledger.standing())
 
     def verify(self, standing: ActiveFault) -> Effect:
-        """Read a fault's effect back, and put it on record."""
+        """Read a fault's effect back, and put it on record. A read-back that fails confirms nothing."""
         action, fault, _ = standing
-        effect = fault.verify()
+        try:
+            effect = fault.verify()
+        except Exception as error:
+            effect = Effect("not-confirmed", f"it could not be read back: {type(error).__name__}: {error}")
+        if effect.state != "confirmed" and action.kind not in CONFIRMED_AT_END:
+            self._unconfirmed.add(action.number)
         self._event(action, effect.state, effect.detail)
         if fault.damage:
             self.ledger.injected(action.name)
@@ -266,7 +292,8 @@ class Method:
         self.finished.add(number)
         if lasting:
             self._event(action, "healed")
-        if effect is not None:  # only healing could show it: whether unsynced data was really gone
+        # Only healing shows whether unsynced data is gone. That it is does not make up for a failed first read-back.
+        if effect is not None and not (effect.state == "confirmed" and number in self._unconfirmed):
             self._event(action, effect.state, effect.detail)
         return None
 

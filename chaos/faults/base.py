@@ -22,7 +22,9 @@ if TYPE_CHECKING:
     from chaos.planning.guard import Disturbance
     from cluster.runtime.base import Cluster
 
-__all__ = ["Changed", "Effect", "Fault", "FaultUnavailable", "Spec", "addresses", "node_refs"]
+__all__ = ["ALREADY_OFF", "Changed", "Effect", "Fault", "FaultUnavailable", "Spec", "addresses", "node_refs"]
+
+ALREADY_OFF = Effect("not-confirmed", "none of its targets was running when it was injected")
 
 
 class Changed(PlatformError):

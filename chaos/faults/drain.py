@@ -138,7 +138,11 @@ def _admins(cluster: Cluster, nodes: Sequence[str]) -> list[str]:
 
 def in_progress(draining: Draining, nodes: Sequence[str]) -> Effect:
     """Whether the nodes are drained, and can be stopped."""
+    if not nodes:
+        return Effect("not-confirmed", "none of its targets holds replicas, so there was nothing to drain")
     now = draining.ask(of=list(nodes))
+    if absent := [name for name in nodes if name not in now.nodes]:
+        return Effect("mismatch", f"the control plane does not list {', '.join(absent)} as drained")
     if now.can_stop:
         return Effect("confirmed", f"{', '.join(nodes)} can be stopped")
     return Effect("mismatch", f"still needed by {', '.join(now.needed_by) or 'groups that are led there'}")

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from chaos.faults.journal import JournalEntry
     from cluster.runtime.base import Cluster
 
+NOTHING_CUT = Effect("not-confirmed", "the cut separates no two nodes that are running")
+
 
 class NetworkPartition:
     """See the module's text."""
@@ -63,6 +65,9 @@ class NetworkPartition:
 
     def verify(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
         """A connection through a cut pair must hear nothing, or a refusal; one through an uncut pair an answer."""
+        off = {name for name, node in cluster.nodes.items() if node.pid() is None}
+        if all(off.intersection(pair) for pair in spec.pairs):
+            return NOTHING_CUT
         expected = "refused" if entry.undo.get("how") == "reset" else "silent"
         cut, whole = probes(cluster, spec)
         with ThreadPoolExecutor(2 * PROBES_MAX) as pool:

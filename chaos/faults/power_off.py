@@ -20,7 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 from chaos.faults import nft
-from chaos.faults.base import Effect, FaultUnavailable, Spec
+from chaos.faults.base import ALREADY_OFF, Effect, FaultUnavailable, Spec
 from chaos.planning.targets import zones_within
 from cluster.runtime.engine import at_once
 from reports.phrases import every
@@ -87,6 +87,8 @@ class PowerOff:
 
         So must one to a canary without a path: it runs on, and would else refuse the connection.
         """
+        if not entry.undo["processes"]:
+            return ALREADY_OFF
         try:
             cluster.wait_dead(list(spec.targets), timeout_s=DEATH_TIMEOUT_S)
         except Exception as error:

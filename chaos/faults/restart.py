@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any
 
-from chaos.faults.base import Effect, Spec
+from chaos.faults.base import ALREADY_OFF, Effect, Spec
 
 if TYPE_CHECKING:
     from chaos.faults.journal import JournalEntry
@@ -42,10 +42,12 @@ class Restart:
         return f"{len(running)} nodes ended by themselves {time.monotonic() - began:.2f} s after SIGTERM"
 
     def verify(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
+        if not entry.undo["processes"]:
+            return ALREADY_OFF
         there = [name for name in spec.targets if cluster.nodes[name].process() is not None]
         if there:
             return Effect("mismatch", f"{', '.join(there)} runs, or runs again already")
-        return Effect("confirmed", f"{', '.join(spec.targets)} stopped in an orderly way")
+        return Effect("confirmed", f"{', '.join(entry.undo['processes'])} stopped in an orderly way")
 
     def renew(self, cluster: Cluster, entry: JournalEntry) -> None:
         return

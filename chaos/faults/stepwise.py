@@ -14,7 +14,7 @@ from chaos.errors import PlatformError
 from chaos.faults.base import Spec, addresses
 from chaos.faults.journal import Journal, JournalEntry
 from chaos.kinds import kinds
-from chaos.kinds.base import Effect, FaultRefused, Kind, Step, Victim
+from chaos.kinds.base import ENDED, Effect, FaultRefused, Kind, Step, Victim
 from chaos.planning.guard import BeyondBudget
 from cluster.real.wall_clock import clock_file
 from cluster.runtime.base import PEER_PORT, Cluster
@@ -72,6 +72,11 @@ class Stepwise:
     def ends_process(self) -> bool:
         return self.definition.ends_process
 
+    @property
+    def goes_with_process(self) -> bool:
+        """Whether the fault is gone once its target's process has ended."""
+        return not self.ends_process
+
     def preflight(self, cluster: Cluster, spec: Spec) -> None:
         if why := self.definition(spec.options).refusal(simulated=False):
             raise FaultRefused(f"'{spec.name}' cannot be played: {why}")
@@ -108,7 +113,9 @@ class Stepwise:
         def verify(name: str) -> Effect:
             kind, victim = self._aimed[name]
             try:
-                return kind.verify(victim)
+                effect = kind.verify(victim)
+                gone = self.goes_with_process and not victim.host.call("alive", process=victim.process)
+                return ENDED if gone else effect
             except HostError as error:
                 return Effect("not-confirmed", str(error))
 

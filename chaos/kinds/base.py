@@ -52,6 +52,9 @@ class Effect(NamedTuple):
         return cls("not-confirmed", "it had no target")
 
 
+ENDED = Effect("not-confirmed", "it ended before the fault could be read back, and the cause is not known")
+
+
 def step(operation: str, /, **args: Any) -> Step:
     return operation, args
 

@@ -7,9 +7,10 @@ from functools import partial
 from typing import Any, Final, NamedTuple
 
 from chaos.faults.api_fault import BadRouters, fault_in
-from chaos.faults.base import Effect, Spec
+from chaos.faults.base import ALREADY_OFF, Effect, Spec
 from chaos.faults.disk_full import left_bytes
 from chaos.faults.drain import HOLD_REPLICAS, Draining, in_progress
+from chaos.faults.partition import NOTHING_CUT
 from chaos.planning.targets import NodeRef
 from cluster.node.process import Node
 from cluster.sim.simulation import Simulation
@@ -26,6 +27,18 @@ class Injected(NamedTuple):
     detail: str
     verify: Callable[[], Effect]
     heal: Callable[[], Effect | None]
+
+
+def is_off(sim: Simulation, name: str) -> bool:
+    """Whether it is a node without a process. Clients are always on."""
+    return name in sim.nodes and sim.nodes[name].state in ("off", "exited")
+
+
+def on_live_targets(sim: Simulation, spec: Spec, bring_in: Callable[[], Injected]) -> Injected:
+    """Inject a fault that cannot be confirmed if all its targets are off beforehand."""
+    all_off = all(is_off(sim, name) for name in spec.targets)
+    injected = bring_in()
+    return injected._replace(verify=lambda: ALREADY_OFF) if all_off else injected
 
 
 def canary_of(az: str) -> str:
@@ -68,7 +81,7 @@ def power_off(sim: Simulation, spec: Spec, dark: Sequence[str] = ()) -> Injected
 
 
 def _boot(sim: Simulation, name: str) -> None:
-    if sim.nodes[name].state in ("off", "exited"):
+    if is_off(sim, name):
         sim.restart(name)
 
 
@@ -90,6 +103,8 @@ def partition(sim: Simulation, spec: Spec) -> Injected:
     heals = [sim.network.cut([source], [target], one_way=True) for source, target in pairs]
 
     def verify() -> Effect:
+        if all(is_off(sim, source) or is_off(sim, target) for source, target in pairs):
+            return NOTHING_CUT
         open_ = [pair for pair in pairs if not sim.network.is_cut(*pair)]
         if open_:
             return Effect("mismatch", f"{len(open_)} of {len(pairs)} pairs are not cut, {open_[0]} for one")

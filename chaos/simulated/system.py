@@ -17,6 +17,7 @@ from chaos.faults.base import Effect, Spec
 from chaos.faults.bit_rot import KIND as BIT_ROT
 from chaos.faults.damage import Damage
 from chaos.kinds import kinds
+from chaos.kinds.base import FaultRefused
 from chaos.planning.growth import with_added
 from chaos.planning.playable import lacking
 from chaos.planning.targets import CLIENT, NodeRef, zones_within
@@ -29,6 +30,7 @@ from chaos.simulated.faults import (
     api_fault,
     disk_full,
     drain,
+    on_live_targets,
     partition,
     power_off,
     restart,
@@ -251,16 +253,19 @@ class SimulatedFaults:
             return SimulatedFault(partial(drain, self._sim, spec, self._nodes))
         if kind == "api-fault":
             return SimulatedFault(partial(api_fault, self._sim, fault_id, spec))
+        if kind == "partition":
+            return SimulatedFault(partial(partition, self._sim, spec))
+        live = partial(on_live_targets, self._sim, spec)
         if kind == "disk-full":
-            return SimulatedFault(partial(disk_full, self._sim, spec))
+            return SimulatedFault(partial(live, partial(disk_full, self._sim, spec)))
         if kind in kinds():
-            return SimulatedFault(partial(simulate, self._sim, kind, spec))
+            return SimulatedFault(partial(live, partial(simulate, self._sim, kind, spec)))
         if kind == "restart":
-            return SimulatedFault(partial(restart, self._sim, spec, self._running))
+            return SimulatedFault(partial(live, partial(restart, self._sim, spec, self._running)))
         if kind == "power-off":
             dark = zones_within(self._zones, spec.targets) if self._canaries else []
-            return SimulatedFault(partial(power_off, self._sim, spec, dark), no_path=dark)
-        return SimulatedFault(partial(partition, self._sim, spec))
+            return SimulatedFault(partial(live, partial(power_off, self._sim, spec, dark)), no_path=dark)
+        raise FaultRefused(f"the simulator has no fault '{kind}'", hint="Play it on docker or local.")
 
     def close(self) -> None:
         """Nothing here has a lease."""

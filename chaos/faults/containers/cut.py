@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from chaos.faults import nft
 from chaos.faults.base import Effect, FaultUnavailable, Spec
 from chaos.faults.containers.needs import containers, need_bridges
-from chaos.faults.partition import NetworkPartition, listings
+from chaos.faults.partition import NOTHING_CUT, NetworkPartition, listings
 from chaos.faults.power_off import PROBE_TIMEOUT_S
 
 if TYPE_CHECKING:
@@ -47,7 +47,8 @@ class ContainerPartition(NetworkPartition):
             return str(cluster.host.call("probe_tcp", pid=pid, timeout_s=PROBE_TIMEOUT_S, **to)["result"])
 
         expected = "refused" if entry.undo["how"] == "reset" else "silent"
-        tried = paths(cluster, spec)[:PROBES_MAX]
+        if not (tried := paths(cluster, spec)[:PROBES_MAX]):
+            return NOTHING_CUT
         with ThreadPoolExecutor(PROBES_MAX) as pool:
             heard = list(zip(tried, pool.map(hear, tried), strict=True))
         if wrong := [f"{a} to {b}: {answer}" for (a, b, _), answer in heard if answer != expected]:

@@ -10,6 +10,7 @@ from chaos.faults.base import Effect, Spec
 from chaos.faults.containers.needs import containers
 from chaos.faults.disk_full import DiskFull
 from chaos.faults.stepwise import holders
+from chaos.kinds.base import ENDED
 from cluster.runtime.base import RuntimeFailed
 from cluster.runtime.host import HostError
 
@@ -31,18 +32,19 @@ class ContainerDiskFull(DiskFull):
             try:
                 told.append(super().inject(cluster, _only(entry, name), replace(spec, targets=(name,))))
             except (HostError, PlatformError) as error:
-                told.append(_died(cluster, name, error))
+                _raise_unless_dead(cluster, name, error)
+                told.append(f"{name} ended while its disk was being filled")
         return "; ".join(told)
 
     def verify(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
-        effects = []
+        effects = {}
         for name in spec.targets:
             try:
-                effects.append(super().verify(cluster, _only(entry, name), spec))
+                effects[name] = super().verify(cluster, _only(entry, name), spec)
             except (HostError, PlatformError) as error:
-                effects.append(Effect("confirmed", _died(cluster, name, error)))
-        worst = max(effects, key=lambda effect: effect.state != "confirmed", default=Effect("confirmed", ""))
-        return worst._replace(detail="; ".join(effect.detail for effect in effects))
+                _raise_unless_dead(cluster, name, error)
+                effects[name] = ENDED
+        return Effect.worst(effects)
 
     def heal(self, cluster: Cluster, entry: JournalEntry) -> Effect | None:
         it = containers(cluster)
@@ -64,10 +66,9 @@ def _only(entry: JournalEntry, name: str) -> JournalEntry:
     return replace(entry, undo=entry.undo | {"nodes": [name]})
 
 
-def _died(cluster: Cluster, name: str, error: Exception) -> str:
+def _raise_unless_dead(cluster: Cluster, name: str, error: Exception) -> None:
     """Raises the error again unless the node's end explains it: its disk is reached through its process."""
     try:
         cluster.wait_dead([name], timeout_s=DYING_S)
     except RuntimeFailed:
         raise error from None
-    return f"{name} ended as its disk filled up"

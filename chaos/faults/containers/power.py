@@ -6,7 +6,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 from chaos.faults import nft
-from chaos.faults.base import Effect, FaultUnavailable, Spec
+from chaos.faults.base import ALREADY_OFF, Effect, FaultUnavailable, Spec
 from chaos.faults.containers.needs import containers, need_bridges, need_own_disks
 from chaos.faults.power_off import DEATH_TIMEOUT_S, PowerOff
 from chaos.faults.restart import Restart
@@ -18,8 +18,10 @@ if TYPE_CHECKING:
 OR_KEEP = "Or say 'with: {unsynced: keep}': the node is then silenced and killed, and its disk is left alone."
 
 
-def are_off(cluster: Cluster, spec: Spec) -> Effect:
-    """Confirmed where none of the targets has a process."""
+def are_off(cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
+    """Confirmed where some target had a process, and none has now."""
+    if not entry.undo["processes"]:
+        return ALREADY_OFF
     if there := [name for name in spec.targets if cluster.process(name) is not None]:
         return Effect("mismatch", f"{', '.join(there)} runs, or runs again already")
     return Effect("confirmed", f"no process is left of {', '.join(spec.targets)}")
@@ -60,7 +62,7 @@ class ContainerPowerOff(PowerOff):
         return done
 
     def verify(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
-        return are_off(cluster, spec)
+        return are_off(cluster, entry, spec)
 
     def renew(self, cluster: Cluster, entry: JournalEntry) -> None:
         return
@@ -79,7 +81,7 @@ class ContainerRestart(Restart):
         return f"stopped within {time.monotonic() - began:.2f} s: {codes}"
 
     def verify(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
-        return are_off(cluster, spec)
+        return are_off(cluster, entry, spec)
 
 
 class RestartPolicy:

@@ -33,6 +33,11 @@ class Armed(Stepwise):
     def definition(self) -> type[Kind[Any]]:
         return self.form or super().definition
 
+    @property
+    def goes_with_process(self) -> bool:
+        # A host's network is still the same when its service has restarted.
+        return super().goes_with_process and not issubclass(self.definition, LinkFault)
+
     def locate(self, cluster: Cluster, victim: Victim) -> Victim:
         # This very session: over a later one, the rest of an injection would come in unarmed.
         session, service = hosts(cluster).machines[victim.name].session(), hosts(cluster).service(victim.name)
@@ -87,8 +92,7 @@ class Armed(Stepwise):
 
     def heal(self, cluster: Cluster, entry: JournalEntry) -> Effect | None:
         kept_off = holders(cluster, "process", but=entry.id)
-        # A host's network is still the same when its service has restarted.
-        of_process = not entry.undo["boots"] and not issubclass(self.definition, LinkFault)
+        of_process = not entry.undo["boots"] and self.goes_with_process
 
         def heal(name: str) -> Effect | None:
             it, host = entry.undo["victims"][name], cluster.host_of(name)

@@ -24,6 +24,8 @@ class HostStop(Crash):
 
     def verify(self, victim: Victim) -> Effect:
         found = victim.host.call("service_process", service=victim.service)
+        if found is None and victim.host.call("alive", process=victim.process):  # its pidfile is missing or unreadable
+            found = victim.process
         return Effect.of(found is None, "its service has no process" if found is None else f"process {found[0]} runs")
 
 

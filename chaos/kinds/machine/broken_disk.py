@@ -6,7 +6,7 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from chaos.kinds.base import Effect, FaultRefused, Kind, Options, Simulated, Step, Victim, step
+from chaos.kinds.base import ENDED, Effect, FaultRefused, Kind, Options, Simulated, Step, Victim, step
 from cluster.world import DiskFailed
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ class BrokenDisk(Kind[Options]):
     def verify(self, victim: Victim) -> Effect:
         error = victim.host.call("try_disk", process=victim.process, path=victim.data)
         if error == "ended":
-            return Effect("confirmed", "it ended as soon as its disk failed")
+            return ENDED
         return Effect.of(error in self.errors, f"writing and syncing a file ends with {error or 'no error'}")
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from pydantic import Field
 
-from chaos.kinds.base import Effect, Simulated, Victim
+from chaos.kinds.base import ENDED, Effect, Simulated, Victim
 from chaos.kinds.machine.limited import Limited
 from chaos.kinds.machine.simulated_process import life_of
 from cluster.documents.strict import Strict
@@ -77,4 +77,5 @@ class CpuPressure(Limited[CpuPressureOptions]):
         for due in (sim.now + (percent + 0.5) * percent_s for percent in range(100)):
             loop.call_at(due, lambda due: punctual.append(sim.now == due), due, context=life.context)
         sim.run_for(100 * percent_s)
-        return Simulated(Effect.of(sum(punctual) <= left, f"it ran for {sum(punctual)}% of a period"), heal)
+        effect = Effect.of(sum(punctual) <= left, f"it ran for {sum(punctual)}% of a period")
+        return Simulated(ENDED if life.over else effect, heal)

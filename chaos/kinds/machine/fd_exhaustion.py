@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from pydantic import Field
 
-from chaos.kinds.base import Effect, FaultRefused, Kind, Simulated, Step, Victim, step
+from chaos.kinds.base import ENDED, Effect, FaultRefused, Kind, Simulated, Step, Victim, step
 from chaos.kinds.machine.simulated_process import life_of
 from chaos.kinds.network.links import PROBE
 from cluster.documents.strict import Strict
@@ -49,7 +49,7 @@ class FdExhaustion(Kind[FdExhaustionOptions]):
     def verify(self, victim: Victim) -> Effect:
         found = victim.host.call("descriptors", process=victim.process)
         if not found:
-            return Effect("confirmed", "it ended as soon as its limit was lowered")
+            return ENDED
         told = f"it can open {found[0]['free']} more, under a limit of {found[0]['limit']}"
         return Effect.of(found[0]["free"] <= self.options.left + CLOSED_MEANWHILE_MAX, told)
 

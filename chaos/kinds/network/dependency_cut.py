@@ -81,6 +81,8 @@ class DependencyCut(Filter[DependencyCutOptions]):
         return "it has no host names, ports or resets" if simulated and not plain else None
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        if not peers:
+            raise FaultRefused("it has no such peer")
         heal = sim.network.cut([node], peers)
         cut = sum(sim.network.delay(node, peer) is None for peer in peers)
         return Simulated(Effect.of(cut == len(peers), f"no path to {cut} of {len(peers)} nodes"), heal)

@@ -3,6 +3,9 @@
 Every fault has a table of its own in the bridge family, named after the cluster and the fault, so that undoing it
 cannot touch a rule of anybody else. One transaction is atomic: a whole zone is cut between one packet and the next.
 Elements carry a ``timeout``: the kernel lifts the fault by itself once nobody renews it.
+
+Sets are declared with ``typeof``. A set that nft 1.1.2 or newer has declared with ``type`` crashes every older nft on
+the machine, and the helper container's version need not be the host's.
 """
 
 from __future__ import annotations
@@ -36,7 +39,7 @@ def cut_pairs(table: str, pairs: Iterable[AddressPair], timeout_s: float, *, new
     return (
         replace_table(table)
         + f"""table bridge {table} {{
-    set cut {{ type ipv4_addr . ipv4_addr; flags timeout; elements = {{ {pair_elements(pairs, timeout_s)} }} }}
+    set cut {{ typeof ip saddr . ip daddr; flags timeout; elements = {{ {pair_elements(pairs, timeout_s)} }} }}
     chain forward {{
         type filter hook forward priority {PRIORITY}; policy accept;
         ip saddr . ip daddr @cut {NEW_ONLY if new_only else ""}counter drop
@@ -58,7 +61,7 @@ def reset_inside(table: str, arriving: Iterable[AddressPair], leaving: Iterable[
         if not pairs:
             continue
         sets.append(
-            f"    set {hook} {{ type ipv4_addr . ipv4_addr; flags timeout; "
+            f"    set {hook} {{ typeof ip saddr . ip daddr; flags timeout; "
             f"elements = {{ {pair_elements(pairs, timeout_s)} }} }}\n"
         )
         chains.append(
@@ -89,7 +92,7 @@ def silence(table: str, addresses: Iterable[str], timeout_s: float) -> str:
     return (
         replace_table(table)
         + f"""table bridge {table} {{
-    set dark {{ type ipv4_addr; flags timeout; elements = {{ {address_elements(addresses, timeout_s)} }} }}
+    set dark {{ typeof ip saddr; flags timeout; elements = {{ {address_elements(addresses, timeout_s)} }} }}
 {chains}
 }}
 """

@@ -1,6 +1,6 @@
 """The node, load and helper images: found by the hash of what is in them, built when that changed.
 
-A build needs a base with Python. ``python:3.11-slim`` is used where it is present or can be pulled
+A build needs a base with Python. ``python:3.11-slim-bookworm`` is used where it is present or can be pulled
 (``BLACKSTART_BASE`` names another); where it cannot, :mod:`cluster.runtime.local_base` makes one of this machine's own
 Python. Dependencies are layers of their own, so that a change of our code costs one copy.
 """
@@ -23,7 +23,8 @@ from cluster.runtime import build_settings, local_base
 from cluster.runtime.base import Progress, RuntimeFailed
 from cluster.runtime.requirements import requirements
 
-BASE = "python:3.11-slim"
+BASE = "python:3.11-slim-bookworm"
+"""With a Debian release: the helper's nft writes rules that the host's nft must be able to read."""
 TARGETS = ("node", "load", "helper")
 KEEP = 4
 """How many older images of a target stay, for other clones of the project on this machine."""

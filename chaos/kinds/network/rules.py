@@ -61,7 +61,8 @@ class Filter(LinkFault[Options]):
         victim.host.call("renew_table", network=victim.network, table=self.table(victim), lease_s=victim.lease_s)
 
     def text(self, victim: Victim) -> str:
-        lines = [f"table {self.table(victim)} {{", "set lease { type inet_proto; flags timeout; }"]
+        # Not 'type': see chaos.faults.nft.
+        lines = [f"table {self.table(victim)} {{", "set lease { typeof meta l4proto; flags timeout; }"]
         lines += ["counter seen { }", "counter hit { }"]
         addresses = self.addresses(victim)
         for hook, rules in self.rules().items():

@@ -4,7 +4,7 @@
 # By hand: docker build -f cluster/runtime/recipe/Dockerfile --target node -t blackstart-node .
 # Pip's settings come as ftp_proxy, which no image remembers (cluster/runtime/build_settings.py), and live in /dev/shm,
 # which is no part of one.
-ARG BASE=python:3.11-slim
+ARG BASE=python:3.11-slim-bookworm
 
 FROM ${BASE} AS deps-node
 ENV PATH=/opt/venv/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import threading
 from dataclasses import replace
@@ -18,6 +19,8 @@ from chaos.faults.base import Spec
 from chaos.faults.healing import heal_all
 from chaos.faults.journal import Journal, JournalEntry, host_boot_id
 from chaos.faults.partition import inside
+from chaos.kinds.base import Victim
+from chaos.kinds.network.connection_refused import ConnectionRefused
 from reports.rundir.clock import boot_s
 
 
@@ -257,3 +260,11 @@ def test_a_reaper_that_does_not_come_up_in_time_is_not_left_behind(
     with pytest.raises(TimeoutError, match="did not come up"):
         reaper.start("bs000000", tmp_path)
     assert made[0].returncode is not None
+
+
+def test_every_set_is_declared_with_typeof() -> None:
+    """Sets that nft 1.1.2 and newer declare with ``type`` crash older versions."""
+    pairs, victim = [("10.0.0.1", "10.0.0.2")], Victim(host=None, name="a", tag="t", process=(), network=None)
+    texts = [nft.cut_pairs("t", pairs, 1), nft.reset_inside("t", pairs, pairs, 1), nft.silence("t", pairs[0], 1)]
+    texts.append(ConnectionRefused({}).text(victim))
+    assert re.findall(r"\bset \w+ \{ (\w+)", "".join(texts)) == ["typeof"] * 5

@@ -1,9 +1,8 @@
 """What a run may leave on the host, looked at before it and after it.
 
-A machine has other tenants, and their things come and go while we run. So what is looked at is of two sorts: things
-that cannot be told apart by owner and that nobody else is expected to touch are listed whole (the bridge-family
-ruleset, qdiscs of interfaces that outlive us); the others are listed where they bear one of our *marks*: the
-cluster's id, which is in the name of everything we make, its address range, the ids of its containers.
+A machine has other tenants, and their things come and go while we run. The container engine itself creates tables
+and interfaces on first use, and keeps them. So only things that bear one of our *marks* are listed: the cluster's id,
+which is in the name of everything we make, its address range, the ids of its containers.
 """
 
 from __future__ import annotations
@@ -67,21 +66,18 @@ def collect(marks: OwnerMarks, *, engine: Any = None, run: Run | None = None) ->
         "processes": lambda: processes(marks),
     }
     if privileged is not None:
-        kinds["nft"] = lambda: ruleset(privileged, marks)
+        kinds["nft"] = lambda: ruleset(privileged)
     if engine is not None:
         kinds["containers"] = lambda: (f"{c.name} {c.id[:12]}" for c in engine.containers.list(all=True))
         kinds["networks"] = lambda: (f"{n.name} {n.id[:12]}" for n in engine.networks.list())
         kinds["volumes"] = lambda: (v.name for v in engine.volumes.list())
-    whole = {"qdiscs", "nft"}
     snapshot: Snapshot = {}
     errors: list[str] = []
     for kind, look in kinds.items():
         try:
-            lines = [line for line in look() if not marks.foreign(line)]
+            snapshot[kind] = sorted(line for line in look() if marks.ours(line) and not marks.foreign(line))
         except (OSError, subprocess.SubprocessError, ValueError) as error:
             errors.append(f"{kind}: {error}")
-            continue
-        snapshot[kind] = sorted(line for line in lines if kind in whole or marks.ours(line))
     return snapshot, errors
 
 
@@ -91,16 +87,16 @@ NETWORK_KINDS = ("links", "networks", "nft", "qdiscs")
 def set_apart(after: Snapshot, marks: OwnerMarks) -> tuple[Snapshot, Snapshot]:
     """What is left, without what belongs to a network of ours that the engine keeps; and that. The network's bridge and
     rules go when the engine counts anew, which it does when it starts; whatever else is left is our own doing."""
-    kept = {kind: [thing for thing in after.get(kind, ()) if marks.ours(thing)] for kind in NETWORK_KINDS}
+    of_fault = f"{marks.cluster}_"
+    kept = {kind: [it for it in after.get(kind, ()) if marks.ours(it) and of_fault not in it] for kind in NETWORK_KINDS}
     left = {kind: [thing for thing in things if thing not in kept.get(kind, ())] for kind, things in after.items()}
     return left, {kind: things for kind, things in kept.items() if things}
 
 
-def ruleset(run: Run, marks: OwnerMarks) -> Iterable[str]:
-    """The nftables ruleset: bridge tables line by line; of other families what bears a mark, and the names of tables.
+def ruleset(run: Run) -> Iterable[str]:
+    """The nftables ruleset. Each line begins with its table, so that all lines of a table of ours bear the mark.
 
-    Counters and remaining times are left out: they change by themselves. A container engine rewrites its own tables for
-    every tenant, so that lines there which say nothing of us are theirs.
+    Counters and remaining times are left out: they change by themselves.
     """
     table = ""
     for raw in run(["nft", "list", "ruleset"]).splitlines():
@@ -108,7 +104,7 @@ def ruleset(run: Run, marks: OwnerMarks) -> Iterable[str]:
         if raw.startswith("table "):
             table = line.removesuffix(" {")
             yield table
-        elif line and line != "}" and (table.startswith("table bridge ") or marks.ours(line)):
+        elif line and line != "}":
             yield f"{table}: {line}"
 
 
@@ -121,12 +117,10 @@ def links() -> Iterable[str]:
 
 
 def qdiscs() -> Iterable[str]:
-    """Queueing disciplines of interfaces that are no container's: those come and go with their container."""
+    """Queueing disciplines with their interfaces."""
     for item in json.loads(run_here(["tc", "-j", "qdisc", "show"]) or "[]"):
-        device = str(item.get("dev", ""))
-        if not device.startswith(("veth", "br-")):
-            options = json.dumps(item.get("options", {}), sort_keys=True)
-            yield f"{device} {item.get('kind')} {item.get('handle')} {options}"
+        options = json.dumps(item.get("options", {}), sort_keys=True)
+        yield f"{item.get('dev')} {item.get('kind')} {item.get('handle')} {options}"
 
 
 def mounts() -> Iterable[str]:

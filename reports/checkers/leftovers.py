@@ -1,4 +1,4 @@
-"""Leftovers: is the host as it was before the run? Nothing of ours stays, nothing of others is gone."""
+"""Leftovers: is everything on the host that bears the run's marks as it was before the run?"""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def check(leftovers: Leftovers | None) -> CheckResult:
             _finding(kind, thing, "was there before the run and is gone") for thing in (before - after).elements()
         )
     findings.sort(key=lambda entry: (entry["kind"], entry["thing"]))
-    looked_at = sum(len(things) for things in leftovers.after.values())
+    looked_at = len(leftovers.after)  # kinds: after a clean run there are no things to count
     doubts = [
         *leftovers.errors,
         *(f"{kind} was looked at only once" for kind in sorted(leftovers.before.keys() ^ leftovers.after.keys())),
@@ -46,7 +46,7 @@ def check(leftovers: Leftovers | None) -> CheckResult:
         name=NAME,
         result="ok",
         looked_at=looked_at,
-        why=f"{looked_at} things of {len(leftovers.after)} kinds are as before"
+        why=f"nothing of this run is left among {', '.join(sorted(leftovers.after))}"
         + ("; the container engine keeps an empty network of ours until it restarts" if leftovers.kept else ""),
     )
 

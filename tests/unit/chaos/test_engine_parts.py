@@ -25,7 +25,7 @@ from chaos.engine.system import Parts, Targets
 from chaos.engine.traffic import availability
 from chaos.engine.watch import EMPTY, ROUNDS, Memory, Watcher
 from chaos.errors import InputError, PlatformError
-from chaos.faults.leftovers import OwnerMarks, collect, difference, ruleset, set_apart
+from chaos.faults.leftovers import OwnerMarks, collect, difference, set_apart
 from chaos.planning.prepare import prepare
 from chaos.plants import catalogue, find_plant
 from chaos.playbook import parse
@@ -269,19 +269,23 @@ def test_marks_tell_our_things_from_others() -> None:
     assert not marks.foreign("table bridge bs123456_f0")
 
 
-def test_a_left_table_a_left_rule_and_a_lost_one_are_seen() -> None:
-    before = "table ip nat {\n\tchain C {\n\t\tip daddr 10.0.0.1 counter packets 1 bytes 2 accept\n\t}\n}\n"
-    ours = (
-        "table bridge bs123456_f0 {\n\tset cut {\n\t\telements = { 1.1.1.1 . 1.1.1.2 timeout 15s expires 3s }\n\t}\n}\n"
-    )
-    rule = before.replace("ip daddr 10.0.0.1", "ip daddr 198.18.7.16")
-    marks = OwnerMarks("bs123456", ("198.18.7.",))
-    clean = sorted(ruleset(lambda argv: before, marks))
-    assert clean == ["table ip nat"], "an engine's rules for others are not ours to judge"
-    left = sorted(ruleset(lambda argv: rule + ours, marks))
-    seen = difference({"nft": clean}, {"nft": left})
-    assert any("left behind: nft: table bridge bs123456_f0" in line for line in seen)
-    assert any("198.18.7.16 counter accept" in line for line in seen)
+def test_only_rules_and_qdiscs_that_bear_our_marks_are_left_behind(monkeypatch: pytest.MonkeyPatch) -> None:
+    def look(rules: str, *devices: str) -> dict[str, list[str]]:
+        monkeypatch.setattr("chaos.faults.leftovers.qdiscs", lambda: [f"{it} noqueue 0: {{}}" for it in devices])
+        return collect(OwnerMarks("bs123456", ("198.18.7.",)), run=lambda argv: rules)[0]
+
+    nat = "table ip nat {\n\tchain C {\n\t\tip daddr 10.0.0.1 counter packets 1 bytes 2 accept\n\t}\n}\n"
+    others = "table ip raw {\n\tchain PREROUTING {\n\t}\n}\ntable bridge libvirt {\n\tchain C {\n\t}\n}\n"
+    ours = "table bridge bs123456_f0 {\n\tset cut {\n\t\telements = { 1.1.1.1 timeout 15s expires 3s }\n\t}\n}\n"
+    before = look(nat, "eth0")
+    assert difference(before, look(nat + others, "docker0")) == []
+    assert difference(before, look(nat.replace("10.0.0.1", "198.18.7.16") + ours, "bs123456-1")) == [
+        "left behind: nft: table bridge bs123456_f0",
+        "left behind: nft: table bridge bs123456_f0: elements = { 1.1.1.1 timeout 15s }",
+        "left behind: nft: table bridge bs123456_f0: set cut {",
+        "left behind: nft: table ip nat: ip daddr 198.18.7.16 counter accept",
+        "left behind: qdiscs: bs123456-1 noqueue 0: {}",
+    ]
     assert difference({"nft": ["a"]}, {"nft": []}) == ["gone: nft: a"]
 
 
@@ -290,7 +294,7 @@ def test_this_machine_can_be_looked_at_and_a_process_of_ours_is_found() -> None:
     assert errors == []
     assert {"qdiscs", "mounts", "loop devices", "namespaces", "cgroups", "processes"} <= snapshot.keys()
     assert snapshot["processes"] == []
-    assert snapshot["qdiscs"]
+    assert collect(OwnerMarks("bs000000", ("lo ",)))[0]["qdiscs"]
 
 
 def test_an_unreadable_kind_is_said_and_not_passed_over(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -385,9 +389,9 @@ def test_an_empty_network_that_the_engine_keeps_is_set_apart_from_what_we_left()
     after = {
         "links": ["bs7ec001 master -"],
         "networks": ["bs7ec001 18c53bc55df0"],
-        "nft": ['table ip filter: oifname "bs7ec001" counter drop', "table bridge filter"],
+        "nft": ['table ip filter: oifname "bs7ec001" counter drop', "table bridge bs7ec001_f0"],
         "mounts": ["/state/bs7ec001/disks ext4 /dev/loop3"],
     }
     left, kept = set_apart(after, OwnerMarks("bs7ec001"))
-    assert left == {"links": [], "networks": [], "nft": ["table bridge filter"], "mounts": after["mounts"]}
+    assert left == {"links": [], "networks": [], "nft": ["table bridge bs7ec001_f0"], "mounts": after["mounts"]}
     assert kept == {"links": after["links"], "networks": after["networks"], "nft": after["nft"][:1]}

@@ -117,6 +117,7 @@ class ForeignFault:
         finally:
             if self._policy:
                 self._policy.heal()
+        self._health.reverted()
         if self._ends:
             self._health.booted(self._targets)
         return effect if effect and effect.state != "confirmed" else restarted or effect

@@ -18,11 +18,12 @@ if TYPE_CHECKING:
     from chaos.engine.system import Emit
     from chaos.targets.file import TargetRole
     from cluster.runtime.base import Process
-    from cluster.runtime.foreign.base import ForeignCluster
+    from cluster.runtime.foreign.base import ForeignCluster, HealthCheck
 
 POLL_S = 0.5
 LOOK_S = 0.05
 UNASKED = "it has not answered yet"
+STALE = "it has not been seen healthy since the last fault ended"
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,6 +68,12 @@ class TargetHealth:
         """Who says that it leads, the latest to begin last: one that is cut off may not know of its successor."""
         self._processes: dict[str, Process | None] = dict.fromkeys(self.roles)
         self._ours: set[str] = set()
+        self._own_checks: dict[str, HealthCheck | None] = {}
+        """Of nodes without ``health`` in the target file; None for one that has no check of its own either."""
+        self._checked_wall_s = dict.fromkeys(self.roles, 0.0)
+        self._reverted_wall_s = 0.0
+        self._required_wall_s = 0.0
+        """A check that began earlier does not show that the node has recovered."""
         self._lock = threading.RLock()
         self._closing = threading.Event()
 
@@ -96,16 +103,33 @@ class TargetHealth:
         """What keeps the system from being well, in sentences."""
         with self._lock:
             found = [f"{name}: {why}" for name, why in self.trouble.items() if why and name not in self.damaged]
+            stale = [name for name, at in self._checked_wall_s.items() if at < self._required_wall_s]
+            found += [f"{name}: {STALE}" for name in stale if not self.trouble[name] and name not in self.damaged]
             return found + [
                 f"{role} has no leader: no healthy node says yes to {question.asks()}"
                 for role, question in self._leader_questions.items()
                 if question is not None and self._leader(role) is None
             ]
 
-    def wait_for(self, what: Callable[[View], bool], limit_s: float, stop: Callable[[], bool]) -> bool:
+    def unchecked(self) -> list[str]:
+        """The nodes that have no health check, so that it is only known whether they run."""
+        with self._lock:
+            return sorted(name for name, check in self._own_checks.items() if check is None)
+
+    @property
+    def delay_s(self) -> float:
+        """How long the slowest of the nodes' own health checks may take to report."""
+        with self._lock:
+            return max((check.delay_s for check in self._own_checks.values() if check), default=0.0)
+
+    def wait_for(
+        self, what: Callable[[View], bool], limit_s: float, stop: Callable[[], bool], *, patient: bool = True
+    ) -> bool:
+        """From now on only checks since the last fault count. ``patient`` adds :attr:`delay_s` to the limit."""
+        self._required_wall_s = self._reverted_wall_s
         deadline = time.monotonic() + limit_s
         while not what(self.view):
-            if time.monotonic() > deadline or stop():
+            if time.monotonic() > deadline + patient * self.delay_s or stop():
                 return False
             time.sleep(LOOK_S)
         return True
@@ -114,6 +138,10 @@ class TargetHealth:
         """A fault is about to end these nodes: until :meth:`booted`, a new process is no surprise."""
         with self._lock:
             self._ours.update(names)
+
+    def reverted(self) -> None:
+        """A fault has just ended."""
+        self._reverted_wall_s = time.time()
 
     def booted(self, names: Iterable[str]) -> None:
         """What was known of the old processes does not hold for the new ones."""
@@ -134,6 +162,7 @@ class TargetHealth:
             self._cluster.members[name].settings.get("health"),
             self._leader_questions.get(self.roles[name]),
         )
+        began = time.time()
         try:
             process, who = self._cluster.process(name), respondent(self._cluster, name)
             why = "" if process else "it is not running"
@@ -141,17 +170,29 @@ class TargetHealth:
                 question = Question.model_validate(health)
                 if wrong := objection(question, who):
                     why = f"{wrong} ({question.asks().replace(ADDRESS, who.address)})"
+            elif not why and (check := self._own_check(name)):
+                why, began = check.trouble, check.began_wall_s
             leads = not why and leader is not None and not objection(leader, who)
             if self._cluster.process(name) != process:
                 return
         except Exception as error:
             process, why, leads = None, f"it cannot be asked: {error}", False
-        self._learn(name, process, why, leads=leads)
+        self._learn(name, process, why, leads=leads, began_wall_s=began)
 
-    def _learn(self, name: str, process: Process | None, why: str, *, leads: bool) -> None:
+    def _own_check(self, name: str) -> HealthCheck | None:
+        if name in self.unchecked():  # a container cannot gain one
+            return None
+        check = self._cluster.health_check(name)
+        with self._lock:
+            self._own_checks[name] = check
+        return check
+
+    def _learn(self, name: str, process: Process | None, why: str, *, leads: bool, began_wall_s: float = 0.0) -> None:
         with self._lock:
             if self._closing.is_set():
                 return
+            # A process counts from the second time that it is seen: one in a restart loop runs now and then, too.
+            self._checked_wall_s[name] = began_wall_s if process == self._processes[name] else 0.0
             if process is not None:
                 if self._processes[name] not in (None, process) and name not in self._ours:
                     self._emit("note", text=f"{name} has restarted by itself")

@@ -51,7 +51,12 @@ def recovered(health: TargetHealth) -> CheckResult:
         return result(result="failed", findings=[{"what": it} for it in missing], found=len(missing), why=why)
     down = ", ".join(name for name, trouble in health.trouble.items() if trouble)
     but = f", except {down}, whose files were damaged" if down else ""
-    return result(result="ok", why=f"{every(len(health.roles), 'node is', 'nodes are')} healthy at the end{but}")
+    unchecked, nodes = health.unchecked(), every(len(health.roles), "node is", "nodes are")
+    if not unchecked:
+        return result(result="ok", why=f"{nodes} healthy at the end{but}")
+    others = ", and the others are healthy" if len(unchecked) < len(health.roles) else ""
+    known = f"nothing more is known of {', '.join(unchecked)} (no health check){others}"
+    return result(result="ok", why=f"{nodes} running at the end{but}; {known}")
 
 
 class ForeignSystem:
@@ -100,15 +105,16 @@ class ForeignSystem:
         return Parts(targets, load, self._canaries(load), respondent=partial(respondent, cluster))
 
     def _await_health(self, health: TargetHealth) -> None:
-        def well_within(limit_s: float) -> bool:
-            well = health.wait_for(lambda view: not view.lacking, limit_s, lambda: self.stop.requested)
+        def well_within(limit_s: float, *, patient: bool) -> bool:
+            well = health.wait_for(lambda view: not view.lacking, limit_s, lambda: self.stop.requested, patient=patient)
             self.stop.check()
             return well
 
-        if well_within(FIRST_ANSWERS_S):
+        if well_within(FIRST_ANSWERS_S, patient=False):
             return
-        self.records.emit("note", text=f"waiting up to {HEALTHY_S:g} s for health: {'; '.join(health.missing())}")
-        if not well_within(HEALTHY_S):
+        limit_s = HEALTHY_S + health.delay_s
+        self.records.emit("note", text=f"waiting up to {limit_s:g} s for health: {'; '.join(health.missing())}")
+        if not well_within(HEALTHY_S, patient=True):
             raise Deviation(f"the system was not healthy to begin with: {'; '.join(health.missing())}")
 
     def _canaries(self, load: UsersLoad) -> Canaries | None:

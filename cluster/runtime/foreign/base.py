@@ -6,7 +6,7 @@ import os
 from abc import abstractmethod
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from cluster.runtime.base import ClientProgram, Cluster, DeployedNode, RuntimeFailed
 from cluster.runtime.foreign.record import KIND, ForeignNode, TargetRecord
@@ -16,6 +16,17 @@ if TYPE_CHECKING:
     from cluster.runtime.host import Host
 
 NOWHERE = Path(os.devnull)
+
+
+class HealthCheck(NamedTuple):
+    """The latest result of a health check that a node's runtime runs by itself."""
+
+    trouble: str
+    """Empty if the node is healthy."""
+    began_wall_s: float
+    """When the latest check began; 0 if none has run."""
+    delay_s: float
+    """How long after the node's start the first result that counts may take."""
 
 
 class ForeignCluster(Cluster):
@@ -60,6 +71,10 @@ class ForeignCluster(Cluster):
     def shared_disk(self, name: str) -> str:
         """Why the file system under the node's data may not be broken; empty where it is the node's alone."""
         return "" if self.nodes[name].disk is not None else "its data has no file system of its own"
+
+    def health_check(self, name: str) -> HealthCheck | None:
+        """None if the node has no health check of its own."""
+        return None
 
     def environment(self, name: str) -> dict[str, str]:
         """The variables that the node is started with, where they are known."""

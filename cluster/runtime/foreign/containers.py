@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import replace
+from datetime import datetime
 from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -21,7 +22,7 @@ from cluster.runtime.base import POLL_S, READY_TIMEOUT_S, Process, Progress, Run
 from cluster.runtime.docker import DockerRuntime
 from cluster.runtime.engine import STOPPED_TIMEOUT_S
 from cluster.runtime.foreign import own_disk
-from cluster.runtime.foreign.base import ForeignCluster
+from cluster.runtime.foreign.base import ForeignCluster, HealthCheck
 from cluster.runtime.foreign.sharing import Inspected, mounting
 from cluster.runtime.host import DirectHost, is_root
 from cluster.runtime.image import Images
@@ -32,6 +33,8 @@ if TYPE_CHECKING:
     from cluster.runtime.host import Host
 
 LOG_LINES = 2000
+HEALTH_DEFAULTS_S = {"StartPeriod": 0.0, "Interval": 30.0, "Timeout": 30.0}
+"""Docker's defaults for a health check."""
 MOUNTED = Path("/sys/fs/ext4")
 """Has a directory for each device that is mounted in any namespace."""
 
@@ -40,6 +43,22 @@ def networks_of(container: Inspected) -> dict[str, str]:
     """Its address in each of its networks, in the order of their names."""
     networks = container["NetworkSettings"]["Networks"] or {}
     return {name: it["IPAddress"] for name, it in sorted(networks.items()) if it.get("IPAddress")}
+
+
+def health_of(container: Inspected) -> HealthCheck | None:
+    """What its ``HEALTHCHECK`` says; None if it has none."""
+    config = container["Config"].get("Healthcheck") or {}
+    if (config.get("Test") or ["NONE"])[0] == "NONE":
+        return None
+    delay_s = sum((config.get(key) or 0) / 1e9 or default for key, default in HEALTH_DEFAULTS_S.items())
+    health = container["State"].get("Health") or {}
+    if not health.get("Log"):
+        return HealthCheck("its container's health check has no result yet", 0.0, delay_s)
+    status, last = health["Status"], health["Log"][-1]
+    # The status stays 'healthy' until several checks in a row have failed.
+    well = status == "healthy" and last["ExitCode"] == 0
+    trouble = f"Docker reports it as {status}, and its last health check exited with {last['ExitCode']}"
+    return HealthCheck("" if well else trouble, datetime.fromisoformat(last["Start"]).timestamp(), delay_s)
 
 
 def mounts_of(pid: int | str) -> list[own_disk.Mount]:
@@ -161,6 +180,11 @@ class Containers(ForeignCluster):
         if found is None:
             return "its container is gone"
         return disk_of(self.api, found, self.nodes[name].data)[1] or super().shared_disk(name)
+
+    def health_check(self, name: str) -> HealthCheck | None:
+        if (found := self.inspect(name)) is None:
+            raise RuntimeFailed("its container is gone")
+        return health_of(found)
 
     def environment(self, name: str) -> dict[str, str]:
         found = self.inspect(name)

@@ -40,6 +40,24 @@ def test_a_program_that_dies_of_a_full_disk_gets_its_room_back(project: Any) -> 
     assert (after != before, list(Path(f"/proc/{after}/root/data").glob("filler*"))) == (True, [])
 
 
+def test_the_containers_own_health_check_decides_whether_it_came_back(project: Any, image: str) -> None:
+    """The check fails once the key is gone, and Redis forgets it in a crash."""
+    check = {"test": ["CMD", "redis-cli", "-e", "rename", "ready", "ready"], "interval": "1s", "timeout": "1s"}
+    service = {"image": image, "command": "redis-server", "healthcheck": check}
+    (project.folder / "docker-compose.yaml").write_text(yaml.safe_dump({"services": {"redis": service}}))
+    (project.folder / "targets.yaml").write_text(f"compose: {project.folder.name}\nnodes:\n redis: {{}}")
+    project.compose("up", "-d")
+    project.compose("exec", "-T", "redis", "redis-cli", "set", "ready", "1")
+    for action, code, result in (("pause", 0, "ok"), ("crash", 1, "failed")):
+        method = [{"action": action, "targets": "redis", "for": "2s"}]
+        day = {"title": "t", "targets": {"redis": {"select": "all"}}, "method": method}
+        (project.folder / "day.yaml").write_text(yaml.safe_dump(day | {"report": {"before": "1s", "after": "1s"}}))
+        exited, verdict = project.call("run", "day.yaml")
+        (recovered,) = (it for it in verdict["checks"] if it["name"] == "recovered")
+        assert (exited, recovered["result"]) == (code, result), project.blackstart.said()
+    assert "Docker reports it as unhealthy" in recovered["why"]
+
+
 def test_the_plan_refuses_an_ordinary_volume(project: Any) -> None:
     start(project)
     (project.folder / "targets.yaml").write_text(f"compose: {project.folder.name}\nnodes:\n bystander: {{data: /data}}")

@@ -9,7 +9,9 @@ from typing import Any
 import pytest
 import yaml
 
+from chaos import cli
 from chaos.kinds import kinds
+from chaos.kinds.base import ENDED
 from cluster.runtime import engine
 from tests.e2e.systems.redis_project import DURABLE, start
 from tests.helpers.blackstart import wait_until
@@ -35,13 +37,20 @@ def test_a_program_that_dies_of_a_full_disk_gets_its_room_back(project: Any) -> 
     playbook = (project.folder / "power-cut.yaml").read_text()
     (project.folder / "full.yaml").write_text(playbook.replace("action: power-off", "action: disk-full"))
     before = project.inspect("redis")["State"]["Pid"]
-    assert project.call("run", "full.yaml", "--set=OFF=4s")[0] == 0, project.blackstart.said()
+    code, verdict = project.call("run", "full.yaml", "--set=OFF=4s")
+    died_unconfirmed = ENDED.detail in verdict["faults"][0]["detail"]  # its death races the read-back
+    assert code == (3 if died_unconfirmed else 0), project.blackstart.said()
     after = project.inspect("redis")["State"]["Pid"]
     assert (after != before, list(Path(f"/proc/{after}/root/data").glob("filler*"))) == (True, [])
 
 
-def test_the_containers_own_health_check_decides_whether_it_came_back(project: Any, image: str) -> None:
+def test_the_containers_own_health_check_decides_whether_it_came_back(
+    project: Any, image: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     """The check fails once the key is gone, and Redis forgets it in a crash."""
+    monkeypatch.setattr("chaos.engine.game.QUIESCE_S", 5.0)
+    monkeypatch.setenv("XDG_STATE_HOME", str(project.blackstart.home / "state"))
+    monkeypatch.chdir(project.folder)
     check = {"test": ["CMD", "redis-cli", "-e", "rename", "ready", "ready"], "interval": "1s", "timeout": "1s"}
     service = {"image": image, "command": "redis-server", "healthcheck": check}
     (project.folder / "docker-compose.yaml").write_text(yaml.safe_dump({"services": {"redis": service}}))
@@ -52,9 +61,10 @@ def test_the_containers_own_health_check_decides_whether_it_came_back(project: A
         method = [{"action": action, "targets": "redis", "for": "2s"}]
         day = {"title": "t", "targets": {"redis": {"select": "all"}}, "method": method}
         (project.folder / "day.yaml").write_text(yaml.safe_dump(day | {"report": {"before": "1s", "after": "1s"}}))
-        exited, verdict = project.call("run", "day.yaml")
+        exited = cli.run(["run", "day.yaml", "--targets", "targets.yaml", "--json"])
+        verdict = json.loads(capsys.readouterr().out)
         (recovered,) = (it for it in verdict["checks"] if it["name"] == "recovered")
-        assert (exited, recovered["result"]) == (code, result), project.blackstart.said()
+        assert (exited, recovered["result"]) == (code, result), verdict
     assert "Docker reports it as unhealthy" in recovered["why"]
 
 

@@ -9,7 +9,7 @@ import math
 import statistics
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from canaries.sources.counts import REFUSALS, Result
 
@@ -17,6 +17,17 @@ Place = tuple[str, str]
 """Whose canary, through which zone's endpoint."""
 Cell = tuple[str, str, str]
 """The same, and which operation."""
+OVERDUE: Final = "Overdue"
+"""The error of a probe that was given up before its timeouts ran out."""
+OVERDUE_MIN_S: Final = 3.0
+"""However short the windows are, a probe may take this long."""
+RECORD_S: Final = 0.5
+"""Time for a finished probe to be written and read."""
+
+
+def overdue_after(timeout_s: float, window_s: float) -> float:
+    """How long a probe may take: its two timeouts, but at most one window, whose alarms would have to wait for it."""
+    return min(2 * timeout_s, max(window_s, OVERDUE_MIN_S))
 
 
 class Sample(NamedTuple):

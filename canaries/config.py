@@ -75,6 +75,8 @@ class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_o
     record: str
     interval_s: float = 1.0
     timeout_s: float = 1.5
+    overdue_s: float | None = None
+    """Limit for a whole probe, if that is less than its two timeouts."""
     offset: int = 0
     apart: bool = False
     """The endpoints are databases of their own: each is tried in every interval, with keys of its own."""

@@ -24,6 +24,7 @@ import msgspec
 from gevent.event import Event
 from gevent.pool import Group
 
+from canaries.availability import OVERDUE
 from canaries.config import (
     EXIT_CONFIG,
     EXIT_FAILED,
@@ -197,10 +198,10 @@ class Canary:
         self, client: LoadClient, endpoint: int, operation: PlannedOperation, stopwatch: Stopwatch
     ) -> RecordedOutcome:
         item_bytes = self.config.item_bytes
+        body = body_of(operation, item_bytes, indexed=self.config.indexed)
         try:
-            response = client.call(
-                endpoint, API[operation.op], body_of(operation, item_bytes, indexed=self.config.indexed), stopwatch.lap
-            )
+            with gevent.Timeout(self.config.overdue_s, MaybeSent(OVERDUE)):
+                response = client.call(endpoint, API[operation.op], body, stopwatch.lap)
         except NotSent as error:
             return RecordedOutcome("fail", 0, str(error), None)
         except MaybeSent as error:

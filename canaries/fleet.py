@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import time
 from collections.abc import Sequence
@@ -11,6 +12,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from canaries.availability import RECORD_S, overdue_after
 from canaries.config import GAME_DAY, OWNER, RENEWED, UNJUDGED_S, CanaryConfig, Endpoint, Probing, write_credentials
 from loadgen.fleet import Credentials, Driver, Launcher
 from reports.rundir.probes import Probe, parse_probe
@@ -36,7 +38,7 @@ class CanaryFleet:
     """One canary a zone. ``endpoints`` are as the canaries see them; files go to ``directory``.
 
     ``mount`` is what a canary's container must see: the run directory. Credentials stay in their file only until every
-    canary has read them. ``apart``: the endpoints are databases of their own.
+    canary has read them. ``apart``: the endpoints are databases of their own. ``window_s`` is that of the alarms.
     """
 
     def __init__(
@@ -50,6 +52,7 @@ class CanaryFleet:
         table: str,
         interval_s: float,
         timeout_s: float,
+        window_s: float = math.inf,
         keep_bytes: int = 0,
         indexed: bool = False,
         apart: bool = False,
@@ -67,6 +70,7 @@ class CanaryFleet:
         self.table = table
         self.interval_s = interval_s
         self.timeout_s = timeout_s
+        self.overdue_s = overdue_after(timeout_s, window_s)
         self.keep_bytes = keep_bytes
         self.indexed = indexed
         self.apart = apart
@@ -86,7 +90,7 @@ class CanaryFleet:
     @property
     def grace_s(self) -> float:
         """How long after it was sent a probe may take to be recorded and read."""
-        return 2 * self.timeout_s + 0.5
+        return self.overdue_s + RECORD_S
 
     def launch(self, launcher: Launcher) -> None:
         """Start every canary; returns at once."""
@@ -117,6 +121,7 @@ class CanaryFleet:
             record=str(self.directory / f"{az}.jsonl"),
             interval_s=self.interval_s,
             timeout_s=self.timeout_s,
+            overdue_s=self.overdue_s if self.overdue_s < 2 * self.timeout_s else None,
             offset=index,
             keep_bytes=self.keep_bytes,
             indexed=self.indexed,

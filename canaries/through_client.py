@@ -7,6 +7,7 @@ every node has one in each interval, and none waits for another. Client and addr
 from __future__ import annotations
 
 import argparse
+import math
 import os
 import signal
 import threading
@@ -66,7 +67,8 @@ class ClientCanary:
             self._idle[node].append(connection)
 
     def _connection(self, node: int) -> ClientThread:
-        return ClientThread(self._client, lambda: read_orders(self._orders_file).nodes[node], self._config.timeout_s)
+        timeout_s = min(self._config.timeout_s, self._config.overdue_s or math.inf)
+        return ClientThread(self._client, lambda: read_orders(self._orders_file).nodes[node], timeout_s)
 
     def _probe(self, connection: ClientThread, node: int, current: Round, op: ProbeOp) -> None:
         operation, began_s = current.operation(op), boot_s()

@@ -177,6 +177,7 @@ def canaries_of(
         table=TABLE,
         interval_s=spec.interval,
         timeout_s=spec.timeout,
+        window_s=spec.window,
         indexed=indexed,
         plant=CanaryPlant(plant_path.resolve(), file_of(plant)) if in_canary and plant and plant_path else None,
     )

@@ -8,6 +8,7 @@ from types import ModuleType
 from typing import Any, Final
 
 from canaries.alarm_board import AlarmBoard, alarm_of, event_of
+from canaries.availability import OVERDUE, RECORD_S, overdue_after
 from canaries.plan import STEPS, Judged, Round, Rounds
 from chaos.playbook.model import TABLE, CanarySpec
 from chaos.simulated.clock import HostClock
@@ -19,7 +20,6 @@ from loadgen.translate import API, RecordedOutcome, body_of, outcome_of
 from reports.rundir import Probe, ProbeLog, RunDir
 
 ITEM_BYTES: Final = 256
-GRACE_S: Final = 0.5
 Emit = Callable[..., object]
 Spawn = Callable[[Coroutine[Any, Any, Any]], asyncio.Task[Any]]
 
@@ -41,6 +41,7 @@ class SimCanaries:
     ) -> None:
         self._sim = sim
         self._spec = spec
+        self._overdue_s = overdue_after(spec.timeout, spec.window)
         self._clock = HostClock(sim)
         self._zones = tuple(sorted(routers))
         self._routers = routers
@@ -69,7 +70,7 @@ class SimCanaries:
             self._zones,
             self._clock.boot_s(),
             window_s=spec.window,
-            grace_s=2 * spec.timeout + GRACE_S,
+            grace_s=self._overdue_s + RECORD_S,
             threshold=spec.threshold,
             judged=lambda window: self._emit("window", **event_of(window, self._zones)),
         )
@@ -119,7 +120,7 @@ class SimCanaries:
 
     async def _probe(self, az: str, where: str, client: SimClient, current: Round, operation: PlannedOperation) -> None:
         began = self._clock.boot_s()
-        judged = self.judge(current, operation, await self._attempt(client, operation))
+        judged = self.judge(current, operation, await self._attempt_in_time(client, operation))
         if self._stopping:
             return
         probe = Probe(
@@ -137,6 +138,13 @@ class SimCanaries:
         self._logs[az].append(probe)
         if self._board is not None:
             self._board.take(probe)
+
+    async def _attempt_in_time(self, client: SimClient, operation: PlannedOperation) -> RecordedOutcome:
+        if self._overdue_s >= 2 * self._spec.timeout:
+            return await self._attempt(client, operation)
+        # Not cancelled: the client closes its connection only when its own timeout runs out.
+        done, _ = await asyncio.wait([self._spawn(self._attempt(client, operation))], timeout=self._overdue_s)
+        return done.pop().result() if done else RecordedOutcome("unknown", 0, OVERDUE, None)
 
     async def _attempt(self, client: SimClient, operation: PlannedOperation) -> RecordedOutcome:
         try:

@@ -135,7 +135,8 @@ class UsersLoad:
         endpoints = [Endpoint(self._cluster.members[name].az, name) for name in self._names]
         fleet = CanaryFleet(
             run.canaries, run.path, [CANARY], endpoints, Credentials("", "", ""), table=TABLE,
-            interval_s=spec.interval, timeout_s=spec.timeout, apart=True, program="canaries.through_client",
+            interval_s=spec.interval, timeout_s=spec.timeout, window_s=spec.window, apart=True,
+            program="canaries.through_client",
         )  # fmt: skip
         return RealCanaries(fleet, self._with_orders, spec, self._emit)
 

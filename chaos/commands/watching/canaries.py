@@ -294,6 +294,7 @@ def fleet_on(watched: Watched, endpoints: Sequence[Endpoint], run: RunDir, wante
         table=wanted.table,
         interval_s=wanted.spec.interval,
         timeout_s=wanted.spec.timeout,
+        window_s=wanted.spec.window,
         probing=wanted.probing,
         keep_bytes=KEEP_BYTES,
         apart=watched.each != ZONE,

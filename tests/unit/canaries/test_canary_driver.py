@@ -67,6 +67,21 @@ def test_every_probe_is_recorded_and_a_dead_router_delays_nobody(tmp_path: Path)
     assert max(b - a for a, b in itertools.pairwise(starts)) < 1.5
 
 
+def test_an_overdue_probe_fails_before_its_window_is_judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("canaries.availability.OVERDUE_MIN_S", 0.0)
+    with servers.scripted(lambda connection: time.sleep(10)) as silent:
+        canaries = fleet(tmp_path, {"a": f"http://127.0.0.1:{silent}"}, timeout_s=48.0, window_s=0.3)
+        canaries.launch(on_this_host)
+        try:
+            probes = gather(canaries, lambda probes: len(probes) >= 10)
+            assert canaries.stop() == []
+        finally:
+            canaries.kill()
+    assert canaries.grace_s == 0.8
+    assert {(probe.outcome, probe.error) for probe in probes} == {("unknown", "Overdue")}
+    assert len({(probe.key, probe.op) for probe in probes}) == len(probes)
+
+
 @pytest.mark.parametrize("indexed", [False, True])
 def test_a_table_with_a_sort_key_is_asked_with_one(tmp_path: Path, indexed: bool) -> None:
     heard: list[bytes] = []

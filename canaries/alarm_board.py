@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 
-from canaries.alarms import ZONE, AlarmChange, RefusalRule, Rule, alarms_for, refusal_rules, rules_for
+from canaries.alarms import OF, REGIONAL, ZONE, AlarmChange, RefusalRule, Rule, alarms_for, refusal_rules, rules_for
 from canaries.availability import Sample, Window, Windows
+from canaries.outage import OUTAGE_S, TotalOutage
 from canaries.sources.counts import result_of
+from canaries.watchdog import Watchdog
 from reports.rundir.probes import Probe
 
 
@@ -15,7 +17,8 @@ class AlarmBoard:
 
     ``each`` says in the alarms' names what the zones are. ``rules`` are the user's own, instead of those at
     ``threshold``. ``judged`` is called with every window once it is over, before the alarms are. Canaries that are
-    ``excusing`` client errors and throttles have alarms for these besides.
+    ``excusing`` client errors and throttles have alarms for these besides. With ``early``, and without ``rules``, a
+    total outage fires before its windows end. A ``watchdog`` adds its alarms.
     """
 
     def __init__(
@@ -29,6 +32,8 @@ class AlarmBoard:
         each: str = ZONE,
         rules: Sequence[Rule] = (),
         excusing: bool = False,
+        early: bool = False,
+        watchdog: Watchdog | None = None,
         judged: Callable[[Window], object] = lambda window: None,
     ) -> None:
         self.zones = tuple(sorted(zones))
@@ -39,23 +44,52 @@ class AlarmBoard:
         self.windows = Windows(begin_s, window_s)
         self.own = bool(rules)
         besides = refusal_rules(self.zones, threshold) if excusing else ()
+        self.watchdog = watchdog
         self.alarms = alarms_for([*(rules or rules_for(self.zones, threshold, each)), *besides])
+        self.alarms += watchdog.alarms if watchdog else ()
+        self._outage = TotalOutage(self.zones) if early and not rules and OF * window_s > OUTAGE_S else None
+        self._outage_seen = False
         self.last: Window | None = None
         """The newest window that was judged."""
 
     def take(self, probe: Probe) -> None:
         """Count one probe."""
         result = result_of(probe.outcome, probe.status, probe.error)
-        self.windows.add(Sample(probe.boot, probe.az, probe.endpoint_az, probe.op, probe.good, probe.ms, result))
+        sample = Sample(probe.boot, probe.az, probe.endpoint_az, probe.op, probe.good, probe.ms, result)
+        if self.windows.add(sample) and self.watchdog is not None:
+            self.watchdog.probed(probe.az, probe.endpoint_az)
+        if self._outage is not None:
+            self._outage_seen = self._outage.take(probe)
 
     def tick(self, now_s: float) -> list[AlarmChange]:
         """Judge the windows that are over by now; which alarms fired or cleared."""
-        changes: list[AlarmChange] = []
+        changes = self._early_changes(now_s)
         for window in self.windows.close(now_s, self.grace_s):
             self.last = window
             self._judged(window)
-            changes += [change for alarm in self.alarms if (change := alarm.take(window)) is not None]
-        return changes
+            changes += self._evaluate(window)
+        return changes + (self.watchdog.tick(now_s) if self.watchdog else [])
+
+    def _early_changes(self, now_s: float) -> list[AlarmChange]:
+        """A total outage fires the alarms that its windows would fire later, so that receivers hear of it once."""
+        if not self._outage_seen:
+            return []
+        self._outage_seen = False
+        names = {REGIONAL, *(f"cfa-{self.each}-{zone}" for zone in self.zones if len(self.zones) == 1)}
+        why = f"every probe has failed for {OUTAGE_S:g} s"
+        return [one for alarm in self.alarms if alarm.rule.name in names for one in alarm.switch(True, now_s, why)]
+
+    def _evaluate(self, window: Window) -> list[AlarmChange]:
+        changes: list[AlarmChange] = []
+        errors: dict[str, Exception] = {}
+        for alarm in self.alarms:
+            try:
+                changes += filter(None, [alarm.take(window)])
+            except Exception as error:  # one broken rule must not silence the others
+                if self.watchdog is None:
+                    raise
+                errors[alarm.rule.name] = error
+        return changes + (self.watchdog.evaluated(window.end_s, errors) if self.watchdog else [])
 
     def resume(self, windows: Sequence[Window], firing: Iterable[str]) -> None:
         """Go on where an earlier board stopped: the windows that it judged last, and the alarms that it left on.
@@ -87,6 +121,8 @@ class AlarmBoard:
             "zones": list(self.zones),
             **({} if own is None else {"alarms": own}),
             **({"refusal_alarms": refusals} if refusals else {}),
+            **({"watchdog_alarms": [alarm.rule.name for alarm in self.watchdog.alarms]} if self.watchdog else {}),
+            **({"outage_s": OUTAGE_S} if self._outage else {}),
         }
 
     def firing(self) -> list[str]:
@@ -114,6 +150,7 @@ def alarm_of(change: AlarmChange, threshold: float) -> dict[str, object]:
         "threshold": threshold,
         "shares": [rounded(share) for share in change.shares],
         "window_end_boot": round(change.at_s, 3),
+        **({"why": change.why, "threshold": None} if change.why else {}),
     }
 
 

@@ -54,6 +54,8 @@ class Rule:
     """How long before the alarm its cause may lie; 0: as for the alarms that need no rules."""
     labels: Mapping[str, str] = field(default_factory=dict)
     annotations: Mapping[str, str] = field(default_factory=dict)
+    alert: str = ""
+    """The name in the rules file, where one rule makes several alarms."""
 
     def heeded(self, window: Window) -> Window:
         """What of a window this alarm looks at."""
@@ -119,6 +121,8 @@ class AlarmChange(NamedTuple):
     state: State
     at_s: float
     shares: tuple[float | None, ...]
+    why: str = ""
+    """The reason, if it was not a window."""
 
     @property
     def name(self) -> str:
@@ -189,6 +193,12 @@ class Alarm:
         if self.firing and not low and self._fine.count >= self.rule.clear_windows:
             return self._change("cleared", window)
         return None
+
+    def switch(self, on: bool, at_s: float, why: str) -> list[AlarmChange]:
+        """Fire or clear between two windows; the change, if it is one. Earlier good windows no longer clear it."""
+        self._fine.clear()
+        changed, self.firing = on != self.firing, on
+        return [AlarmChange(self.rule, "fired" if on else "cleared", at_s, (), why)] if changed else []
 
     def _see(self, window: Window) -> WindowState:
         rule, window = self.rule, self.rule.heeded(window)
@@ -263,3 +273,8 @@ class Tally:
             self.count -= self._last[0]
         self._last.append(so)
         self.count += so
+
+    def clear(self) -> None:
+        """Forget all windows."""
+        self._last.clear()
+        self.count = 0

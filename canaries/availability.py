@@ -159,15 +159,16 @@ class Windows:
         """Probes that came after their window had been judged: counted, never hidden."""
         self._open: dict[int, Window] = {}
 
-    def add(self, sample: Sample) -> None:
-        """Count a probe in its window."""
+    def add(self, sample: Sample) -> bool:
+        """Count a probe in its window; False if that is not open."""
         number = math.floor((sample.at_s - self.begin_s) / self.length_s)
         if number < 0:
-            return
+            return False
         if number < self.closed:
             self.late += 1
-            return
+            return False
         self._window(number).add(sample)
+        return True
 
     def close(self, now_s: float, grace_s: float) -> list[Window]:
         """The windows that ended at least ``grace_s`` ago, empty ones too, in order; each is returned once."""

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from pathlib import Path
 
 import msgspec
 
-from canaries.plan import STEPS
+from canaries.plan import READS, STEPS
 from loadgen.address import Timeouts
 from loadgen.fleet import Credentials
 from loadgen.profiles import OpName
@@ -36,12 +37,19 @@ class Endpoint(msgspec.Struct, frozen=True):
     region: str = ""
     """For which requests are signed, where that is not the credentials' own."""
     lacks: tuple[OpName, ...] = ()
-    """Operations that are not tried here, because the endpoint does not offer them."""
+    """Operations that are not tried here, because the endpoint does not offer them or they are ``denied``."""
     zone: str = ""
     """Where it lies, if that is known: ``az`` may be just a name."""
     service: str = ""
     table: str = ""
     """In place of the canary's."""
+    denied: tuple[OpName, ...] = ()
+    """Operations that the canary's credentials are not allowed to use here."""
+
+    def is_read_only(self, operations: Iterable[OpName]) -> bool:
+        """Whether writes are denied, so that only reads remain of these operations."""
+        writes = set(operations) - set(READS)
+        return writes <= set(self.lacks) and not writes.isdisjoint(self.denied)
 
 
 class Probing(msgspec.Struct, frozen=True, kw_only=True):

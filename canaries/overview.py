@@ -29,7 +29,9 @@ class Overview:
         self.newest: dict[str, SourceReading] = {}
         self._labels = {one.az: Labels(one.service, one.table or table, one.zone, one.az) for one in endpoints}
         self._store = Store(directory / FILE)
-        self._readers = Readers({source.name: _opened(source) for source in sources})
+        opened = {source.name: _opened(source) for source in sources}
+        self.sources = tuple(opened)
+        self._readers = Readers(opened)
 
     def add(self, window: Window, end_wall: float) -> None:
         """Store a window of the canaries, and ask the other sources about the same time."""

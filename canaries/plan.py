@@ -28,6 +28,7 @@ ALL_OPERATIONS: Final[dict[OpName, str]] = {
 OPERATIONS: Final = {op: name for op, name in ALL_OPERATIONS.items() if op not in ("query", "transaction")}
 """What it tries without a watch file."""
 STEPS: Final = tuple(OPERATIONS)
+READS: Final = ("get", "eget", "query")
 KEYS: Final = 7
 """Keys a canary goes through: spread over the partitions, and no multiple of a usual number of endpoints, so that
 every endpoint meets every key."""
@@ -70,7 +71,7 @@ class Key:
 
     def judge(self, operation: PlannedOperation, outcome: RecordedOutcome) -> Judged:
         """Hold an answer against what the key must hold, and learn from it."""
-        writes = operation.op not in ("get", "eget", "query")
+        writes = operation.op not in READS
         if outcome.outcome != "ok":
             self.sure = self.sure and not (writes and outcome.outcome == "unknown")
             return Judged(outcome.outcome, outcome.status, outcome.error)

@@ -2,13 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
+from canaries.config import Endpoint
 from canaries.sources.counts import REFUSALS, result_of
-from reports.phrases import span
+from loadgen.profiles import OpName
+from loadgen.translate import API
+from reports.phrases import listed, span
 from reports.rundir.probes import Probe
 
 SILENT_S: Final = 10.0
+
+
+def denial_of(endpoint: Endpoint, operations: Iterable[OpName]) -> str:
+    """The warning for an endpoint at which some of these operations are denied."""
+    calls = listed([*dict.fromkeys(API[op] for op in endpoint.denied)])
+    effect = "that is not probed"
+    if endpoint.is_read_only(operations):
+        effect = "there is no availability of writes, and reads find no items"
+    return f"not allowed to call {calls} at endpoint {endpoint.az}: {effect}; grant that to the canaries' credentials"
 
 
 class Trouble:

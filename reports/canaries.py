@@ -20,6 +20,9 @@ from reports.rundir import (
 
 REGIONAL = "cfa-availability"
 ZONAL = "cfa-zone-"
+WATCHDOGS = ("blackstart-canaries-silent", "blackstart-rule-crashed")
+"""Alarms that say that the other alarms could not fire."""
+WINDOWS_NEEDED = 2
 
 
 def summarise(probes: Sequence[Probe]) -> CanarySummary | None:
@@ -101,8 +104,10 @@ def grade(
     faults: Sequence[FaultRecord],
     probes: Sequence[Probe],
     ended: str,
+    events: Sequence[Event] = (),
 ) -> list[Expectation]:
-    """``expect.alarms`` and ``expect.quiet``. Silence proves something only where canaries were watching."""
+    """``expect.alarms`` and ``expect.quiet``. Silence proves something only where canaries were watching, which the
+    run's ``events`` show best."""
     injected = [fault.injected_s for fault in faults if fault.injected_s is not None]
     healed = [fault.healed_s for fault in faults if fault.injected_s is not None]
     heal = max((moment for moment in healed if moment is not None), default=None) if None not in healed else None
@@ -110,20 +115,38 @@ def grade(
     for promise in promised.get("alarms") or []:
         name = str(promise["name"])
         own = [alarm for alarm in alarms if alarm.name == name]
-        blind = _blind(name, probes)
+        blind = _blind(name, probes, alarms, events)
         results.append(_fired(name, promise.get("within"), own, min(injected, default=None), ended, blind))
         if promise.get("clears_within") is not None:
-            results.append(_cleared(name, promise["clears_within"], own, heal, ended))
-    for name in promised.get("quiet") or []:
-        results.append(_quiet(str(name), [alarm for alarm in alarms if alarm.name == name], _blind(str(name), probes)))
+            results.append(_cleared(name, promise["clears_within"], own, heal, ended, blind))
+    for name in map(str, promised.get("quiet") or []):
+        own = [alarm for alarm in alarms if alarm.name == name]
+        results.append(_quiet(name, own, _blind(name, probes, alarms, events)))
     return results
 
 
-def _blind(name: str, probes: Sequence[Probe]) -> str:
-    """Why the alarm had nothing to go by; empty where it did."""
+def _blind(name: str, probes: Sequence[Probe], alarms: Sequence[AlarmRecord], events: Sequence[Event]) -> str:
+    """Why the alarm could not have fired, at least for a while; empty if it could."""
     zone = name.removeprefix(ZONAL)
-    seen = any(name == REGIONAL or probe.endpoint_az == zone for probe in probes)
-    return "" if seen else "no canary probed what this alarm watches"
+    if name != REGIONAL and zone == name:
+        return "there is no such alarm"
+    if not any(name == REGIONAL or probe.endpoint_az == zone for probe in probes):
+        return "no canary probed what this alarm watches"
+    if failure := next((alarm for alarm in alarms if alarm.name in WATCHDOGS), None):
+        return f"{failure.name} fired at {failure.fired_s:.1f} s, so this alarm may have missed something"
+    begin = next((e for e in events if e.get("event") == "canaries" and e.get("state") == "begin"), None)
+    windows = [event for event in events if event.get("event") == "window"]
+    if events and begin is None:
+        return "the alarms were never started"
+    # Without a watchdog, the run is older, and the absence of window records proves nothing.
+    if begin is not None and (windows or "watchdog_alarms" in begin):
+        shares = [window["region"] if name == REGIONAL else window["zones"].get(zone) for window in windows]
+        if (judged := sum(share is not None for share in shares)) < WINDOWS_NEEDED:
+            return (
+                f"it needs {WINDOWS_NEEDED} windows with probes to fire, and had {judged}: "
+                "play longer, or shorten canaries.window"
+            )
+    return ""
 
 
 def _fired(
@@ -164,15 +187,17 @@ def _fired(
     )
 
 
-def _cleared(name: str, within: float, own: Sequence[AlarmRecord], heal: float | None, ended: str) -> Expectation:
+def _cleared(
+    name: str, within: float, own: Sequence[AlarmRecord], heal: float | None, ended: str, blind: str
+) -> Expectation:
     title, expected = f"alarm {name} clears", f"within {within:g} s of the last heal"
     if not own:
         return Expectation(
             name=title,
             expected=expected,
             measured="never fired",
-            result="skipped",
-            why="an alarm that never fired has nothing to clear",
+            result="unknown" if blind else "skipped",
+            why=blind or "an alarm that never fired has nothing to clear",
         )
     if heal is None:
         return Expectation(
@@ -184,13 +209,13 @@ def _cleared(name: str, within: float, own: Sequence[AlarmRecord], heal: float |
         )
     cleared = own[-1].cleared_s
     if cleared is None:
-        result = "failed" if ended == "completed" else "unknown"
+        result = "failed" if ended == "completed" and not blind else "unknown"
         return Expectation(
             name=title,
             expected=expected,
             measured="never",
             result=result,  # type: ignore[arg-type]
-            why="it was still on when the canaries ended",
+            why=blind or "it was still on when the canaries ended",
         )
     after = max(0.0, cleared - heal)
     kept = after <= within

@@ -22,12 +22,18 @@ def alarms(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, A
         on = alarm is not None and alarm.on
         since = "" if alarm is None or alarm.since_s is None else span(now_s - alarm.since_s)
         shares = [shown(share) for share in alarm.shares] if alarm is not None and on else []
+        tone, word = ("failed", "⚑ firing") if on else ("ok", "quiet")
+        if not watched:
+            tone, word = ("unknown", "was firing") if on else ("", "was quiet")
+        if name in state.never_firing and not on:
+            tone, word = "unknown", "can never fire"
         rows.append(
             {
                 "name": name,
                 "on": on,
-                "tone": ("unknown" if on else "") if not watched else "failed" if on else "ok",
-                "word": ("was firing" if on else "was quiet") if not watched else "⚑ firing" if on else "quiet",
+                "tone": tone,
+                "word": word,
+                "why": alarm.why if alarm is not None and on else "",
                 "since": "" if alarm is None or not watched else f"for {since}" if on else f"cleared {since} ago",
                 "shares": f"right answers in the windows before it fired: {listed(shares)}"
                 if shares and watched

@@ -79,6 +79,9 @@ def banner(state: PageState, seen: FileSigns, lately: Lately) -> Banner:
     firing, faults = state.firing(), state.active_faults()
     causes = "; ".join(struck(state, fault) for fault in faults[:3])
     if firing and not state.canaries_ended:
+        if all(alarm.name in state.watchdog_alarms for alarm in firing):
+            return Banner("bad", "Alarm", own_sentence(firing), sentence(firing[0].why))
+        firing = [alarm for alarm in firing if alarm.name not in state.watchdog_alarms]
         said = own_sentence(firing) if state.own_alarms else alarm_sentence(firing, each_of(state))
         if not faults and lately.window.overall() == 1 and all(map(lately.window.of_zone, zones_of(state))):
             return Banner(
@@ -154,4 +157,7 @@ def unalarmed(state: PageState, lately: Lately) -> Banner:
         return Banner("warn", "Degraded", f"No answer from {shortened(down)}.", "The canaries do not feel it.")
     if untried := [az for az in zones_of(state) if window.of_zone(az) is None]:
         return Banner("warn", "No data", f"Nothing is known of {named(each, untried)} {when}.")
+    if state.warnings:
+        more = f"The alarms panel has {len(state.warnings) - 1} more." if len(state.warnings) > 1 else ""
+        return Banner("warn", "Warning", sentence(state.warnings[0]), more)
     return Banner("good", "All quiet", f"Every {each} answers its canaries.")

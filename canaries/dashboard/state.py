@@ -67,6 +67,7 @@ class AlarmState:
     on: bool = False
     since_s: float | None = None
     shares: tuple[float | None, ...] = ()
+    why: str = ""
 
 
 @dataclass(slots=True)
@@ -146,6 +147,12 @@ class PageState:
         self.own_alarms: dict[str, str | None] = {}
         """Alarms by rules of the user's own, and the zone of each; empty: there are those that need no rules."""
         self.refusal_alarms: dict[str, str | None] = {}
+        self.watchdog_alarms: list[str] = []
+        self.warnings: list[str] = []
+        """What the canaries said at their start that they cannot see."""
+        self.never_firing: list[str] = []
+        self.read_only: list[str] = []
+        """Endpoints at which they are not allowed to write."""
         self.firings: deque[Firing] = deque(maxlen=FIRINGS_MAX)
         self.unreached: dict[str, str] = {}
         """Receivers of alarms that could not be told the last time, and why."""
@@ -368,6 +375,7 @@ class PageState:
         alarm = self.alarms.setdefault(name, AlarmState(name, None if az is None else str(az)))
         shares = event.get("shares") or []
         alarm.shares = tuple(None if share is None else float(share) for share in shares)
+        alarm.why = str(event.get("why") or "")[:300]
         if state != "fired":
             for firing in self.firings:
                 if firing.name == name and firing.cleared_s is None:
@@ -390,6 +398,10 @@ class PageState:
             self.windows_boot_s, self.grace_s = (sane(event.get(name, 0.0)) for name in ("begin_boot", "grace_s"))
             self.own_alarms = {str(alarm["name"]): alarm.get("az") for alarm in event.get("alarms", ())}
             self.refusal_alarms = dict(event.get("refusal_alarms", {}))
+            self.watchdog_alarms, self.warnings, self.never_firing, self.read_only = (
+                [str(text) for text in event.get(name, ())]
+                for name in ("watchdog_alarms", "warnings", "never_firing", "read_only")
+            )
 
     def _probe(self, t: float, event: Mapping[str, Any]) -> None:
         holds = "holds" if event.get("ok") else "FAILS"
@@ -422,7 +434,8 @@ class PageState:
     def alarm_zones(self, each: str, zones: Iterable[str]) -> dict[str, str | None]:
         """Every alarm there is, and the zone that it is about; ``each`` says in the names what the zones are."""
         names = self.own_alarms or {f"cfa-{each}-{az}": az for az in zones} | {REGIONAL: None}
-        return names | self.refusal_alarms | {name: alarm.az for name, alarm in self.alarms.items()}
+        besides = self.refusal_alarms | dict.fromkeys(self.watchdog_alarms)
+        return names | besides | {name: alarm.az for name, alarm in self.alarms.items()}
 
     def leads(self) -> dict[str, int]:
         """How many groups each node leads."""

@@ -63,6 +63,7 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
         "regional": [node_row(state, node, lately.window, watched=judged) for node in state.nodes if not node.az],
         "alarms": alarms(state, now_s, watched=judged) if state.probes or state.alarms else [],
         "history": history(state, now_s, watched=judged),
+        "warnings": [sentence(text) for text in state.warnings],
         "releases": releases(state),
         "unreached": dict(state.unreached),
         "budgets": budget_rows(state),

@@ -47,6 +47,8 @@ def zone(state: PageState, az: str, lately: Lately, now_s: float, *, watched: bo
     says = [f"{fault.name}, for {span(now_s - (fault.injected_s or now_s))}" for fault in hit[:2]]
     if not says and alarm is not None and alarm.since_s is not None:
         says = [f"alarm for {span(now_s - alarm.since_s)}"]
+    if az in state.read_only:
+        says.append("reads only: not allowed to write")
     return {
         "az": az,
         "share": shown(share) if watched else "–",

@@ -67,6 +67,7 @@ def alarms_of(rule: AlertRule, zones: Sequence[str], window_s: float, above: Map
     clear_windows = rule.clear.windows if rule.clear else None
     clear_threshold = rule.clear.threshold if rule.clear else None
     said: dict[str, Any] = {"labels": rule.labels, "annotations": rule.annotations, "for_s": rule.for_}
+    said["alert"] = rule.alert
     one: dict[str, Any] = {"windows": 1, "of": 1, "clear_windows": clear_windows or 1, **said}
     if rule.composite is not None:
         members = [member for name in dict.fromkeys(rule.composite.alerts) for member in above[name]]

@@ -64,14 +64,20 @@ class RealCanaries:
     def start(self) -> None:
         """Judge windows from now on: what the canaries saw of a cluster that was still warming up raises no alarm."""
         from canaries.alarm_board import AlarmBoard, event_of
+        from canaries.alarms import ZONE
+        from canaries.watchdog import Watchdog
 
         zones = sorted({endpoint.az for endpoint in self._fleet.endpoints})
+        spec, grace_s = self.spec, self._fleet.grace_s
         board = AlarmBoard(
             zones,
             boot_s(),
-            window_s=self.spec.window,
-            grace_s=self._fleet.grace_s,
-            threshold=self.spec.threshold,
+            window_s=spec.window,
+            grace_s=grace_s,
+            threshold=spec.threshold,
+            watchdog=Watchdog(
+                self._fleet.zones, zones, each=ZONE, interval_s=spec.interval, window_s=spec.window, grace_s=grace_s
+            ),
             judged=lambda window: self.emit("window", **event_of(window, zones)),
         )
         if self.plant is not None and hasattr(self.plant, "install_board"):
@@ -132,9 +138,10 @@ class RealCanaries:
                 return
 
     def _look(self, board: AlarmBoard) -> None:
+        now_s = boot_s()  # first: a pause after reading must not close a window whose probes are still unread
         for probe in self._fleet.probes():
             board.take(probe)
-        for change in board.tick(boot_s()):
+        for change in board.tick(now_s):
             self._tell(change)
 
     def _tell(self, change: AlarmChange) -> None:

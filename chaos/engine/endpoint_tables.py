@@ -37,8 +37,10 @@ RENEW_EVERY_S: Final = 30.0
 TOGETHER: Final = 8
 PAUSE_S: Final = 0.3
 MISSING: Final = "ResourceNotFoundException"
-LACKING: Final = ("UnknownOperationException", "ValidationException", "AccessDeniedException")
-"""Answers that say of an operation that it is not offered, in this form or to this caller."""
+DENIED: Final = "AccessDenied"
+"""How the errors begin that say that the credentials lack a permission."""
+LACKING: Final = ("UnknownOperationException", "ValidationException")
+"""Answers that say of an operation that it is not offered in this form."""
 ITEM_BYTES: Final = 256
 
 
@@ -48,6 +50,8 @@ class KnownEndpoint(msgspec.Struct):
     made: tuple[str, ...] = ()
     """Tables that these canaries made there."""
     lacks: tuple[OpName, ...] = ()
+    denied: tuple[OpName, ...] = ()
+    """Those of ``lacks`` that the credentials are not allowed to use."""
 
 
 class EndpointTables:
@@ -92,10 +96,12 @@ class EndpointTables:
                 raise _for_users(name, error)
             self._note(f"endpoint {name} does not answer: {error}")
         for name, known in self._known.items():
-            if known.lacks:
-                self._note(f"endpoint {name} lacks {', '.join(API[op] for op in known.lacks)}: not tried there")
-        lacks = {name: known.lacks for name, known in self._known.items()}
-        return [msgspec.structs.replace(one, lacks=lacks[name]) for name, one in self.endpoints.items()]
+            if absent := [API[op] for op in known.lacks if op not in known.denied]:
+                self._note(f"endpoint {name} lacks {', '.join(absent)}: not tried there")
+        return [
+            msgspec.structs.replace(one, lacks=self._known[name].lacks, denied=self._known[name].denied)
+            for name, one in self.endpoints.items()
+        ]
 
     def watch(self, fleet: CanaryFleet) -> None:
         """The canary has begun: it may need other credentials later."""
@@ -139,14 +145,14 @@ class EndpointTables:
                     known.made = tuple({*known.made, table})
                     self._store()
                 break
-            if _error(answer) == "AccessDeniedException":
+            if _error(answer).startswith(DENIED):
                 break  # who may not describe it may still use it: the trial will tell
             if 400 <= status < 500 and "Thrott" not in _error(answer):
                 raise InputError(f"endpoint {name} refuses: {_said(status, answer)}", hint=_advice(answer))
             if time.monotonic() > deadline or self._closed:
                 raise TableFailed(f"its table {table} is not ready: {_said(status, answer)}")
             time.sleep(PAUSE_S)
-        known.lacks = self._lacking(name, admin)
+        known.lacks, known.denied = self._lacking(name, admin)
         self._store()
 
     def _check_keys(self, name: str, described: dict[str, Any]) -> None:
@@ -158,18 +164,27 @@ class EndpointTables:
                 hint="Name another with --table; it is made where it is missing.",
             )
 
-    def _lacking(self, name: str, admin: Admin) -> tuple[OpName, ...]:
-        """Try every operation once, on one item, which the last of them deletes."""
+    def _lacking(self, name: str, admin: Admin) -> tuple[tuple[OpName, ...], tuple[OpName, ...]]:
+        """Try every operation once, on one item, which the last of them deletes. Returns the operations that were
+        refused, and those of them that were denied."""
         refused: dict[OpName, str] = {}
+        denied: list[OpName] = []
         trial = Round(0, 0, Key(f"trial-{time.time_ns():x}"), self._tables[name])
         for op in self.operations:
             operation = trial.operation(op)
             status, answer = admin.call(API[op], msgspec.json.decode(body_of(operation, ITEM_BYTES)))
-            if status == 501 or (status == 400 and _error(answer) in LACKING):
+            if _error(answer).startswith(DENIED):
+                denied.append(op)
+            if op in denied or status == 501 or (status == 400 and _error(answer) in LACKING):
                 refused[op] = _said(status, answer)
+        if len(denied) == len(self.operations):
+            raise InputError(
+                f"not allowed to use the table {self._tables[name]} at endpoint {name}: {refused[denied[0]]}",
+                hint=f"Grant {', '.join(dict.fromkeys(API[op] for op in denied))} to the canaries' credentials.",
+            )
         if len(refused) == len(self.operations):
             raise InputError(f"endpoint {name} refuses every operation: {refused[self.operations[0]]}")
-        return tuple(refused)
+        return tuple(refused), tuple(denied)
 
     def _make_again(self, name: str) -> None:
         try:
@@ -245,4 +260,7 @@ def _advice(answer: dict[str, Any]) -> str | None:
 def _for_users(name: str, error: BaseException) -> BaseException:
     if not isinstance(error, TableFailed):
         return error
+    if DENIED in str(error):
+        hint = "Grant that to the canaries' credentials, or name an existing table with --table."
+        return InputError(f"not allowed to set up the table at endpoint {name}: {error}", hint=hint)
     return InputError(f"endpoint {name} cannot be watched: {error}")

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections import Counter
+from collections.abc import Awaitable, Callable, Coroutine
 from types import ModuleType
 from typing import Any, Final
 
 from canaries.alarm_board import AlarmBoard, alarm_of, event_of
+from canaries.alarms import ZONE
 from canaries.availability import OVERDUE, RECORD_S, overdue_after
 from canaries.plan import STEPS, Judged, Round, Rounds
+from canaries.watchdog import Watchdog
 from chaos.playbook.model import TABLE, CanarySpec
 from chaos.simulated.clock import HostClock
 from chaos.simulated.faults import canary_of
@@ -52,6 +55,7 @@ class SimCanaries:
         }
         """By canary and the zone of the router: their connections last, as those of real canaries do."""
         self._logs = {az: ProbeLog(run.canaries / f"{az}.jsonl") for az in self._zones}
+        self._sent, self._good = Counter[str](), Counter[str]()
         self._board: AlarmBoard | None = None
         self._stopping = False
         self._plant = plant
@@ -65,13 +69,16 @@ class SimCanaries:
 
     def start(self) -> None:
         """Let every canary begin, and judge windows from now on."""
-        spec = self._spec
+        spec, grace_s = self._spec, self._overdue_s + RECORD_S
         self._board = AlarmBoard(
             self._zones,
             self._clock.boot_s(),
             window_s=spec.window,
-            grace_s=self._overdue_s + RECORD_S,
+            grace_s=grace_s,
             threshold=spec.threshold,
+            watchdog=Watchdog(
+                self._zones, self._zones, each=ZONE, interval_s=spec.interval, window_s=spec.window, grace_s=grace_s
+            ),
             judged=lambda window: self._emit("window", **event_of(window, self._zones)),
         )
         if self._plant is not None and hasattr(self._plant, "install_board"):
@@ -94,6 +101,8 @@ class SimCanaries:
         """Begin no further round; the answers to what is still in flight are not recorded."""
         if self._board is not None and not self._stopping:
             self._emit("canaries", state="end")
+            for az in self._zones:
+                self._emit("canary", az=az, sent=self._sent[az], good=self._good[az])
         self._stopping = True
         return []
 
@@ -136,15 +145,21 @@ class SimCanaries:
             error=judged.error,
         )
         self._logs[az].append(probe)
+        self._sent[az] += 1
+        self._good[az] += probe.good
         if self._board is not None:
             self._board.take(probe)
 
     async def _attempt_in_time(self, client: SimClient, operation: PlannedOperation) -> RecordedOutcome:
         if self._overdue_s >= 2 * self._spec.timeout:
             return await self._attempt(client, operation)
-        # Not cancelled: the client closes its connection only when its own timeout runs out.
-        done, _ = await asyncio.wait([self._spawn(self._attempt(client, operation))], timeout=self._overdue_s)
-        return done.pop().result() if done else RecordedOutcome("unknown", 0, OVERDUE, None)
+        # Shielded: the client closes its connection only when its own timeout runs out.
+        attempt: Awaitable[RecordedOutcome] = asyncio.shield(self._spawn(self._attempt(client, operation)))
+        try:
+            async with asyncio.timeout(self._overdue_s):
+                return await attempt
+        except TimeoutError:
+            return RecordedOutcome("unknown", 0, OVERDUE, None)
 
     async def _attempt(self, client: SimClient, operation: PlannedOperation) -> RecordedOutcome:
         try:

@@ -12,11 +12,14 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from chaos.commands.watching.budgets import print_budgets
+from chaos.commands.watching.rules import LocatedRules
 from chaos.errors import ExitCode, InputError
 
 if TYPE_CHECKING:
     from canaries.rules.trial import CaseOutcome
+    from chaos.commands.watching.canaries import WatchRequest
 
+NO_TESTS = "ok     every rule can fire; the file has no tests"
 app = typer.Typer(
     add_completion=False, no_args_is_help=False, help="Try alarm rules, take them to Prometheus, see error budgets."
 )
@@ -35,21 +38,32 @@ def play_tests(
     file: Annotated[
         str, typer.Argument(metavar="FILE", help="Rules with 'tests' beside them, or a test file of promtool.")
     ],
+    watch_file: Annotated[
+        str | None, typer.Option("--watch", metavar="FILE", help="Refuse rules that can never fire with this watch.")
+    ] = None,
+    interval: Annotated[str | None, typer.Option(help="The same for canaries with this --interval.")] = None,
+    window: Annotated[str | None, typer.Option(help="The same for canaries with this --window.")] = None,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
 ) -> None:
     """Play tests of alarm rules; the exit code is 1 if an alarm was not on just when it is to be."""
-    outcomes, by_moments = played(file)
+    from chaos.commands.watching.canaries import wanted_by
+
+    asked = {name: value for name, value in (("interval", interval), ("window", window)) if value is not None}
+    outcomes, by_moments = played(file, wanted_by(watch_file, (), None, asked) if watch_file or asked else None)
     if as_json:
         told = [{**asdict(outcome), "ok": not outcome.differences} for outcome in outcomes]
         print(json.dumps({"schema": 1, "tests": told}))
     else:
-        print("\n".join(line for outcome in outcomes for line in lines(outcome, by_moments)))
+        print("\n".join(line for outcome in outcomes for line in lines(outcome, by_moments)) or NO_TESTS)
     failed = any(outcome.differences for outcome in outcomes)
     raise typer.Exit(int(ExitCode.FAILED if failed else ExitCode.PASSED))
 
 
-def played(file: str) -> tuple[list[CaseOutcome], bool]:
-    """The outcomes of a file's tests, and whether they ask about single moments, as promtool's do."""
+def played(file: str, watch: WatchRequest | None = None) -> tuple[list[CaseOutcome], bool]:
+    """The outcomes of a file's tests, and whether they ask about single moments, as promtool's do.
+
+    Rules that can never fire with the canaries of ``watch`` are refused.
+    """
     from canaries.promtool import file as promtool_file
     from canaries.promtool import trial as promtool_trial
     from canaries.rules.file import parse
@@ -59,9 +73,13 @@ def played(file: str) -> tuple[list[CaseOutcome], bool]:
     path = Path(source.STANDARD_INPUT if file == "-" else file)
     text, name = source.read_text(path), source.name_of(path)
     if promtool_file.is_promtools(text, name):
+        if watch is not None:
+            raise InputError("--watch, --interval and --window need a rules file, not a test file of promtool")
         return promtool_trial.tried(*promtool_file.parse(text, name), Path(file).parent), True
     rules, document = parse(text, name, os.environ)
-    if not rules.tests:
+    if watch is not None:
+        LocatedRules(rules, document).refuse_never_firing(watch)
+    if not rules.tests and (watch is None or not rules.rules):
         raise InputError(f"{name}: has no tests", hint="'blackstart schema rules --example' prints some.")
     return tried(rules, document), False
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from canaries.alarms import ZONE
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 LONG_S = 60.0
 """Windows that are longer are shown as they fill: nobody wants to look at what was five minutes ago."""
+READS_ONLY = "reads only"
 
 
 def shown(share: float | None) -> str:
@@ -35,9 +36,12 @@ def coloured(share: float | None) -> str:
     return f"[{style}]{shown(share)}[/{style}]"
 
 
-def line(window: Window, board: AlarmBoard) -> str:
-    """One window in one line."""
-    parts = [f"{board.each} {name} {_of_zone(window, name)}" for name in board.zones]
+def line(window: Window, board: AlarmBoard, read_only: Collection[str] = ()) -> str:
+    """One window in one line. At the endpoints in ``read_only``, the canaries are not allowed to write."""
+    parts = [
+        f"{board.each} {name} {READS_ONLY + ': ' if name in read_only else ''}{_of_zone(window, name)}"
+        for name in board.zones
+    ]
     if board.each == ZONE:
         parts.insert(0, f"region {shown(window.overall())}")
     refused = sum(count for (_, _, result), count in window.results.items() if result in REFUSALS)

@@ -12,8 +12,10 @@ from chaos.errors import InputError
 if TYPE_CHECKING:
     from canaries.alarms import Rule
     from canaries.rules.file import RulesFile
+    from chaos.commands.watching.canaries import WatchRequest
     from cluster.documents.tree import Document
 
+USUAL_ZONES = ("a", "b", "c")
 RulesOption = Annotated[
     str | None,
     typer.Option("--rules", metavar="FILE", help="When alarms fire, in place of ours; see 'blackstart schema rules'."),
@@ -31,6 +33,25 @@ class LocatedRules(NamedTuple):
         from canaries.rules.applied import applied
 
         return applied(self.file, self.document, zones, window_s)
+
+    def refuse_never_firing(self, watch: WatchRequest) -> None:
+        """Raise an error for users that names each rule which can never fire with these canaries."""
+        from canaries.rules.feasibility import ProbeSchedule, never_firing
+        from cluster.documents.problems import DocumentError
+
+        zones = [endpoint.az for endpoint in watch.endpoints] or self._zones_of_cluster()
+        rules = self.rules(zones, watch.spec.window)
+        schedule = ProbeSchedule(dict.fromkeys(zones, watch.probing.operations), watch.spec.interval, watch.spec.window)
+        dead = never_firing(rules, schedule)
+        places = {rule.alert: self.document.where(("rules", at)) for at, rule in enumerate(self.file.rules)}
+        if problems := [f"{places[rule.alert]}: {dead[rule.name]}" for rule in rules if rule.name in dead]:
+            raise DocumentError(self.document.name, problems)
+
+    def _zones_of_cluster(self) -> list[str]:
+        """No cluster is asked: it is taken to have every zone that the file names, and at least three."""
+        named = {place.partition("/")[0] for case in self.file.tests for place in case.availability}
+        named.update(*(rule.az for rule in self.file.rules), *(objective.az for objective in self.file.objectives))
+        return [*dict.fromkeys([*sorted(named), *USUAL_ZONES])][: max(len(named), len(USUAL_ZONES))]
 
 
 def rules_of(name: str | None, threshold: float | None) -> LocatedRules | None:

@@ -5,16 +5,18 @@ from __future__ import annotations
 import json
 import time
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from canaries.alarms import REGIONAL, RefusalRule
 from canaries.config import GAME_DAY, Probing
-from canaries.trouble import Trouble
+from canaries.trouble import Trouble, denial_of
 from chaos.commands.watching.availability import (
     LONG_S,
+    READS_ONLY,
     budget_line,
     line,
     phases_table,
@@ -62,6 +64,7 @@ class CanaryWatch:
     ) -> None:
         from canaries.alarm_board import AlarmBoard
         from canaries.metrics.meter import Meter
+        from canaries.watchdog import Watchdog
         from chaos.commands.show import console
 
         self.fleet = fleet
@@ -72,8 +75,19 @@ class CanaryWatch:
         self.operations = probing.operations
         self.budgets: list[ErrorBudget] = []
         self._budgets_at = 0.0
+        zones = [endpoint.az for endpoint in fleet.endpoints]
+        self.read_only = [endpoint.az for endpoint in fleet.endpoints if endpoint.is_read_only(self.operations)]
+        self.watchdog = Watchdog(
+            fleet.zones,
+            zones,
+            each=canary_run.watched.each,
+            interval_s=fleet.interval_s,
+            window_s=window_s,
+            grace_s=fleet.grace_s,
+            sources=overview.sources if overview else (),
+        )
         self.board = AlarmBoard(
-            [endpoint.az for endpoint in fleet.endpoints],
+            zones,
             boot_s(),
             window_s=window_s,
             grace_s=fleet.grace_s,
@@ -81,6 +95,8 @@ class CanaryWatch:
             each=canary_run.watched.each,
             rules=rules,
             excusing=probing.excusing,
+            early=True,
+            watchdog=self.watchdog,
             judged=self._keep,
         )
         # Alarms go on where earlier canaries in this directory stopped; windows long past argue for nothing.
@@ -91,15 +107,29 @@ class CanaryWatch:
         for name in sorted(canary_run.firing - {alarm.rule.name for alarm in self.board.alarms}):
             canary_run.emit("alarm", name=name, state="cleared", why="its rule has gone")
             self.console.print(f"{clock()} alarm {name} cleared: its rule has gone", style="green", highlight=False)
-        canary_run.emit("canaries", state="begin", **self.board.described())
+        self.warnings = self._begin(rules)
         self.changes: deque[AlarmChange] = deque(maxlen=CHANGES_MAX)
         self.probes = 0
         self.good = 0
         self.trouble = Trouble()
         self._silent: dict[str, str] = {}
-        self._alone = probing.excusing and len(self.board.zones) == 1 and not rules
+        self._alone = len(self.board.zones) == 1 and not rules
         self.meter = Meter(fleet.zones, self.board.zones, probing.operations)
         self._shown: Window | None = None
+
+    def _begin(self, rules: Sequence[Rule]) -> list[str]:
+        """Record the start, and warn of what these canaries cannot see; returns the warnings."""
+        from canaries.rules.feasibility import ProbeSchedule, never_firing
+
+        endpoints = self.fleet.endpoints
+        sent = {one.az: [op for op in self.operations if op not in one.lacks] for one in endpoints}
+        dead = never_firing(rules, ProbeSchedule(sent, self.fleet.interval_s, self.board.windows.length_s))
+        warnings = [*(denial_of(one, self.operations) for one in endpoints if one.denied), *dead.values()]
+        limits = {"warnings": warnings, "never_firing": list(dead), "read_only": self.read_only}
+        self.canary_run.emit("canaries", state="begin", **self.board.described(), **limits)
+        for text in warnings:
+            self.console.print(f"warning: {text}", style="yellow", highlight=False, markup=False, soft_wrap=True)
+        return warnings
 
     def until(self, end_s: float | None, use: Use | None) -> None:
         """Show what comes until the boot-clock second, or Ctrl-C. Raises ``CanaryFailed`` when a canary ends, and when
@@ -136,12 +166,18 @@ class CanaryWatch:
                     raise CanaryFailed(died)
         except KeyboardInterrupt:
             pass
+        except Exception as error:
+            if use is None or not use.told():
+                with suppress(OSError):  # a full disk must not hide the first error
+                    self._announce(self.watchdog.ended(boot_s(), f"the canaries have stopped: {error}"))
+            raise
         finally:
             if live is not None:
                 live.stop()
 
     def look(self) -> None:
         """Take in what was recorded since the last look."""
+        now_s = boot_s()  # first: a pause after reading must not close a window whose probes are still unread
         probes = self.fleet.probes()
         for probe in probes:
             self.probes += 1
@@ -156,20 +192,18 @@ class CanaryWatch:
         self.canary_run.judged()
         self.companion.look(probes)
         self._say_who_is_silent()
-        for change in self.board.tick(boot_s()):
-            self.changes.append(change)
-            self.canary_run.emit("alarm", **self._told(change))
-            style = "bold red" if change.state == "fired" else "green"
-            self.console.print(f"{clock()} alarm {change.name} {change.state}", style=style, highlight=False)
+        self._announce(self.board.tick(now_s))
         alarms = [AlarmSeen(alarm.rule.name, alarm.rule.zone, alarm.firing) for alarm in self.board.alarms]
         if self.board.last is not self._shown and self.board.last is not None:
             self._shown = self.board.last
-            self._say(line(self._shown, self.board))
+            self._say(line(self._shown, self.board, self.read_only))
             for text in refusal_lines(self._shown, self.board.each, self.trouble.refusals):
                 self._say(text)
             self._account()
         for reading in self.overview.look() if self.overview else ():
             self._say(source_line(reading))
+            if reading.requests.total:
+                self.watchdog.read(reading.source)
         self.meter.budgets = self.budgets
         self.meter.show(self.board.last, alarms, self.overview.newest.values() if self.overview else ())
 
@@ -181,6 +215,23 @@ class CanaryWatch:
         for window in self.board.windows.unfinished(boot_s()):
             self._keep(window, whole=False)
         self.budgets = budgets(self.canary_run.run.path)
+
+    def budget_lines(self) -> list[str]:
+        """Where each objective stands."""
+        return [budget_line(budget) + self.caveat(budget.az) for budget in self.budgets]
+
+    def caveat(self, az: str | None = None) -> str:
+        """What to append to a figure of one endpoint, or of all, that says nothing about writes."""
+        affected = [name for name in self.read_only if az in (None, name)]
+        return f" ({READS_ONLY} at {', '.join(affected)})" if affected else ""
+
+    def _announce(self, changes: Iterable[AlarmChange]) -> None:
+        for change in changes:
+            self.changes.append(change)
+            self.canary_run.emit("alarm", **self._told(change))
+            text = f"{clock()} alarm {change.name} {change.state}{': ' if change.why else ''}{change.why}"
+            style = "bold red" if change.state == "fired" else "green"
+            self.console.print(text, style=style, highlight=False, markup=False, soft_wrap=True)
 
     def _told(self, change: AlarmChange) -> dict[str, object]:
         from canaries.alarm_board import alarm_of, own_alarm_of
@@ -215,8 +266,8 @@ class CanaryWatch:
         self.budgets = budgets(self.canary_run.run.path)
         if boot_s() >= self._budgets_at and any(budget.left is not None for budget in self.budgets):
             self._budgets_at = boot_s() + BUDGETS_S
-            for budget in self.budgets:
-                self._say(budget_line(budget))
+            for text in self.budget_lines():
+                self._say(text)
 
     def _say(self, text: str) -> None:
         """A line for a log; a terminal has the picture instead."""
@@ -232,7 +283,7 @@ class CanaryWatch:
         readings = self.overview.newest.values() if self.overview else ()
         window = next(iter(self.board.windows.unfinished(boot_s())), self.board.last)
         refusals = refusal_lines(window, self.board.each, self.trouble.refusals)
-        lines = [*self._silent.values(), *refusals, *map(source_line, readings), *map(budget_line, self.budgets)]
+        lines = [*self.warnings, *self._silent.values(), *refusals, *map(source_line, readings), *self.budget_lines()]
         phases = [phases_table(self.overview.phases.medians())] if self.overview else []
         return Group(picture(self.board, self.operations, boot_s()), *map(Text, lines), *phases)
 
@@ -249,14 +300,18 @@ def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overvie
     if as_json:
         changes = [{"name": c.name, "state": c.state, "az": c.zone} for c in watch.changes]
         result = {"schema": 1, "run": str(run), "probes": watch.probes, "good": watch.good, "availability": share}
-        more = {"phases_ms": overview.phases.medians(), "budgets": [asdict(budget) for budget in watch.budgets]}
+        more: dict[str, object] = {
+            "phases_ms": overview.phases.medians(),
+            "budgets": [asdict(budget) for budget in watch.budgets],
+        }
+        more |= {"warnings": watch.warnings, "read_only": watch.read_only}
         print(json.dumps({**result, "alarms": changes, "refused": watch.trouble.refused, "cpu_s": cpu, **more}))
         return
     watch.console.print(phases_table(overview.phases.medians()))
-    for budget in watch.budgets:
-        watch.console.print(budget_line(budget), highlight=False, markup=False, soft_wrap=True)
+    for text in watch.budget_lines():
+        watch.console.print(text, highlight=False, markup=False, soft_wrap=True)
     said = f"{shown(share)} good"
     if refused := watch.trouble.refused:
         errors = ", ".join(sorted(set(watch.trouble.refusals.values())))
         said = f"{refused} refused or throttled ({errors}), availability {shown(share)}"
-    print(f"{watch.probes} probes, {said}; every one is recorded in {run}")
+    print(f"{watch.probes} probes, {said}{watch.caveat()}; every one is recorded in {run}")

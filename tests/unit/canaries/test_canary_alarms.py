@@ -192,7 +192,7 @@ def test_the_alarm_of_the_wrong_zone_is_caught() -> None:
 
 def test_quiet_proves_nothing_where_nobody_watched() -> None:
     found = graded([])
-    assert set(found.values()) == {"unknown", "skipped"}
+    assert set(found.values()) == {"unknown"}
     assert found["alarm cfa-zone-a stays quiet"] == "unknown"
     elsewhere = [probe for probe in outage() if probe.endpoint_az != "a"]
     assert graded(elsewhere)["alarm cfa-zone-a stays quiet"] == "unknown"

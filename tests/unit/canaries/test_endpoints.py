@@ -262,6 +262,28 @@ def test_operations_that_an_endpoint_lacks_are_left_out(endpoint: OddEndpoint, t
     watching.end()
 
 
+def test_operations_that_are_denied_are_not_called_missing(endpoint: OddEndpoint, tmp_path: Path) -> None:
+    endpoint.tables[TABLE] = {"KeySchema": KEYS}
+    for operation in ("PutItem", "UpdateItem", "DeleteItem"):
+        endpoint.answers[operation] = lambda body: error("AccessDeniedException")
+    watching = Watching(endpoint.url, tmp_path)
+    (tried,) = watching.companion.prepare(TABLE)
+    assert tried.lacks == tried.denied == ("put", "update", "delete")
+    assert watching.said == []
+    watching.end()
+
+
+@pytest.mark.parametrize(
+    "denied", [["CreateTable"], ["DescribeTable", "PutItem", "GetItem", "UpdateItem", "DeleteItem"]]
+)
+def test_credentials_that_allow_no_probe_are_named(endpoint: OddEndpoint, tmp_path: Path, denied: list[str]) -> None:
+    endpoint.answers = dict.fromkeys(denied, lambda body: error("AccessDeniedException"))
+    watching = Watching(endpoint.url, tmp_path)
+    with pytest.raises(InputError, match=r"^not allowed to"):
+        watching.companion.prepare(TABLE)
+    watching.end()
+
+
 def test_an_endpoint_that_refuses_the_credentials_is_no_outage(endpoint: OddEndpoint, tmp_path: Path) -> None:
     endpoint.answers["DescribeTable"] = lambda body: error("UnrecognizedClientException")
     watching = Watching(endpoint.url, tmp_path)

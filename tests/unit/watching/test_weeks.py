@@ -24,6 +24,7 @@ from canaries.overview import Overview
 from canaries.series import Series
 from canaries.sources.counts import Requests
 from canaries.sources.store import FILE, read_breakdown, read_newest
+from canaries.watchdog import SILENT
 from chaos.commands.watching.watch import CanaryWatch
 from chaos.engine.canary_run import CanaryRun
 from loadgen.fleet import Credentials
@@ -49,7 +50,9 @@ class Rig:
         self.files = self.run.run.canaries
         self.series = Series(self.files / "series.sqlite", lambda: self.now)
         self.overview = Overview(self.files, ENDPOINTS, "t")
-        fleet: Any = SimpleNamespace(zones=("here",), endpoints=ENDPOINTS, grace_s=0.0, probes=lambda: self.probes)
+        fleet: Any = SimpleNamespace(
+            zones=("here",), endpoints=ENDPOINTS, interval_s=1.0, grace_s=0.0, probes=lambda: self.probes
+        )
         nobody: Any = SimpleNamespace(look=lambda probes: None)
         self.watch = CanaryWatch(
             fleet, nobody, self.run, self.series, 300.0, 0.9, (), Probing(excusing=True), self.overview
@@ -81,7 +84,7 @@ def rig(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Rig]:
 
 def silence_after_an_outage(rig: Rig) -> None:
     rig.play(503, 503, None, None, None)
-    assert rig.watch.board.firing() == ALARMS, "no data ended an alarm"
+    assert rig.watch.board.firing() == [*ALARMS, SILENT], "no data ended an alarm"
     assert read_newest(rig.files / FILE)[0].requests.availability is None, "no data is shown as available"
     assert {budget.availability for budget in rig.watch.budgets} == {0.0}, "no data filled a budget"
 

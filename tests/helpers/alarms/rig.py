@@ -1,0 +1,101 @@
+"""``blackstart canaries`` without its canary process, on a clock of the test's."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+from unittest.mock import patch
+
+from canaries.alarms import Rule
+from canaries.config import Endpoint, Probing
+from canaries.dashboard import view
+from canaries.dashboard.state import PageState
+from canaries.notify.episodes import Episodes, Notice
+from canaries.overview import Overview
+from canaries.series import Series
+from chaos.commands.watching.watch import CanaryWatch
+from chaos.engine.canary_run import CanaryRun
+from reports.rundir import Plan, Probe, read_events
+
+ONE = (Endpoint("a", "u"),)
+WATCH = Probing(excusing=True)
+Answer = Callable[[str], int | None]
+"""By endpoint: the HTTP status of its probe, 0 for no answer, None for no probe."""
+
+
+class CanaryRig:
+    """One probe a second at each endpoint."""
+
+    def __init__(self, run: CanaryRun, endpoints: Sequence[Endpoint]) -> None:
+        self.run, self.now = run, 1000.0
+        self.watch: CanaryWatch
+        self._pending: list[Probe] = []
+        self._sent: list[Probe] = []
+        self.fleet: Any = SimpleNamespace(
+            zones=("here",), endpoints=endpoints, interval_s=1.0, grace_s=3.5, probes=self._take, died=lambda: None
+        )
+
+    def _take(self) -> list[Probe]:
+        taken, self._pending = self._pending, []
+        self._sent += taken
+        return taken
+
+    def play(self, seconds: int, answer: int | Answer | None, late_s: float = 0.0) -> None:
+        """Let time pass; probes are read ``late_s`` after they were sent."""
+        for _ in range(seconds):
+            for one in self.fleet.endpoints:
+                if (status := answer(one.az) if callable(answer) else answer) is not None:
+                    probe = Probe(
+                        boot=self.now - late_s, az="here", endpoint="u", endpoint_az=one.az, op="get", key="k", ms=1.0,
+                        outcome="ok" if status == 200 else "fail", status=status,
+                    )  # fmt: skip
+                    self._pending.append(probe)
+            self.now += 1
+            self.watch.look()
+
+    def notices(self) -> list[Notice]:
+        """What receivers are told."""
+        return [*filter(None, map(Episodes("it", 0.0).hear, read_events(self.run.run.events)[0]))]
+
+    def pages(self) -> list[tuple[str, str]]:
+        """The same as alarm and state."""
+        return [(notice.alarm, notice.state) for notice in self.notices()]
+
+    def page(self) -> dict[str, Any]:
+        """What the live page shows."""
+        state = PageState("canaries")
+        for event in read_events(self.run.run.events)[0]:
+            state.take_event(event)
+        for probe in self._sent:
+            state.take_probe(probe, 1000.0)
+        return view.page(state, view.FileSigns(self.now - 1000.0, 0.1, True, 0))
+
+
+@contextmanager
+def canary_rig(
+    out: Path,
+    window_s: float = 5.0,
+    rules: Sequence[Rule] = (),
+    endpoints: Sequence[Endpoint] = ONE,
+    probing: Probing = WATCH,
+    overview: Overview | None = None,
+) -> Iterator[CanaryRig]:
+    """A second one with the same ``out`` is a restart."""
+    watched: Any = SimpleNamespace(id="c1", name="endpoints", each="endpoint", plan=Plan(playbook="canaries"))
+    companion: Any = SimpleNamespace(look=lambda probes: None)
+    rig = CanaryRig(CanaryRun(watched, out), endpoints)
+    zero_wall = time.time() - 86400
+    with (
+        patch("chaos.commands.watching.watch.boot_s", lambda: rig.now),
+        patch("chaos.engine.canary_run.wall_of", lambda boot: zero_wall + boot),
+        closing(Series(rig.run.run.canaries / "series.sqlite")) as series,
+    ):
+        try:
+            rig.watch = CanaryWatch(rig.fleet, companion, rig.run, series, window_s, 0.9, rules, probing, overview)
+            yield rig
+        finally:
+            rig.run.close("completed")

@@ -6,13 +6,17 @@ clear, a window without data argues for nothing. The region is every canary thro
 endpoint as the middle one of the canaries sees it, of two the worse one.
 
 Answers that came after their window was judged may or may not have been counted: a window that they could turn over is
-taken for what the alarm makes of it.
+taken for what the alarm makes of it. A probe that was overdue is on record as failed, like any other.
+
+The result is ``unknown`` where the evidence is incomplete: an alarm had no data, the canaries reported their own
+failure, or the recorded windows are not those of the recorded probes.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from reports.checkers.evidence import FINDINGS_MAX
@@ -24,6 +28,8 @@ REGIONAL, ZONAL = "cfa-availability", "cfa-zone-"
 NEEDED, OF = 2, 3
 READ_S = 1.0
 """How long a record may wait to be read by whoever raises the alarms."""
+STUCK_S = 15.0
+"""Windows of so long in total may be left unjudged at the end, on a busy machine."""
 
 
 class RecordedRule(NamedTuple):
@@ -48,9 +54,13 @@ def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float)
     """Hold the alarms in the timeline against the probes."""
     begin = next((e for e in events if e.get("event") == "canaries" and e.get("state") == "begin"), None)
     if begin is None:
+        if any(e.get("event") in ("alarm", "window") for e in events):
+            return CheckResult(name=NAME, result="unknown", why="the settings of the alarms are not on record")
         return CheckResult(name=NAME, result="skipped", why="this run had no alarms")
     if any(e.get("alarms") for e in events if e.get("event") == "canaries"):
         return CheckResult(name=NAME, result="skipped", why="the alarms followed rules of the user's own")
+    if "outage_s" in begin:
+        return CheckResult(name=NAME, result="skipped", why="the alarms could also fire between two windows")
     if not probes:
         return CheckResult(name=NAME, result="unknown", why="there is no probe on record to judge the alarms by")
     rule = RecordedRule(
@@ -64,15 +74,20 @@ def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float)
     last = float(end["boot"]) if end else max((e["boot"] for e in events if e.get("event") == "window"), default=0.0)
     # The last window that was over, with its grace, and looked at before the alarms ended.
     windows = max(0, math.floor((last - READ_S - rule.grace_s - rule.begin_boot) / rule.window_s))
-    told = _told(events, rule)
+    watchdogs = begin.get("watchdog_alarms", ())
+    changes = [e for e in events if e.get("event") == "alarm" and e.get("name") not in watchdogs]
+    told = _told(changes, rule)
     findings: list[Finding] = []
-    for name in (REGIONAL, *(ZONAL + zone for zone in rule.zones)):
+    for name in _names(rule):
         own = [change for change in told if change.name == name]
         findings += _judge(name, rule, probes, own, windows, start_boot_s)
+    findings += _impossible(changes, rule, game_day=any(e.get("event") == "window" for e in events))
     if findings:
         result, why = "failed", f"{counted(len(findings), 'alarm')} said what the probes do not, or did not"
     elif not windows:
         result, why = "unknown", "no window was over before the canaries ended: play longer, or shorten canaries.window"
+    elif gap := next(_gaps(probes, events, begin, rule, windows), ""):
+        result, why = "unknown", gap
     else:
         fired = sum(change.state == "fired" for change in told)
         said = "none fired" if not fired else f"{fired} fired" + f", {len(told) - fired} cleared"
@@ -90,14 +105,67 @@ def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float)
     )
 
 
+def _names(rule: RecordedRule) -> list[str]:
+    return [REGIONAL, *(ZONAL + zone for zone in rule.zones)]
+
+
 def _told(events: Iterable[Event], rule: RecordedRule) -> list[DueChange]:
     changes = []
     for event in events:
-        if event.get("event") == "alarm":
-            moment = float(event.get("window_end_boot", event["boot"] - rule.grace_s))
-            window = round((moment - rule.begin_boot) / rule.window_s) - 1
-            changes.append(DueChange(str(event["name"]), str(event["state"]), window))
+        moment = float(event.get("window_end_boot", event["boot"] - rule.grace_s))
+        changes.append(DueChange(str(event["name"]), str(event["state"]), _number(moment, rule)))
     return changes
+
+
+def _number(end_boot: float, rule: RecordedRule) -> int:
+    return round((end_boot - rule.begin_boot) / rule.window_s) - 1
+
+
+def _impossible(changes: Sequence[Event], rule: RecordedRule, *, game_day: bool) -> Iterator[Finding]:
+    """Alarm records that cannot be right, whatever the probes say. Outside game days there are further alarms."""
+    last: dict[str, DueChange] = {}
+    for event, change in zip(changes, _told(changes, rule), strict=True):
+        before = last.get(change.name, DueChange(change.name, "cleared", -1))
+        last[change.name] = change
+        if change.name not in _names(rule):
+            wrong = "is no alarm of this run" if game_day else ""
+        elif {before.state, change.state} != {"fired", "cleared"} or change.window <= before.window:
+            wrong = f"is recorded as {change.state} twice, or out of order"
+        elif event["boot"] < float(event.get("window_end_boot", 0.0)) - READ_S:
+            wrong = f"{change.state} before its window ended"
+        elif event.get("threshold", rule.threshold) != rule.threshold:
+            wrong = f"used the threshold {event['threshold']}, not {rule.threshold}"
+        else:
+            wrong = ""
+        if wrong:
+            yield {"what": f"{change.name} {wrong} (at {event['t']:.1f} s)", "alarm": change.name}
+
+
+def _gaps(
+    probes: Sequence[Probe], events: Sequence[Event], begin: Event, rule: RecordedRule, windows: int
+) -> Iterator[str]:
+    """Reasons why the evidence proves less than it seems to."""
+    for event in events:
+        if event.get("event") == "alarm" and event.get("name") in begin.get("watchdog_alarms", ()):
+            yield f"{event['name']} {event.get('state')} at {event['t']:.1f} s: {event.get('why')}"
+    if len({(probe.az, probe.key, probe.op, probe.boot) for probe in probes}) < len(probes):
+        yield "a probe is on record twice"
+    recorded = [event for event in events if event.get("event") == "window"]
+    if [_number(float(event["end_boot"]), rule) for event in recorded] != list(range(len(recorded))):
+        yield "a recorded window is missing, repeated or out of order"
+    elif recorded and (windows - len(recorded)) * rule.window_s > STUCK_S:
+        yield f"only {len(recorded)} of {windows} windows were judged"
+    shares = {name: _shares(name, rule, probes, max(windows, len(recorded)), late=True) for name in _names(rule)}
+    sent = Counter(math.floor((probe.boot - rule.begin_boot) / rule.window_s) for probe in probes)
+    for number, event in enumerate(recorded):
+        said = {REGIONAL: event["region"], **{ZONAL + zone: share for zone, share in event["zones"].items()}}
+        found = {name: None if (share := own[number]) is None else round(share, 4) for name, own in shares.items()}
+        # A window that was judged with fewer probes did not have the late ones.
+        if event["sent"] > sent[number] or (event["sent"] == sent[number] and said != found):
+            yield f"the window that was judged at {event['t']:.1f} s does not match the probes on record"
+    for name, own in shares.items():
+        if all(share is None for share in own[:windows]):
+            yield f"{name} had no probe in any window"
 
 
 def _judge(

@@ -8,19 +8,23 @@ Four things it cannot know give it away:
   whose failures it does not record;
 - *the load*: where all that the load sent through an endpoint failed, seconds before and seconds after a canary's turn
   there, the canary cannot have had good answers only.
+
+The result is ``unknown`` where a record is incomplete or was changed: it has a long gap, differs from the totals that
+its canary reported, or has rounds that no canary makes.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterable, Sequence
-from itertools import pairwise
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import cycle, pairwise
+from typing import NamedTuple, get_args
 
 from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.metrics import is_good, load_operations
 from reports.phrases import counted
 from reports.rundir import CheckResult, Event, Finding, Plan, Probe
+from reports.rundir.probes import ProbeOp
 
 NAME = "canaries"
 MARGIN_S = 0.3
@@ -32,6 +36,8 @@ BESIDE_S = 2.5
 APART_S = 1.0
 """On each side, :data:`LOAD_MIN` of them at least so long before it, or after it."""
 LOAD_MIN, PROBES_MIN = 5, 4
+STALL_S = 15.0
+"""For so long, beyond one window and its grace, a starved canary may record nothing."""
 ROUTER, POWER_OFF = "router", "power-off"
 
 
@@ -64,6 +70,10 @@ def check(
         result, why = "failed", f"{counted(len(findings), 'finding')}: canaries do not tell what they met"
     elif silent:
         result, why = "unknown", f"the canary of zone {', '.join(silent)} recorded nothing"
+    elif not probes:
+        result, why = "unknown", "there is no probe on record"
+    elif damage := next(damaged(probes, events), ""):
+        result, why = "unknown", damage
     else:
         result = "ok"
         why = f"{counted(len(probes), 'probe')} of {counted(len(zones), 'canary', 'canaries')} agree with " + (
@@ -79,6 +89,36 @@ def check(
         found=len(findings),
         why=why,
     )
+
+
+def damaged(probes: Sequence[Probe], events: Sequence[Event]) -> Iterator[str]:
+    """Signs that the record of a canary is not all that it met, or not only that."""
+    said = {event.get("state"): event for event in events if event.get("event") == "canaries"}
+    game_day = any(event.get("event") == "window" for event in events)
+    for az in sorted({probe.az for probe in probes}):
+        own = sorted((probe for probe in probes if probe.az == az), key=lambda probe: probe.boot)
+        record, good = f"the record of the canary of zone {az}", sum(probe.good for probe in own)
+        if len({(probe.key, probe.op, probe.boot) for probe in own}) < len(own):
+            yield f"{record} has a probe twice"
+        for totals in (event for event in events if event.get("event") == "canary" and event.get("az") == az):
+            if (totals["sent"], totals["good"]) != (len(own), good):
+                yield f"{record} has {good} good probes of {len(own)}; it reported {totals['good']} of {totals['sent']}"
+        if game_day and (key := _irregular_key(own)):
+            yield f"{record} lacks a probe of the key {key}, or has them out of order"
+        if "begin" in said and "end" in said:
+            begin, end = said["begin"], said["end"]["boot"]
+            times = [begin["boot"], *(probe.boot for probe in own if begin["boot"] < probe.boot < end), end]
+            gap_s = max(later - earlier for earlier, later in pairwise(times))
+            if gap_s > begin["window_s"] + begin["grace_s"] + STALL_S:
+                yield f"{record} has no probe for {gap_s:.0f} s"
+
+
+def _irregular_key(probes: Sequence[Probe]) -> str:
+    """A key whose probes are not whole rounds, but for the last. In a game day, all rounds have the same operations."""
+    used = {probe.op for probe in probes}
+    steps = [op for op in get_args(ProbeOp) if op in used]
+    due: dict[str, Iterator[str]] = {}
+    return next((probe.key for probe in probes if next(due.setdefault(probe.key, cycle(steps))) != probe.op), "")
 
 
 def dark_times(events: Iterable[Event], plan: Plan) -> list[DarkSpan]:

@@ -1,0 +1,146 @@
+"""What alarm rules, second sources, error budgets and alarm expectations say without data."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from contextlib import closing
+from functools import partial
+from pathlib import Path
+from threading import Event as Signal
+from typing import Any, get_args
+from unittest.mock import patch
+
+from canaries.alarms import BurnRate, Composite, RefusalRule, Rule
+from canaries.availability import Window
+from canaries.overview import Overview
+from canaries.rules.budget import SERIES, budgets
+from canaries.rules.objective import Objective
+from canaries.series import Series
+from canaries.sources.counts import Counts, UnreadableSource
+from canaries.sources.histories import Histories
+from canaries.sources.prometheus import Prometheus
+from canaries.watch.file import SecondSource
+from chaos.playbook.model import AlarmPromise, Expect
+from reports.canaries import alarm_records, grade
+from reports.rundir import FaultRecord
+from tests.helpers.alarms.evidence import FAULT_S, HEAL_S, canary_evidence
+from tests.helpers.alarms.rig import ONE, CanaryRig, canary_rig
+
+LOW = Rule("low", None, 0.9, missing="good")
+RULES: dict[type[Rule], list[Rule]] = {
+    Rule: [LOW],
+    BurnRate: [BurnRate("burn", None, 0.9, windows=1, of=1, long_s=20.0, short_s=10.0)],
+    Composite: [LOW, Composite("any", None, 0.0, windows=1, of=1, members=("low",))],
+    RefusalRule: [RefusalRule("refused", "a", 0.9)],
+}
+SOURCES: dict[str, tuple[type, str]] = {"prometheus": (Prometheus, "http://127.0.0.1:1"), "histories": (Histories, ".")}
+EXPECTED: dict[str, Callable[[str], dict[str, Any]]] = {
+    "within": lambda name: {"alarms": [{"name": name, "within": 30.0}]},
+    "clears_within": lambda name: {"alarms": [{"name": name, "clears_within": 30.0}]},
+    "quiet": lambda name: {"quiet": [name]},
+}
+METHODS = ("RatioTimeslices", "Timeslices", "Occurrences")
+
+
+def registered() -> set[str]:
+    """Kinds of rules and of sources, budgeting methods, and the fields of a playbook that expect alarms."""
+    rules = [kind for kind in (Rule, *Rule.__subclasses__()) if kind.__module__.startswith("canaries.")]
+    sources = SecondSource.model_fields.keys() - {"name", "query", "authorization_file"}
+    expected = AlarmPromise.model_fields.keys() - {"name"}
+    expected |= {name for name, field in Expect.model_fields.items() if "cfa-" in repr(field.annotation)}
+    return {
+        *(f"alarm rule {kind.__name__}" for kind in rules),
+        *(f"source {name}" for name in sources),
+        *(f"error budget {name}" for name in get_args(Objective.model_fields["budgeting_method"].annotation)),
+        *(f"alarm expectation {name}" for name in expected),
+    }
+
+
+def _word(rig: CanaryRig) -> str:
+    return "alarm" if any(state == "fired" for _, state in rig.pages()) else "quiet"
+
+
+def _rule(kind: type[Rule], situation: str, directory: Path) -> str:
+    with canary_rig(directory, rules=RULES[kind]) as rig:
+        if situation == "crash":
+            with patch.object(type(rig.watch.board.alarms[len(RULES[kind]) - 1]), "_see", side_effect=ValueError):
+                rig.play(10, 200)
+        elif situation == "late":
+            rig.play(20, 200, late_s=10.0)
+        elif situation == "unanswered":
+            rig.play(20, 0)
+        else:
+            rig.play(10 if situation == "truncated" else 0, 200)
+            rig.play(20, None)
+        return _word(rig)
+
+
+def _source(name: str, situation: str, directory: Path) -> str:
+    kind, place = SOURCES[name]
+    over = Signal()
+
+    def count(*_: object) -> Counts:
+        if situation in ("truncated", "crash"):
+            raise UnreadableSource("is cut short") if situation == "truncated" else ValueError()
+        if situation == "unanswered":
+            over.wait()
+        return Counts()
+
+    source = SecondSource.model_validate({"name": "second", name: place if name == "prometheus" else str(directory)})
+    with (
+        patch.object(kind, "count", count),
+        closing(Overview(directory, ONE, "t", [source])) as overview,
+        canary_rig(directory, overview=overview) as rig,
+    ):
+        rig.play(35, 200)
+        over.set()
+        return _word(rig)
+
+
+def _budget(method: str, situation: str, directory: Path) -> str:
+    """``late``: the newest window is hours old, so there is no burn rate, which ``alarms budgets --check`` refuses."""
+    slices = {"timeSliceTarget": 0.9} if method == "Timeslices" else {}
+    objective = Objective.model_validate({"name": "o", "target": 0.99, "budgetingMethod": method, **slices})
+    window = Window(0.0, 300.0)
+    if situation != "empty":
+        window.put(("here", "a", "get"), 10, 10)
+    with closing(Series(directory / SERIES)) as series:
+        series.add(window, time.time() - (7200 if situation == "late" else 0))
+    if situation == "truncated":
+        (directory / SERIES).write_bytes((directory / SERIES).read_bytes()[:200])
+    found = budgets(directory, objectives=[objective])
+    return "ok" if any(budget.left is not None and budget.burn_rate is not None for budget in found) else "unknown"
+
+
+def _expectation(field: str, situation: str, directory: Path) -> str:
+    """Of zone a, whose alarm stays off; in ``unanswered``, of an alarm that does not exist."""
+    silent = {"empty": lambda second: True, "late": lambda second: second < 30, "truncated": lambda second: second > 8}
+    probes, events = canary_evidence(silent.get(situation, lambda second: False), 6 if situation == "limit" else 45)
+    if situation == "crash":
+        with patch.object(Rule, "measure", side_effect=ValueError):
+            probes, events = canary_evidence()
+    faults = [FaultRecord(name="f", kind="power-off", injected_s=FAULT_S, healed_s=HEAL_S)]
+    promised = EXPECTED[field]("a" if situation == "unanswered" else "cfa-zone-a")
+    return grade(promised, alarm_records(events), faults, probes, "completed", events)[-1].result
+
+
+def _cases(case: Callable[[Any, str, Path], str], subject: object, situations: str) -> dict[str, Callable[[Path], str]]:
+    return {situation: partial(case, subject, situation) for situation in situations.split()}
+
+
+CASES: dict[str, dict[str, Callable[[Path], str]]] = {
+    **{
+        # A request without an answer is no refusal: the alarms on availability are for that.
+        f"alarm rule {kind.__name__}": _cases(
+            _rule, kind, "empty late truncated crash" + (" unanswered" if kind is not RefusalRule else "")
+        )
+        for kind in RULES
+    },
+    **{f"source {name}": _cases(_source, name, "empty truncated unanswered crash") for name in SOURCES},
+    **{f"error budget {method}": _cases(_budget, method, "empty late truncated") for method in METHODS},
+    **{
+        f"alarm expectation {field}": _cases(_expectation, field, "empty late truncated unanswered limit crash")
+        for field in EXPECTED
+    },
+}

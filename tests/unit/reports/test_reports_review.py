@@ -79,17 +79,20 @@ def test_who_felt_it() -> None:
 def test_each_alarm_gets_its_word() -> None:
     fired = {"early": 1.0, "late": 50.0, "false": 7.0, "on-time": 7.0, "unexpected": 7.0}
     expected, quiet = ["early", "late", "missed", "on-time"], ["false", "rightly-quiet"]
-    alarms = [AlarmRecord(name=name, fired_s=at) for name, at in fired.items()]
+    alarms = [AlarmRecord(name=f"cfa-zone-{name}", fired_s=at) for name, at in fired.items()]
     probes = [
         Probe(boot=1, az="a", endpoint="u", endpoint_az=name, op="get", key="k", outcome="ok", ms=1)
         for name in expected + quiet
     ]
-    promised = {"alarms": [{"name": name, "within": 10} for name in expected], "quiet": [*quiet, "not-known"]}
+    promised = {
+        "alarms": [{"name": f"cfa-zone-{name}", "within": 10} for name in expected],
+        "quiet": [f"cfa-zone-{name}" for name in (*quiet, "not-known")],
+    }
     found = reviewed(
         Verdict(verdict="failed", alarms=alarms, expect=grade(promised, alarms, [FAULT], probes, "completed"))
     )
     assert len(found) == 8
-    assert [one.words for one in found] == [[one.name.replace("-", " ")] for one in found]
+    assert [one.words for one in found] == [[one.name.removeprefix("cfa-zone-").replace("-", " ")] for one in found]
 
 
 def test_an_election_belongs_to_the_fault_that_its_leader_was_under() -> None:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class BrokenDisk(Kind[Options]):
-    """Write ``inject`` and :meth:`switch`."""
+    """Write :meth:`breakage` and :meth:`switch`."""
 
     undone = "let the disks work as before; real nodes are killed and started, to mount them again"
     needs_disk = True
@@ -22,6 +22,12 @@ class BrokenDisk(Kind[Options]):
     occupies = "process"
     errors: ClassVar[tuple[str, ...]]
     """What a write and its sync may end with."""
+    _error: str | None = None
+    """What they did end with, right after the injection."""
+
+    @abstractmethod
+    def breakage(self, victim: Victim) -> Step:
+        """The operation that breaks the disk."""
 
     @abstractmethod
     def switch(self) -> str:
@@ -30,10 +36,18 @@ class BrokenDisk(Kind[Options]):
     def undo(self, victim: Victim) -> list[Step]:
         return [step("kill_family", process=victim.process)]
 
+    def inject(self, victim: Victim) -> None:
+        call, args = self.breakage(victim)
+        self._error = victim.host.call(
+            "break_and_try_disk", process=victim.process, path=victim.data, call=call, args=args
+        )
+
     def verify(self, victim: Victim) -> Effect:
         error = victim.host.call("try_disk", process=victim.process, path=victim.data)
         if error == "ended":
-            return ENDED
+            if self._error is None:
+                return ENDED
+            error = self._error
         return Effect.of(error in self.errors, f"writing and syncing a file ends with {error or 'no error'}")
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:

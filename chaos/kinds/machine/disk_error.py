@@ -44,8 +44,7 @@ class DiskError(BrokenDisk[DiskErrorOptions]):
         device = [step("limit_loop", **self.loop(victim))] if self.options.fails == "syncs" else []
         return [*super().undo(victim), *device]
 
-    def inject(self, victim: Victim) -> None:
+    def breakage(self, victim: Victim) -> Step:
         if self.options.fails == "syncs":
-            victim.host.call("limit_loop", **self.loop(victim) | {"limit": 4096})
-        else:
-            victim.host.call("shut_disk", process=victim.process, path=victim.data)
+            return step("limit_loop", **self.loop(victim) | {"limit": 4096})
+        return step("shut_disk", process=victim.process, path=victim.data)

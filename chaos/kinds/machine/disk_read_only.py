@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaos.kinds.base import NoOptions, Victim
+from chaos.kinds.base import NoOptions, Step, Victim, step
 from chaos.kinds.machine.broken_disk import BrokenDisk
 
 
@@ -16,5 +16,5 @@ class DiskReadOnly(BrokenDisk[NoOptions]):
     def switch(self) -> str:
         return "read_only"
 
-    def inject(self, victim: Victim) -> None:
-        victim.host.call("abort_disk", process=victim.process, path=victim.data)
+    def breakage(self, victim: Victim) -> Step:
+        return step("abort_disk", process=victim.process, path=victim.data)

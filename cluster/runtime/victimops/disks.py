@@ -11,7 +11,7 @@ import struct
 from pathlib import Path
 from typing import Any
 
-from cluster.runtime.hostops import EXT4_IOC_SHUTDOWN, OpFailed, op
+from cluster.runtime.hostops import EXT4_IOC_SHUTDOWN, OPS, OpFailed, op
 from cluster.runtime.victimops.inside import Process, enter, in_thread, libc, pid_of
 
 LOOP_SET_STATUS64, LOOP_GET_STATUS64, LOOP_INFO_BYTES, LO_SIZELIMIT_AT = 0x4C04, 0x4C05, 232, 32
@@ -118,3 +118,15 @@ def try_disk(process: Process, path: str) -> str:
         if error not in ("ENOENT", "ESRCH"):
             return error
     return "ended"
+
+
+@op
+def break_and_try_disk(process: Process, path: str, call: str, args: dict[str, Any]) -> str:
+    """Carry out the operation ``call``, then :func:`write_and_sync` on the victim's mount. That is held open meanwhile,
+    since many programs exit at the first error, and their mounts go with them."""
+    descriptor = os.open(f"/proc/{pid_of(process)}/root{path}", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        OPS[call](**args)
+        return write_and_sync(f"/proc/self/fd/{descriptor}")
+    finally:
+        os.close(descriptor)

@@ -67,12 +67,12 @@ class Probing(msgspec.Struct, frozen=True, kw_only=True):
 GAME_DAY = Probing()
 
 
-class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
+class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True, kw_only=True):
     """``<az>.json``. ``name`` begins the canary's keys and must be unique in the table; times are in seconds.
 
     ``timeout_s`` bounds connecting and answering, each. ``keep_bytes`` is how much of the record is kept, at least half
     of it and at most all; 0 keeps everything. ``offset`` is where the canary begins among the
-    endpoints.
+    endpoints. Defaults are not written, since the image of an older cluster refuses fields that it does not know.
     """
 
     az: str

@@ -140,7 +140,7 @@ def judge(
     expect = expectations.grade(
         plan, expectations.Measurements(checks, faults, recovery, load, events, pressure, ended)
     )
-    expect += canaries.grade(plan.expect, alarms, faults, evidence.probes, ended)
+    expect += canaries.grade(plan.expect, alarms, faults, evidence.probes, ended, events)
     expect += throttling.grade(plan.expect, evidence.load, events, evidence.start_ns, ended)
     if ended != "completed":
         expect = [_cut_short(promise, ended) for promise in expect]
@@ -241,8 +241,8 @@ def decide(
     doubts += [f"{promise.name}: {promise.why}" for promise in expect if promise.result == "unknown"]
     doubts += [f"part of the timeline cannot be read: {problem}" for problem in damage[:1]]
     idle = proved_nothing(plan, faults, load)
-    of_the_system = [check for check in checks if check.name not in OF_THE_PLATFORM]
-    if ended == "completed" and all(result.result == "skipped" for result in (*of_the_system, *expect)):
+    results = {check.result for check in checks if check.name not in OF_THE_PLATFORM} | {one.result for one in expect}
+    if ended == "completed" and results <= {"skipped"}:
         idle.append("nothing about the system was checked: add a probe, a health check or a load with a client")
     # Before all doubts: they are what follows from it.
     trouble = [f"the platform failed: {reason}"] if ended == "error" else []
@@ -266,7 +266,7 @@ def proved_nothing(plan: Plan, faults: Sequence[FaultRecord], load: LoadSummary)
     if arrivals and load.skipped / arrivals > SKIPPED_SHARE_MAX:
         reasons.append(f"{load.skipped} of {arrivals} arrivals were never sent: give the load more users")
     if faults and all(fault.effect == "skipped" for fault in faults):
-        reasons.append("every fault was left out, as beyond the budget")
+        reasons.append("every fault was left out, as beyond the budget or without targets")
     for fault in faults:
         if fault.effect == "planned":
             reasons.append(f"the fault '{fault.name}' was never injected")

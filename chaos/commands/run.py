@@ -124,9 +124,6 @@ def play(
     with audience or nullcontext(), signals(stop), Display(prepared, people) as display:
         game = game_on(prepared, replace(options, ask=None if no_human else display.ask), stop, display, tell)
         verdict = game.play()
-    busy = getattr(game.system, "busy", "")
-    if busy and verdict.verdict != "passed":
-        people.print(f"note: {busy}. Play it again when it is quiet.", soft_wrap=True)
     return game, verdict
 
 

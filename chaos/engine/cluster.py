@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 import secrets
 import shutil
 import time
@@ -50,8 +49,6 @@ if TYPE_CHECKING:
     from reports.rundir import Scrub
 
 WARM_UP_S: Final = 60.0
-BUSY: Final = 1.5
-"""Processes that want to run, for each core, above which a machine counts as busy before anything was started."""
 SHARED: Final = (
     "All zones ran on one machine: they shared its kernel, its power, its clocks, its disk and its processor.",
     "Every node had a network namespace and, where it keeps state, a file system of its own.",
@@ -91,8 +88,6 @@ class ClusterSystem:
         self.reaper: subprocess.Popen[bytes] | None = None
         self._closing = contextlib.ExitStack()
         self._use: Use
-        self.busy = ""
-        """That the machine had other work when the run began; empty where it had not."""
         self._marks = OwnerMarks(self.about.cluster)
         self._network_kept = False
         self._events_from: dict[str, int] = {}
@@ -103,9 +98,6 @@ class ClusterSystem:
     def deploy(self, records: RunRecords) -> None:
         self.records = records
         self.stop.check()
-        self.busy = busy()
-        if self.busy:
-            records.emit("note", text=self.busy)
         cluster = self.cluster = self.runtime.up(
             self.topology,
             cluster_id=self.about.cluster,
@@ -273,14 +265,6 @@ def shared_in(topology: Topology) -> Sequence[str]:
         "Whether the engines shared a machine, power or a switch is not known. Their clocks were not taken to agree.",
         SHARED[-1],
     )
-
-
-def busy() -> str:
-    """A sentence where this machine has more to do than it can; else empty."""
-    load, cores = os.getloadavg()[0], len(os.sched_getaffinity(0))
-    if load < BUSY * cores:
-        return ""
-    return f"this machine was busy when the run began (load {load:.0f} on {cores} cores), which makes everything late"
 
 
 class ClusterInspector:

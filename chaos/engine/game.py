@@ -132,7 +132,7 @@ class GameDay:
         about = self.system.about
         if about.kind == "simulated":
             return contextlib.nullcontext()
-        return host_sampled(self.run.host, self.clock.now, about.cluster, "nowhere")
+        return host_sampled(self.run.host, self.clock.now, about.cluster, about.unmarked)
 
     def _forward(self) -> None:
         """Everything up to the end of the method and its steady state; may be cut short anywhere."""

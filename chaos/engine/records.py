@@ -103,6 +103,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             "neighbours": list(load.neighbours),
             "probes": [[probe.name, probe.mode] for probe in probes],
             "availability_probes": [probe.mode for probe in probes if probe.query == "availability"],
+            "canaries": playbook.canaries.enabled,
             "unworkable": list(prepared.unworkable),
             "before_s": plan.before_s,
             "after_s": plan.after_s,

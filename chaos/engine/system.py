@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
 if TYPE_CHECKING:
     from chaos.engine.backups.restores import ApiAccess
     from chaos.engine.corruption import CorruptionLedger
+    from chaos.engine.host_sampler import Unmarked
     from chaos.engine.probes.asking import Respondent
     from chaos.engine.watch import View
     from chaos.faults.base import Effect, Spec
@@ -244,6 +245,8 @@ class About:
     """What all zones have in common, which a reader must know; sentences."""
     unseen: frozenset[str] = field(default=frozenset())
     """Checks that this system has no evidence for."""
+    unmarked: Unmarked = "nowhere"
+    """Where on this machine it may have processes that cannot be told from other people's."""
 
 
 class RunRecords(NamedTuple):

@@ -119,7 +119,8 @@ def planned(
         *(warning for action in plan.actions for warning in unmet(action, playbook)),
     )
     has_history = subject.client is not None if isinstance(subject, Foreign) else not subject.regions
-    problems = tuple(unworkable(playbook, plan, checks_durability=has_history and playbook.verify.logical == "all"))
+    checks_durability = has_history and playbook.verify.logical == "all"
+    problems = tuple(unworkable(playbook, plan, alarms_of(playbook), checks_durability=checks_durability))
     return Prepared(
         playbook, path, subject, subject_path, chosen, given is None, plan, warnings, variables.used, problems
     )

@@ -5,9 +5,12 @@ A game day with one of these would pass without having been tested, so it ends a
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
-from chaos.planning.plan import RunPlan
+from canaries.alarms import rules_for
+from canaries.plan import STEPS
+from canaries.rules.feasibility import ProbeSchedule, never_firing
+from chaos.planning.plan import RunPlan, patience_of
 from chaos.playbook.model import Expect, Playbook
 from chaos.playbook.probes import outcomes
 from chaos.playbook.units import format_duration
@@ -15,11 +18,14 @@ from loadgen.profiles import profile_named
 from reports.metrics import WITHOUT_RECOVERY
 from reports.rundir.history import CHANGES
 
+OPEN_ENDED = ("human", "deploy", "drain", "grow", "restore")
+"""Actions that may take longer than planned."""
 
-def unworkable(playbook: Playbook, plan: RunPlan, *, checks_durability: bool) -> Iterator[str]:
-    """A sentence for each, which names it and says what to change."""
+
+def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, checks_durability: bool) -> Iterator[str]:
+    """A sentence for each, which names it and says what to change. ``alarms`` are those that the playbook names."""
     yield from _stop_conditions(playbook)
-    yield from _alarms(playbook, plan)
+    yield from _alarms(playbook, plan, alarms)
     faults = [action for action in plan.actions if action.kind != "human"]
     for probe in playbook.steady_state_hypothesis.probes:
         if probe.mode == "during" and not faults:
@@ -48,11 +54,16 @@ def _stop_conditions(playbook: Playbook) -> Iterator[str]:
             yield f"{begin}: its 'for' is not shorter than safety.max-duration ({format_duration(longest)})"
 
 
-def _alarms(playbook: Playbook, plan: RunPlan) -> Iterator[str]:
-    window = playbook.canaries.window
-    needs = f"it needs two bad windows of {format_duration(window)}; shorten canaries.window"
+def _alarms(playbook: Playbook, plan: RunPlan, named: Sequence[str]) -> Iterator[str]:
+    spec, zones = playbook.canaries, sorted({node.az for node in plan.nodes if node.az})
     for promise in playbook.expect.alarms:
-        if promise.within < window:
+        if promise.within < spec.window:
+            needs = f"it needs two bad windows of {format_duration(spec.window)}; shorten canaries.window"
             yield f"the alarm {promise.name} can never fire within {format_duration(promise.within)}: {needs}"
-    if 2 * window > plan.before_s + plan.method_s + plan.after_s:
-        yield from (f"the alarm {name} can never fire in so short a run: {needs}" for name in playbook.expect.quiet)
+    duration_s = plan.before_s + plan.method_s + plan.after_s
+    if any(action.kind in OPEN_ENDED or patience_of(action, playbook) for action in plan.actions):
+        duration_s = playbook.safety.max_duration
+    schedule = ProbeSchedule(dict.fromkeys(zones, STEPS), spec.interval, spec.window, duration_s)
+    yield from never_firing(
+        [rule for rule in rules_for(zones, spec.threshold) if rule.name in named], schedule
+    ).values()

@@ -7,7 +7,6 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
-from chaos.engine.cluster import busy
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.system import About, Parts, Targets
 from chaos.errors import Deviation
@@ -30,6 +29,7 @@ from reports.rundir import CHECKS, CheckResult, Leftovers
 if TYPE_CHECKING:
     import subprocess
 
+    from chaos.engine.host_sampler import Unmarked
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import Canaries, RunRecords
     from chaos.planning.prepare import Prepared
@@ -54,8 +54,9 @@ def recovered(health: TargetHealth) -> CheckResult:
     unchecked, nodes = health.unchecked(), every(len(health.roles), "node is", "nodes are")
     if not unchecked:
         return result(result="ok", why=f"{nodes} healthy at the end{but}")
-    others = ", and the others are healthy" if len(unchecked) < len(health.roles) else ""
-    known = f"nothing more is known of {', '.join(unchecked)} (no health check){others}"
+    if len(unchecked) == len(health.roles):  # Blackstart has started them itself, so that they run proves nothing
+        return result(result="skipped", why=f"{nodes} running at the end{but}, and none has a health check")
+    known = f"nothing more is known of {', '.join(unchecked)} (no health check), and the others are healthy"
     return result(result="ok", why=f"{nodes} running at the end{but}; {known}")
 
 
@@ -71,10 +72,10 @@ class ForeignSystem:
         seen = seen | {"leftovers"} if self.record.engine else seen
         seen = seen | {"alarms"} if prepared.playbook.canaries.enabled else seen
         shared = [ONE_MACHINE, OUTSIDE] if self.record.engine else [OUTSIDE]
-        self.about = About(KIND, self.record.id, shared, frozenset(CHECKS) - seen)
+        unmarked: Unmarked = "containers" if self.record.engine else "anywhere"
+        self.about = About(KIND, self.record.id, shared, frozenset(CHECKS) - seen, unmarked)
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
-        self.busy = busy()
         self.records: RunRecords
         self.cluster: ForeignCluster
         self._health: TargetHealth | None = None

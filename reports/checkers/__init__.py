@@ -31,7 +31,7 @@ from reports.checkers import (
     transactions,
 )
 from reports.checkers.evidence import History
-from reports.rundir import CheckResult, RunDir, read_events, read_probes
+from reports.rundir import CheckResult, RunDir
 
 __all__ = ["CHECKERS", "History", "check_safely", "run_checks"]
 
@@ -52,12 +52,8 @@ CHECKERS: dict[str, Check] = {
     fair_share.NAME: fair_share.check_run,
     dependencies.NAME: dependencies.check,
     deployments.NAME: deployments.check,
-    canaries.NAME: lambda run, history: canaries.check(
-        read_probes(run.canaries)[0], read_events(run.events)[0], run.read_plan(), history, run.start_boot_s
-    ),
-    alarms.NAME: lambda run, history: alarms.check(
-        read_probes(run.canaries)[0], read_events(run.events)[0], run.start_boot_s
-    ),
+    canaries.NAME: canaries.check_run,
+    alarms.NAME: alarms.check_run,
     leftovers.NAME: lambda run, history: leftovers.check(run.read_leftovers()),
 }
 

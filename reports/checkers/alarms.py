@@ -19,9 +19,9 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from reports.checkers.evidence import FINDINGS_MAX
+from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.phrases import counted
-from reports.rundir import CheckResult, Event, Finding, Probe
+from reports.rundir import CheckResult, Event, Finding, Probe, RunDir, read_events, read_probes
 
 NAME = "alarms"
 REGIONAL, ZONAL = "cfa-availability", "cfa-zone-"
@@ -48,6 +48,13 @@ class DueChange(NamedTuple):
     name: str
     state: str
     window: int
+
+
+def check_run(run: RunDir, history: History) -> CheckResult:
+    events = read_events(run.events)[0]
+    if run.read_plan().extra.get("canaries") and not any(event.get("event") == "canaries" for event in events):
+        return CheckResult(name=NAME, result="unknown", why="the run was to have alarms, and they were never started")
+    return check(read_probes(run.canaries)[0], events, run.start_boot_s)
 
 
 def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float) -> CheckResult:

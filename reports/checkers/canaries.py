@@ -23,7 +23,7 @@ from typing import NamedTuple, get_args
 from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.metrics import is_good, load_operations
 from reports.phrases import counted
-from reports.rundir import CheckResult, Event, Finding, Plan, Probe
+from reports.rundir import CheckResult, Event, Finding, Plan, Probe, RunDir, read_events, read_probes
 from reports.rundir.probes import ProbeOp
 
 NAME = "canaries"
@@ -49,6 +49,13 @@ class DarkSpan(NamedTuple):
     begin_s: float
     end_s: float
     cut_off: bool = False
+
+
+def check_run(run: RunDir, history: History) -> CheckResult:
+    plan, probes = run.read_plan(), read_probes(run.canaries)[0]
+    if plan.extra.get("canaries") and not probes:
+        return CheckResult(name=NAME, result="unknown", why="the run was to have canaries, and there is no probe")
+    return check(probes, read_events(run.events)[0], plan, history, run.start_boot_s)
 
 
 def check(

@@ -87,7 +87,10 @@ CHECK_TITLES = {
         "Every window is counted again from the probes: each alarm fired and cleared when it had to, "
         "and at no other time.",
     ),
-    "recovered": ("The system came back", "Every node answers its health probe, and every group has a leader."),
+    "recovered": (
+        "The system came back",
+        "Every node runs and passes its health check, if it has one, and every group has a leader.",
+    ),
     "leftovers": (
         "The host is as before",
         "Firewall rules, mounts, loop devices, namespaces, containers and processes are compared before and after.",

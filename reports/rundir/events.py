@@ -27,10 +27,11 @@ node       node, state: up | down | ready | ..., and detail
 load       az, second and the fields of a line of ``load/<az>.jsonl``
 probe      name, query, value, ok: bool, mode: edge | continuous | during, when: before | during | after,
            no_data: true where there was nothing to measure
-canaries   state: begin | end; at the begin what alarms are judged by: begin_boot, window_s, grace_s, threshold, zones
+canaries   state: begin | end; at the begin what alarms are judged by: begin_boot, window_s, grace_s, threshold, zones,
+           watchdog_alarms, outage_s; and what the canaries cannot see: warnings, never_firing, read_only
 window     begin_boot, end_boot, sent, region, zones: {az: availability, or null where nothing was sent}
 alarm      name, state: fired | cleared, az (or null: the region), threshold, shares: [availability of the last
-           windows], window_end_boot: the end of the window that made it fire or clear
+           windows], window_end_boot: the end of the window that made it fire or clear; why, if no window did
 notify     receiver, result: told | failing (it is tried again) | given-up | left (the canaries ended first), why,
            notices: [{id, alarm, state: fired | cleared}], empty where it was a heartbeat
 deployment name, number, release, state, text, restarting: [node], runs: {node: the release of its process},

@@ -45,7 +45,7 @@ class LoadSummary(msgspec.Struct, kw_only=True, frozen=True):
 
 class FaultRecord(msgspec.Struct, kw_only=True, frozen=True):
     """One fault as it went: ``effect`` is what reading it back said; ``planned`` = never injected, ``skipped`` = left
-    out at its time, because it would have been beyond the budget."""
+    out at its time, because it would have been beyond the budget or had no targets."""
 
     name: str
     kind: str

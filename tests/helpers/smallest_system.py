@@ -149,10 +149,10 @@ class SmallestSystem:
         self.sim.close()
 
 
-def game_day(tmp_path: Path, playbook: str = PLAYBOOK) -> tuple[GameDay, SmallestSystem, list[dict[str, Any]]]:
+def game_day(tmp_path: Path, playbook: str = "") -> tuple[GameDay, SmallestSystem, list[dict[str, Any]]]:
     """A game day that is ready to be played, its system, and the events that it will tell."""
     path = tmp_path / "dictionary.yaml"
-    path.write_text(playbook)
+    path.write_text(playbook or PLAYBOOK)
     prepared, stop, told = prepare(str(path), seed=1), StopRequest(), list[dict[str, Any]]()
     system = SmallestSystem(prepared.plan.nodes, stop)
     return GameDay(prepared, RunOptions(out=tmp_path / "runs"), stop, told.append, system), system, told

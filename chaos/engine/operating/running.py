@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from chaos.engine.cluster import ClusterSystem, Progress, busy
+from chaos.engine.cluster import ClusterSystem, Progress
 from chaos.errors import InputError, PlatformError
 from chaos.faults.journal import Journal
 from chaos.faults.leftovers import OwnerMarks, Snapshot, collect
@@ -57,7 +57,7 @@ class RunningCluster(ClusterSystem):
                 )
 
     def deploy(self, records: RunRecords) -> None:
-        self.records, self.busy, cluster = records, busy(), self._running
+        self.records, cluster = records, self._running
         with state.lock():
             refuse_in_use(cluster)
             self._use = self._open(claims.Use(cluster.state_dir, claims.GAME_DAY, records.run.path.name))

@@ -4,11 +4,9 @@ from functools import partial
 from pathlib import Path
 from unittest import mock
 
-import msgspec
-
 from reports.checkers import CHECKERS, History, run_checks
 from reports.judge import gather
-from reports.rundir import CHECKS, NodeInfo, Plan, PlannedFault, RunDir
+from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
 from tests.helpers.report_synth import operation, write_history
 
 
@@ -23,10 +21,11 @@ def requiring_everything(tmp_path: Path) -> RunDir:
         playbook="p",
         nodes=[NodeInfo(name=role, role=role, az="a") for role in ("storage", "router", "archive", "memds")],
         faults=[PlannedFault(name=kind, kind=kind, targets=[], at_s=0) for kind in ("bit-rot", "deploy", "restore")],
+        load=LoadPlan(profile="indexed"),
         checks=list(CHECKS),
-        extra={"provisioned": {"t": [10, 10, 1]}},
+        extra={"provisioned": {"t": [10, 10, 1]}, "canaries": True},
     )
-    run.write_plan(msgspec.structs.replace(plan, load=msgspec.structs.replace(plan.load, profile="indexed")))
+    run.write_plan(plan)
     return run
 
 

@@ -22,7 +22,6 @@ from chaos.engine.scrub import scrub
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import Stopped, StopRequest, signals
 from chaos.engine.system import Parts, Targets
-from chaos.engine.traffic import availability
 from chaos.engine.watch import EMPTY, ROUNDS, Memory, Watcher
 from chaos.errors import InputError, PlatformError
 from chaos.faults.leftovers import OwnerMarks, collect, difference, set_apart
@@ -30,6 +29,7 @@ from chaos.planning.prepare import prepare
 from chaos.plants import catalogue, find_plant
 from chaos.playbook import parse
 from chaos.playbook.probes import holds
+from tests.helpers.in_process.monitoring import second
 
 ROLES = {"storage-a1": "storage", "storage-b1": "storage", "storage-c1": "storage", "autoadmin-a": "autoadmin"}
 VOTERS = ["storage-a1", "storage-b1", "storage-c1"]
@@ -140,12 +140,6 @@ def test_tolerances(value: float | None, tolerance: str, expected: bool) -> None
     assert holds(value, tolerance) is expected
 
 
-def test_availability_counts_only_operations_that_cannot_rightly_fail() -> None:
-    lines = [{"by_op": {"put": {"ok": 8, "unknown": 1}, "get": {"ok": 1}, "cput": {"fail": 500, "ok": 1}}}]
-    assert availability(lines) == 0.9
-    assert availability([{"by_op": {"cput": {"fail": 1}}}]) is None
-
-
 STOP = """
 title: x
 targets: {b: {select: az=b}}
@@ -155,7 +149,7 @@ method: [{action: power-off, targets: b, for: 1s}]
 
 
 def monitor(share: float, stop: StopRequest) -> Monitor:
-    line = {"second": 0, "boot": 0.0, "ok": 1, "by_op": {"put": {"ok": share * 100, "fail": (1 - share) * 100}}}
+    line = {"second": 0, "boot": 0.0, **second(ok=round(share * 100), failed=round((1 - share) * 100)).line()}
     load: Any = SimpleNamespace(recent=lambda seconds: [line], died=lambda: None)
     watch = SimpleNamespace(view=EMPTY)
     parts = Parts(Targets((), watch, None), load)  # type: ignore[arg-type]

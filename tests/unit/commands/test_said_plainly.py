@@ -2,25 +2,16 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 import pytest
 
 from chaos import cli
-from chaos.engine import by_hand, cluster
+from chaos.engine import by_hand
 from chaos.engine.watch import View
 from chaos.playbook.load import find
 from reports.judge import gather, judge
 from tests.helpers.report_runs import Shape, make_run
-
-
-@pytest.mark.parametrize(("load", "told"), [(0.4, ""), (11.7, "load 12 on 2 cores")])
-def test_a_busy_machine_is_named(load: float, told: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(os, "getloadavg", lambda: (load, 0.0, 0.0))
-    monkeypatch.setattr(os, "sched_getaffinity", lambda pid: {0, 1}, raising=False)
-    assert told in cluster.busy()
-    assert bool(cluster.busy()) == bool(told)
 
 
 def test_a_cluster_that_is_not_well_says_so() -> None:

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from loadgen.fleet import Credentials, FleetFailed, LoadFleet, Zone, on_this_host
-from reports.metrics import read_skipped
+from reports.metrics import read_load_statistics
 from reports.rundir.history import read_history
 from tests.helpers.servers.load import free_port, standin
 
@@ -74,7 +74,7 @@ def test_what_was_skipped_is_counted_once_by_the_report(tmp_path: Path) -> None:
         finished = fleet.wait(60)
     skipped = sum(line["totals"]["skipped"] for line in finished.values())
     assert skipped > 50
-    assert sum(read_skipped(tmp_path / "load", start).values()) == skipped
+    assert sum(read_load_statistics(tmp_path / "load", start)[1].values()) == skipped
 
 
 def test_a_driver_that_ends_at_once_is_reported_with_its_words(tmp_path: Path) -> None:

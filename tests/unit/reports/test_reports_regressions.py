@@ -112,12 +112,15 @@ def test_alarms_are_early_late_missed_or_false() -> None:
     """As the judge words it: the reader of its promises must know every way to break one."""
     fault = FaultRecord(name="f", kind="power-off", injected_s=30.0, healed_s=50.0)
     fired = {"early": 20.0, "late": 99.0, "slow": 40.0, "false": 40.0}
-    alarms = [AlarmRecord(name=name, fired_s=at, cleared_s=at + 60) for name, at in fired.items()]
-    alarms[0] = AlarmRecord(name="early", fired_s=20.0, cleared_s=51.0)
+    alarms = [AlarmRecord(name=f"cfa-zone-{name}", fired_s=at, cleared_s=at + 60) for name, at in fired.items()]
+    alarms[0] = AlarmRecord(name="cfa-zone-early", fired_s=20.0, cleared_s=51.0)
     probes = [Probe(boot=1.0, az="a", endpoint="e", endpoint_az=name, op="get", key="k", outcome="ok", ms=1.0)
               for name in (*fired, "missed")]  # fmt: skip
-    promised = [{"name": name, "within": 30.0, "clears_within": 10.0} for name in ("early", "late", "slow", "missed")]
-    expect = grade({"alarms": promised, "quiet": ["false"]}, alarms, [fault], probes, "completed")
+    promised = [
+        {"name": f"cfa-zone-{name}", "within": 30.0, "clears_within": 10.0}
+        for name in ("early", "late", "slow", "missed")
+    ]
+    expect = grade({"alarms": promised, "quiet": ["cfa-zone-false"]}, alarms, [fault], probes, "completed")
     base = Past(expect=tuple(expect)).as_verdict()
     found = {figure.key: figure.read(base).number for figure in FIGURES if figure.key.startswith("alarms")}
     assert found == {"alarms_early": 1, "alarms_late": 2, "alarms_missed": 1, "alarms_false": 1}

@@ -79,8 +79,8 @@ def test_the_wait_allows_for_start_period_interval_and_timeout():
 @pytest.mark.parametrize("check", [None, {"Test": ["NONE"]}])
 def test_without_a_health_check_it_is_only_said_to_run(check):
     found = Web(check).at_the_end()
-    assert (found.result, "healthy" in found.why) == ("ok", False)
-    assert "running at the end; nothing more is known of web (no health check)" in found.why
+    assert (found.result, "healthy" in found.why) == ("skipped", False)
+    assert "running at the end, and none has a health check" in found.why
 
 
 def test_a_container_in_a_restart_loop_has_not_come_back():

@@ -68,7 +68,7 @@ def test_added_nodes_take_over_and_outlive_the_process(tmp_path) -> None:
 
     try:
         table = up().create_table(TableName="kept", **KEYED)
-        table.wait_until_exists()
+        table.wait_until_exists(WaiterConfig={"Delay": 0.1, "MaxAttempts": 600})
         for number in range(16):
             table.put_item(Item={"pk": str(number)})
         added = call("grow", "--add", "storage=1")["added"]

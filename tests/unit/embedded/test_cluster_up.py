@@ -23,7 +23,7 @@ def test_items_outlive_a_cluster_that_has_a_directory(tmp_path):
 
     try:
         table = up().create_table(TableName="kept", **KEYED)
-        table.wait_until_exists()
+        table.wait_until_exists(WaiterConfig={"Delay": 0.1, "MaxAttempts": 600})
         assert blackstart.call(*asked)[0] == 2
         assert "in use by another cluster" in blackstart.said()
         table.put_item(Item={"pk": "x"})
@@ -39,7 +39,8 @@ def test_items_outlive_a_cluster_that_has_a_directory(tmp_path):
 def test_the_status_takes_a_running_archive_for_up(tmp_path):
     blackstart = Blackstart(tmp_path, "embedded")
     try:
-        assert blackstart.call("cluster", "up", "--topology", "capped", "--json")[0] == 0, blackstart.said()
+        code, _ = blackstart.call("cluster", "up", "--runtime", "embedded", "--topology", "capped", "--json")
+        assert code == 0, blackstart.said()
         code, told = blackstart.call("cluster", "status", "--json")
         assert [node["answers"] for node in told["nodes"] if node["role"] == "archive"] == [True]
         assert code == 0
@@ -57,11 +58,11 @@ def test_a_scrub_compares_with_the_archive(tmp_path):
         return next(check for check in told["checks"] if check["name"] == "archive_agrees")
 
     try:
-        code, up = blackstart.call("cluster", "up", "--topology", "small", "--json")
+        code, up = blackstart.call("cluster", "up", "--runtime", "embedded", "--topology", "small", "--json")
         assert code == 0, blackstart.said()
         session = boto3.Session(up["access_key"], up["secret_key"], region_name=up["region"])
         table = session.resource("dynamodb", endpoint_url=up["endpoints"][0]).create_table(TableName="kept", **KEYED)
-        table.wait_until_exists()
+        table.wait_until_exists(WaiterConfig={"Delay": 0.1, "MaxAttempts": 600})
         table.put_item(Item={"pk": "x"})
         assert archive_agrees()["result"] == "ok"
     finally:

@@ -1,9 +1,11 @@
-"""Other people's programs that tests try ours against."""
+"""Markers for tests that need other programs or much time."""
 
 from __future__ import annotations
 
 import os
 import shutil
+from collections.abc import Iterable
+from typing import Any
 
 import pytest
 
@@ -12,6 +14,16 @@ def needs(program: str) -> pytest.MarkDecorator:
     """Skip a test where ``program`` is not installed. With ``BLACKSTART_TEST_ALL`` set, as in CI, it fails instead."""
     skipped = shutil.which(program) is None and not os.environ.get("BLACKSTART_TEST_ALL")
     return pytest.mark.skipif(skipped, reason=f"{program} is not installed")
+
+
+def slow_except(cases: Iterable[Any], *quick: Any) -> list[Any]:
+    """The cases of a ``parametrize``, all marked ``slow`` except ``quick``. A tuple holds the arguments of one case."""
+    cases = list(cases)
+    assert all(case in cases for case in quick), f"not among the cases: {quick}"
+    return [
+        pytest.param(*(case if type(case) is tuple else [case]), marks=() if case in quick else pytest.mark.slow)
+        for case in cases
+    ]
 
 
 three_times = pytest.mark.parametrize("turn", [1, 2, 3])

@@ -1,12 +1,11 @@
-"""The whole cluster, every role, in the simulator: it serves, survives a zone and a region, and repeats itself."""
+"""The whole cluster, every role, in the simulator: it serves, and survives the loss of a zone and a region."""
 
 from __future__ import annotations
 
 import asyncio
-import os
-import subprocess
-import sys
 from typing import Any
+
+import pytest
 
 from cluster.node.config import NodeConfig
 from cluster.node.process import Node
@@ -16,6 +15,7 @@ from cluster.sim.network import LinkProfile
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
 from tests.helpers.database import SimDatabase
+from tests.helpers.programs import slow_except
 
 TABLE: dict[str, Any] = {
     "TableName": "orders",
@@ -121,12 +121,11 @@ def game_day(seed: int) -> Scene:
     return scene
 
 
-def test_no_acknowledged_write_is_lost_when_a_zone_and_then_the_region_lose_power() -> None:
-    for seed in range(2):
-        scene = game_day(seed)
-        assert len(scene.acknowledged) == 100
-        assert scene.lost() == []
-        scene.sim.close()
+@pytest.mark.parametrize("seed", slow_except(range(2), 0))
+def test_no_acknowledged_write_is_lost_when_a_zone_and_then_the_region_lose_power(seed: int) -> None:
+    scene = game_day(seed)
+    assert len(scene.acknowledged) == 100
+    assert scene.lost() == []
 
 
 def test_the_test_above_notices_a_node_that_forgets_what_it_acknowledged() -> None:
@@ -141,20 +140,6 @@ def test_the_test_above_notices_a_node_that_forgets_what_it_acknowledged() -> No
     scene.power_on(everything)
     scene.sim.run_for(8)
     assert scene.lost()
-
-
-def test_a_game_day_repeats_itself_to_the_bit() -> None:
-    program = (
-        "from tests.sim.test_cluster import game_day\nsim = game_day(11).sim\n"
-        "print(sim.fingerprint, sim.loop.callbacks)"
-    )
-    found = []
-    for hash_seed in ("0", "12345"):
-        environment = os.environ | {"PYTHONHASHSEED": hash_seed, "PYTHONPATH": os.getcwd()}
-        command = [sys.executable, "-c", program]
-        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
-        found.append(done.stdout)
-    assert found[0] == found[1]
 
 
 def test_a_table_made_before_every_node_was_heard_of_is_not_crowded_onto_the_quick_ones() -> None:

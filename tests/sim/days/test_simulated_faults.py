@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import json
-import os
 import re
-import subprocess
-import sys
+from contextlib import redirect_stdout
+from io import StringIO
 from pathlib import Path
 from typing import Any
 
+import pytest
+
+from chaos import cli
 from chaos.simulated.clock import START_BOOT_S
 from reports.checkers.evidence import History
 from reports.metrics import is_good
@@ -50,20 +52,17 @@ def played(
     )  # fmt: skip
     playbook, out = tmp_path / "short.yaml", tmp_path / "runs"
     playbook.write_text(text)
-    argv = [sys.executable, "-m", "chaos.cli", "run", str(playbook), "--runtime", "simulated", "--json"]
-    done = subprocess.run(
-        [*argv, "--out", str(out), *more], env=os.environ | {"PYTHONPATH": os.getcwd()},
-        capture_output=True, text=True, check=False,
-    )  # fmt: skip
-    assert done.stdout, done.stderr[-3000:]
+    with redirect_stdout(StringIO()) as printed:
+        code = cli.run(["run", str(playbook), "--runtime", "simulated", "--json", "--out", str(out), *more])
     (run,) = out.iterdir()
-    return json.loads(done.stdout), done.returncode, run
+    return json.loads(printed.getvalue()), code, run
 
 
 def by_id(verdict: dict[str, Any]) -> dict[str, dict[str, Any]]:
     return {entry["id"]: entry for entry in verdict["damage"]}
 
 
+@pytest.mark.slow
 def test_a_full_disk_makes_its_node_step_aside_until_there_is_room(tmp_path: Path) -> None:
     verdict, code, run = played(
         tmp_path,
@@ -144,6 +143,7 @@ def test_who_serves_pages_that_fail_their_checksum_is_caught(tmp_path: Path) -> 
     assert "was never found" in check["findings"][0]["what"]
 
 
+@pytest.mark.slow
 def test_rolling_restarts_hand_over_and_random_power_offs_keep_their_budget(tmp_path: Path) -> None:
     verdict, code, run = played(
         tmp_path,
@@ -161,6 +161,7 @@ def test_rolling_restarts_hand_over_and_random_power_offs_keep_their_budget(tmp_
     assert "job, 1: storage-" in (run / "playbook.yaml").read_text(), "the resolved playbook says every one of them"
 
 
+@pytest.mark.slow
 def test_a_zone_without_power_or_cut_off_leaves_its_canary_no_path_and_its_load_another_zone(tmp_path: Path) -> None:
     verdict, code, run = played(
         tmp_path,
@@ -201,6 +202,7 @@ def test_a_zone_without_power_or_cut_off_leaves_its_canary_no_path_and_its_load_
     assert sum(is_good(o) for o in dark) > len(dark) / 2, "the load fails over"
 
 
+@pytest.mark.slow
 def test_canaries_speak_to_a_table_with_indexes_as_its_load_does(tmp_path: Path) -> None:
     verdict, code, run = played(
         tmp_path, "  - {action: restart, targets: gac_b, at: 1s, for: 1s}", "gac_b: {select: node=gac-b}",

@@ -14,6 +14,7 @@ from cluster.sim.deploy import peers
 from reports.checkers import CheckResult, archive_agrees, replicas_agree
 from reports.rundir import Scrub
 from tests.helpers.database import SimDatabase
+from tests.helpers.programs import slow_except
 
 OURS = ("archive-uncommitted", "drop-segment", "heal-from-damaged", "scrub-skips-range")
 
@@ -59,14 +60,7 @@ def judged(done: Scrub) -> dict[str, CheckResult]:
     }
 
 
-def test_without_a_bug_both_checks_are_ok() -> None:
-    db, done = played(1)
-    with db.sim:
-        assert {name: check.result for name, check in judged(done).items()} == dict.fromkeys(judged(done), "ok")
-        assert all(group.reference and group.reference.segments >= 3 for group in done.groups)
-
-
-@pytest.mark.parametrize("name", OURS)
+@pytest.mark.parametrize("name", slow_except(OURS, "drop-segment"))
 def test_each_plant_fails_the_check_that_its_entry_names(name: str) -> None:
     plant = next(plant for plant in catalogue() if plant.name == name)
     db, done = played(2, name)
@@ -76,9 +70,11 @@ def test_each_plant_fails_the_check_that_its_entry_names(name: str) -> None:
         assert check.findings
 
 
-def test_a_scrub_on_demand_names_the_item_and_heals_the_replica() -> None:
-    db, _ = played(3)
+def test_a_scrub_passes_without_a_bug_then_names_a_damaged_item_and_heals_its_replica() -> None:
+    db, clean = played(3)
     with db.sim:
+        assert {name: check.result for name, check in judged(clean).items()} == dict.fromkeys(judged(clean), "ok")
+        assert all(group.reference and group.reference.segments >= 3 for group in clean.groups)
         name, replica = next((n, r) for n in db.sim.running() for r in db.replicas(n) if r.spec.table and not r.leading)
         db.sim.run(replica.rows_all())
         key, _ = replica.tree.scan()[0]

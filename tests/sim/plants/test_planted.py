@@ -18,6 +18,7 @@ from cluster.sim.simulation import ConditionNotMet, NodeBug
 from cluster.sim.world import SimWorld
 from tests.helpers.database import SimDatabase
 from tests.helpers.plants import plant
+from tests.helpers.programs import slow_except
 
 CHECKS = ("durability", "linearizability", "replicas_agree")
 """Plants that other checks catch are played in modules of their own beside this one."""
@@ -142,14 +143,19 @@ def _play(name: str, seed: int, planted: bool) -> dict[str, str]:
     return {**results, "replicas_agree": "ok" if agree else "failed"}
 
 
-@pytest.mark.parametrize("plant", CATALOGUE, ids=lambda plant: plant["name"])
-def test_the_named_check_catches_it(plant: dict[str, str]) -> None:
+@pytest.mark.parametrize("name", slow_except(sorted(PLAYS), "ack-before-quorum"))
+def test_the_named_check_catches_it(name: str) -> None:
+    (check,) = [plant["caught_by"] for plant in CATALOGUE if plant["name"] == name]
     for seed in (1, 2):
-        found = play(plant["name"], seed, planted=True)
-        assert "invariant" in found or found[plant["caught_by"]] == "failed", (seed, found)
+        found = play(name, seed, planted=True)
+        assert "invariant" in found or found[check] == "failed", (seed, found)
 
 
-@pytest.mark.parametrize("name", sorted(PLAYS))
+ONE_PLANT_PER_PLAY = sorted({each: name for name, each in PLAYS.items()}.values())
+"""Without their plant, runs that share a play are identical."""
+
+
+@pytest.mark.parametrize("name", slow_except(ONE_PLANT_PER_PLAY, "ack-before-quorum"))
 def test_without_the_plant_nothing_is_found(name: str) -> None:
     assert set(play(name, 1, planted=False).values()) == {"ok"}
 
@@ -167,6 +173,7 @@ class WatchedDatabase(SimDatabase):
         await node.run()
 
 
+@pytest.mark.slow
 def test_no_fsync_leaves_no_durable_mark_in_torn_sectors() -> None:
     """With one, recovery would quarantine the replicas, and no reader could find out what was lost."""
     db = WatchedDatabase(1, plant("no-fsync").install)

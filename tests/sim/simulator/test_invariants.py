@@ -62,9 +62,14 @@ CAUGHT = [
 @pytest.mark.parametrize(("prop", "name", "scenario"), CAUGHT, ids=[f"{prop}:{name}" for prop, name, _ in CAUGHT])
 def test_a_planted_bug_breaks_the_property(prop: str, name: str, scenario: Scenario) -> None:
     assert prop in broken(scenario, planted(name))
+
+
+@pytest.mark.parametrize("scenario", {repr(scenario): scenario for _, _, scenario in CAUGHT}.values())
+def test_without_the_bug_no_property_is_broken(scenario: Scenario) -> None:
     assert broken(scenario, None) == set()
 
 
+@pytest.mark.slow
 def test_counting_an_old_ballot_breaks_durability() -> None:
     """Needs a schedule as rare as the paper's figure: one of the explorer's first seeds has it."""
     unlucky = (scenario_of(seed, "count-old-ballots") for seed in seeds_for("count-old-ballots", 40))

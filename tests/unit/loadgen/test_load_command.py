@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from chaos import cli
 from reports.rundir.history import read_history
 from tests.helpers.places import ROOT
 from tests.helpers.servers.load import standin
@@ -61,6 +62,7 @@ def test_it_makes_the_table_drives_load_and_prints_one_object(tmp_path: Path) ->
     assert problems == []
 
 
+@pytest.mark.slow
 def test_ctrl_c_lets_operations_end_and_still_sums_up(tmp_path: Path) -> None:
     with standin() as port:
         process = load("--endpoint", f"http://127.0.0.1:{port}", "--out", str(tmp_path), "--json")
@@ -74,6 +76,7 @@ def test_ctrl_c_lets_operations_end_and_still_sums_up(tmp_path: Path) -> None:
     assert "Traceback" not in errors
 
 
+@pytest.mark.slow
 def test_a_controller_killed_outright_leaves_no_load_behind(tmp_path: Path) -> None:
     with standin() as port:
         process = load("--endpoint", f"http://127.0.0.1:{port}", "--out", str(tmp_path))
@@ -101,11 +104,20 @@ def test_a_controller_killed_outright_leaves_no_load_behind(tmp_path: Path) -> N
     ],
 )
 def test_wrong_flags_are_named_and_nothing_is_started(
-    tmp_path: Path, arguments: list[str], env: dict[str, str], message: str
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capfd: pytest.CaptureFixture[str],
+    arguments: list[str],
+    env: dict[str, str],
+    message: str,
 ) -> None:
-    process = load(*arguments, "--out", str(tmp_path / "runs"), env=env)
-    _, errors = process.communicate(timeout=60)
-    assert process.returncode == 2, errors
+    for name in [name for name in os.environ if name.startswith("AWS_")]:
+        monkeypatch.delenv(name)
+    for name, value in env.items():
+        monkeypatch.setenv(name, value)
+    code = cli.run(["load", *arguments, "--out", str(tmp_path / "runs")])
+    errors = capfd.readouterr().err
+    assert code == 2, errors
     assert message in errors
     assert "Traceback" not in errors
     assert not (tmp_path / "runs").exists()

@@ -13,6 +13,8 @@ from typing import Any
 
 import pytest
 
+from tests.helpers.programs import slow_except
+
 playwright = pytest.importorskip("playwright.sync_api", reason="needs the playwright package (extra: dev)")
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
 pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium: apt-get install chromium")
@@ -79,7 +81,7 @@ def picture(page: Any, name: str) -> None:
         page.screenshot(path=str(Path(SHOTS) / f"{name}.png"), full_page=True)
 
 
-@pytest.mark.parametrize("moment", MOMENTS)
+@pytest.mark.parametrize("moment", slow_except(MOMENTS, "alarm"))
 @pytest.mark.parametrize(("width", "scheme"), [(1600, "dark"), (1280, "light"), (390, "light")])
 def test_every_state_fits_and_is_clean(
     browser: Any, run: Any, tmp_path: Path, moment: str, width: int, scheme: str
@@ -174,6 +176,7 @@ def test_keyboard_theme_and_screen_readers(browser: Any, run: Any, tmp_path: Pat
         page.close()
 
 
+@pytest.mark.slow
 def test_it_follows_what_happens_and_says_when_it_is_lost(browser: Any, run: Any, tmp_path: Path) -> None:
     path = support.moments.at(run.path, tmp_path / "run", 28)
     with support.served(ShownRun(tmp_path, path)) as url:
@@ -194,6 +197,7 @@ def test_it_follows_what_happens_and_says_when_it_is_lost(browser: Any, run: Any
     page.close()
 
 
+@pytest.mark.slow
 def test_a_page_that_stays_open_needs_no_more_memory(browser: Any, run: Any, tmp_path: Path) -> None:
     """A hundred redrawn pages later there are as many elements as at the beginning."""
     path = support.moments.at(run.path, tmp_path / "run", 48)
@@ -258,7 +262,7 @@ def blackstart(tmp_path: Path) -> Iterator[Blackstart]:
         process.communicate()
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_a_zone_goes_red_and_comes_back_and_the_day_is_aborted(browser: Any, blackstart: Blackstart) -> None:
     def shows(selector: str, text: str) -> None:

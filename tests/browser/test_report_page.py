@@ -18,6 +18,7 @@ from reports.conclude import conclude
 from reports.render.charts import Axis, Bin, LabelledSpan, timeline
 from reports.render.page import style
 from tests.helpers.past_runs import Past, past_run
+from tests.helpers.programs import slow_except
 from tests.helpers.report_runs import Shape, make_run
 
 playwright = pytest.importorskip("playwright.sync_api", reason="needs the playwright package (extra: dev)")
@@ -90,7 +91,7 @@ BROKEN = """() => {
 """Words that go on in the next line. Events and keys are written as they are, however long."""
 
 
-@pytest.mark.parametrize("width", [390, 700, 900, 1300])
+@pytest.mark.parametrize("width", slow_except([390, 700, 900, 1300], 390))
 def test_no_word_is_broken(browser: Any, failed_report: Path, width: int) -> None:
     page, _ = open_page(browser, failed_report, width)
     page.evaluate("document.querySelectorAll('details').forEach(each => { each.open = true; })")
@@ -239,7 +240,9 @@ def trend(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return out / "trend-az-power-off.html"
 
 
-@pytest.mark.parametrize(("width", "scheme"), [(1200, "light"), (1200, "dark"), (700, "light"), (390, "light")])
+@pytest.mark.parametrize(
+    ("width", "scheme"), slow_except([(1200, "light"), (1200, "dark"), (700, "light"), (390, "light")], (390, "light"))
+)
 def test_the_page_over_many_runs_opens_clean_and_fits(browser: Any, trend: Path, width: int, scheme: str) -> None:
     page, trouble = open_page(browser, trend, width, scheme)
     assert page.evaluate("document.documentElement.scrollWidth") <= width

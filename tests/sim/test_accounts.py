@@ -231,6 +231,7 @@ def test_nothing_of_a_dropped_table_stays_in_memory() -> None:
     assert [replica() for replica in kept] == [None] * 6
 
 
+@pytest.mark.slow
 def test_tables_that_come_and_go_leave_no_log_and_are_forgotten() -> None:
     scene = Scene(limits=Limits(log_segment_bytes=64 << 10, checkpoint_s=0.5))
     for number in range(60):

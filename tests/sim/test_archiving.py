@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 import msgspec
+import pytest
 
 from cluster.core import archive
 from cluster.core.archive import ChainOwner, Manifest
@@ -134,6 +135,7 @@ def test_the_cluster_goes_on_without_the_archive_and_catches_up() -> None:
         assert all(check.result == "ok" for check in db.finish())
 
 
+@pytest.mark.slow
 def test_whoever_has_the_log_after_all_goes_on_from_the_image_that_a_leader_began_with() -> None:
     db = archived(8)
     with db.sim:
@@ -158,6 +160,7 @@ def test_whoever_has_the_log_after_all_goes_on_from_the_image_that_a_leader_bega
         assert {event["node"] for event in events(db, "archived") if event["group"] == groups[0]} > {gone}
 
 
+@pytest.mark.slow
 def test_segments_survive_leaders_that_die_and_an_archive_without_power() -> None:
     db = archived(3)
     with db.sim:
@@ -177,6 +180,7 @@ def test_segments_survive_leaders_that_die_and_an_archive_without_power() -> Non
         assert not events(db, "archive-disagrees")
 
 
+@pytest.mark.slow
 def test_log_is_kept_until_it_is_archived() -> None:
     db = archived(4, limits=SMALL)
     with db.sim:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from cluster.core.indexes import global_key, local_key
 from cluster.core.items import image_body, image_size
 from cluster.core.keys import encode_key
@@ -43,6 +45,7 @@ def shown(db: IndexedDatabase) -> dict[str, tuple[int, int]]:
     return found
 
 
+@pytest.mark.slow
 def test_counts_follow_the_table_and_outlive_those_who_counted() -> None:
     db = IndexedDatabase(5, scrub=ScrubConfig(bytes_per_s=1 << 20, every_s=EVERY_S))
     with db.sim:

@@ -166,6 +166,7 @@ def test_disks_of_before_are_refused_when_they_come_back() -> None:
             db.sim.run_for(1)
 
 
+@pytest.mark.slow
 def test_indexes_are_what_their_table_says_although_they_were_archived_apart() -> None:
     db: IndexedDatabase = used(5, IndexedDatabase)
     with db.sim:

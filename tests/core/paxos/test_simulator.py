@@ -8,13 +8,14 @@ from cluster.core.paxos.errors import BrokenHistory, ProtocolBroken
 from tests.helpers.group import bugs as group_bugs
 from tests.helpers.group import simulator as group_simulator
 from tests.helpers.group.simulator import Stuck, Violation, Weather
+from tests.helpers.programs import slow_except
 
 SEEDS_PER_CASE = 4
 BUGS = (Violation, ProtocolBroken, BrokenHistory)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("first", range(0, 40, SEEDS_PER_CASE))
+@pytest.mark.parametrize("first", slow_except(range(0, 40, SEEDS_PER_CASE), 0, SEEDS_PER_CASE))
 def test_storms(first: int) -> None:
     """Every invariant at every step, and recovery once the weather is fine; the weather itself comes from the seed."""
     for seed in range(first, first + SEEDS_PER_CASE):

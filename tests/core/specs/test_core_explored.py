@@ -194,6 +194,7 @@ def explore(steps: int, members: tuple[Member, ...] = THREE, *, lazy: bool = Fal
     return len(seen)
 
 
+@pytest.mark.slow
 def test_the_core_keeps_what_the_model_does() -> None:
     assert explore(4) > 5000
 

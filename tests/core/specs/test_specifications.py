@@ -37,12 +37,14 @@ def check(config: Path, scratch: Path, *more: str) -> str:
     return done.stdout + done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("config", RIGHT, ids=lambda config: config.stem)
 def test_the_model_holds(config: Path, tmp_path: Path) -> None:
     said = check(config, tmp_path)
     assert "Model checking completed. No error has been found." in said, said[-8000:]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("config", SAMPLED, ids=lambda config: config.stem)
 def test_a_model_too_big_for_every_run_holds_in_some(config: Path, tmp_path: Path) -> None:
     said = check(config, tmp_path, "-simulate", "num=30", "-depth", "60", "-seed", "1")
@@ -56,6 +58,7 @@ def steps_by_guard() -> dict[str, int]:
     return {name: int(steps) for name, steps in rows}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("config", WEAKENED, ids=lambda config: config.stem)
 def test_without_a_guard_there_is_a_counterexample(config: Path, tmp_path: Path) -> None:
     said = check(config, tmp_path)

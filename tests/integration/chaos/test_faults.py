@@ -26,6 +26,7 @@ from cluster.store.files import RealLogDirectory
 from cluster.store.wal import Wal
 from reports.rundir.clock import boot_s
 from tests.helpers.places import ROOT
+from tests.helpers.programs import slow_except
 
 pytestmark = [pytest.mark.root, pytest.mark.timeout(120)]
 CONTROLLER = Path(__file__).with_name("controller.py")
@@ -150,6 +151,7 @@ def test_a_canary_of_a_dark_zone_with_a_path_is_a_mismatch(cluster: Cluster, tmp
     heal_all(cluster, Journal(cluster.state_dir))
 
 
+@pytest.mark.slow
 def test_a_canary_has_its_path_back_when_the_controller_is_killed(cluster: Cluster, tmp_path: Path) -> None:
     canary = watcher(cluster, tmp_path, canary=True)
     argv = [sys.executable, str(CONTROLLER), cluster.id, "power-off", "in", str(LEASE_S)]
@@ -202,7 +204,7 @@ def test_a_power_off_that_did_not_happen_is_a_mismatch(cluster: Cluster, monkeyp
     assert "storage-b1" in effect.detail
 
 
-@pytest.mark.parametrize("direction", ["both", "outbound", "inbound"])
+@pytest.mark.parametrize("direction", slow_except(["both", "outbound", "inbound"], "both"))
 def test_partition_cuts_what_it_says_and_no_more(cluster: Cluster, say: Say, direction: cuts.Direction) -> None:
     entry, effect = put_in(cluster, "partition", storage_cut(cluster, direction))
     assert effect.state == "confirmed", effect.detail
@@ -240,22 +242,25 @@ def test_a_renewed_partition_lasts(cluster: Cluster, say: Say) -> None:
 
 @pytest.mark.parametrize(
     ("kind", "moment"),
-    [
-        ("power-off", "journalled"),
-        ("power-off", "frozen"),
+    slow_except(
+        [
+            ("power-off", "journalled"),
+            ("power-off", "frozen"),
+            ("power-off", "shut"),
+            ("power-off", "in"),
+            ("partition", "journalled"),
+            ("partition", "in"),
+            ("restart", "journalled"),
+            ("restart", "stopped"),
+            ("restart", "in"),
+            ("disk-full", "journalled"),
+            ("disk-full", "in"),
+            ("bit-rot", "journalled"),
+            ("bit-rot", "half"),
+            ("bit-rot", "in"),
+        ],
         ("power-off", "shut"),
-        ("power-off", "in"),
-        ("partition", "journalled"),
-        ("partition", "in"),
-        ("restart", "journalled"),
-        ("restart", "stopped"),
-        ("restart", "in"),
-        ("disk-full", "journalled"),
-        ("disk-full", "in"),
-        ("bit-rot", "journalled"),
-        ("bit-rot", "half"),
-        ("bit-rot", "in"),
-    ],
+    ),
 )
 def test_a_controller_killed_in_the_middle_leaves_nothing(cluster: Cluster, say: Say, kind: str, moment: str) -> None:
     marks = OwnerMarks(cluster.id, (cluster.subnet.rsplit(".", 1)[0] + ".",))
@@ -306,7 +311,7 @@ def rot_spec(**options: object) -> Spec:
     return Spec("rot", ("storage-b1",), {"place": "log", **options}, seed="1")
 
 
-@pytest.mark.parametrize("mode", ["bit-flip", "chunk-copy", "old-chunk", "truncate"])
+@pytest.mark.parametrize("mode", slow_except(["bit-flip", "chunk-copy", "old-chunk", "truncate"], "bit-flip"))
 def test_bit_rot_changes_what_the_journal_says_and_nothing_else(cluster: Cluster, mode: str) -> None:
     segments = give_log(cluster, "storage-b1", segment_bytes=8000).parent
     intact = {path.name: path.read_bytes() for path in segments.iterdir()}

@@ -27,14 +27,11 @@ disks: {storage: 64M, autoadmin: 64M, archive: 64M}
 LOST = ("storage", "autoadmin")
 ITEMS = {str(number): number for number in range(30)}
 
-pytestmark = pytest.mark.timeout(400)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 
 
 @pytest.fixture(
-    params=[
-        pytest.param("local", marks=[pytest.mark.root, pytest.mark.long]),
-        pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.long]),
-    ]
+    params=[pytest.param("local", marks=pytest.mark.root), pytest.param("docker", marks=pytest.mark.docker)]
 )
 def shell(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Blackstart:
     """The command line, on one of the runtimes, with a state directory that this process shares."""

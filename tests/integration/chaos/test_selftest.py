@@ -35,6 +35,7 @@ def test_every_kind_passes(runtime):
     assert cli.run(["fault", "selftest", "--runtime", runtime]) == 0
 
 
+@pytest.mark.slow
 def test_plug_ins_are_tried_and_bad_ones_fail(tmp_path):
     kinds = ("acme.small-mtu", "acme.idle", "acme.untidy")
     done = with_plug_in(tmp_path, BAD, "fault", "selftest", *kinds, "--runtime", "local", "--json")

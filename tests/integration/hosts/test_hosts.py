@@ -27,7 +27,7 @@ from cluster.runtime.base import RuntimeUnusable
 from cluster.runtime.foreign import cluster_of
 from cluster.runtime.foreign.ssh_host import SshHost
 from cluster.runtime.victimops.inside import in_network, wait_until
-from tests.helpers.programs import three_times
+from tests.helpers.programs import slow_except, three_times
 
 pytestmark = [pytest.mark.root, pytest.mark.long]
 DAY = Path(__file__).with_name("day.yaml")
@@ -69,7 +69,7 @@ def settles(lab, before):
     assert lab.condition("a") == before
 
 
-@pytest.mark.parametrize(("kind", "options"), FAULTS, ids=str)
+@pytest.mark.parametrize(("kind", "options"), slow_except(FAULTS, ("power-off", {}), ("partition", {})), ids=str)
 def test_each_fault_is_seen_and_goes_with_the_connection(lab, hosts, kind, options):
     before = lab.condition("a")
     effect = bring_in(hosts, kind, options).verify()
@@ -78,7 +78,7 @@ def test_each_fault_is_seen_and_goes_with_the_connection(lab, hosts, kind, optio
     settles(lab, before)
 
 
-@pytest.mark.parametrize("kind", [*kinds(), "power-off", "restart", "disk-full", "partition"])
+@pytest.mark.parametrize("kind", slow_except([*kinds(), "power-off", "restart", "disk-full", "partition"], "partition"))
 def test_a_fault_that_does_nothing_is_not_confirmed(hosts, monkeypatch, kind):
     definition = fault_of(kind, hosts).definition
     if issubclass(definition, Filter) and kind != "power-off":
@@ -100,6 +100,7 @@ def test_a_host_lifts_the_fault_of_a_silent_controller_which_then_claims_nothing
     assert fault.heal().state == "not-confirmed"
 
 
+@pytest.mark.slow
 def test_rules_lapse_in_the_kernel_and_the_journal_removes_them_when_the_agent_was_killed(lab, hosts):
     before, agent = lab.condition("a"), hosts.machines["a"].call("hello")["pid"]
     fault = bring_in(hosts, "connection-refused", lease_s=4.0)
@@ -157,6 +158,7 @@ def test_bits_rot(hosts):
     assert bring_in(hosts, "bit-rot").verify().state == "confirmed"
 
 
+@pytest.mark.slow
 def test_a_fault_by_hand_outlasts_its_command_but_not_the_stop(lab, tmp_path, capsys):
     before = lab.condition("a")
     inject = [

@@ -13,8 +13,8 @@ from tests.helpers.small_cluster import PROGRAMS, TINY, command
 
 KINDS = [
     pytest.param("local", marks=pytest.mark.root),
-    pytest.param("docker", marks=pytest.mark.docker),
-    pytest.param("docker+helper", marks=pytest.mark.docker),
+    pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow]),
+    pytest.param("docker+helper", marks=[pytest.mark.docker, pytest.mark.slow]),
 ]
 """``docker+helper``: as for a user who is in the docker group but not root."""
 

@@ -25,6 +25,16 @@ def get(url: str) -> str:
         return str(answer.read().decode())
 
 
+@pytest.mark.parametrize(
+    "kind",
+    [
+        pytest.param("local", marks=pytest.mark.root),
+        pytest.param("docker", marks=pytest.mark.docker),  # the smoke test of containers, so not slow
+        pytest.param("docker+helper", marks=[pytest.mark.docker, pytest.mark.slow]),
+    ],
+    indirect=True,
+)
+@pytest.mark.timeout(400)  # the first cluster on a machine builds the node image
 def test_life_of_a_cluster(tiny: Cluster, kind: str, tmp_path: Path) -> None:
     assert list(tiny.nodes) == EVERYONE
     assert {az: get(url) for az, url in tiny.endpoints.items()} == {"a": "router-a", "b": "router-b"}

@@ -8,12 +8,10 @@ from tests.helpers.blackstart import Blackstart, wait_until
 from tests.helpers.places import ROOT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind",
-    [
-        pytest.param("local", marks=pytest.mark.root),
-        pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow]),
-    ],
+    [pytest.param("local", marks=pytest.mark.root), pytest.param("docker", marks=pytest.mark.docker)],
     indirect=True,
 )
 @pytest.mark.timeout(300)

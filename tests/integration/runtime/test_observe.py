@@ -17,6 +17,7 @@ def api(url: str):
         return json.load(answer)["data"]
 
 
+@pytest.mark.slow
 @needs("prometheus")
 @needs("prometheus-alertmanager")
 @pytest.mark.timeout(240)

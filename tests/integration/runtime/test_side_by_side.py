@@ -12,6 +12,7 @@ from cluster.runtime import Cluster, claims, state
 from tests.helpers.small_cluster import PROGRAMS, TINY, command, say, traces
 
 
+@pytest.mark.slow
 @pytest.mark.root
 @pytest.mark.docker
 def test_a_local_cluster_does_not_pin_the_disks_of_containers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -20,6 +20,7 @@ def played(out: Path, playbook: str, *more: str) -> tuple[int, dict[str, str]]:
     return code, {check["name"]: check["result"] for check in checks}
 
 
+@pytest.mark.slow
 def test_the_zone_goes_dark_while_a_restore_is_under_way(tmp_path: Path) -> None:
     code, checks = played(tmp_path, "restore-under-fire")
     assert (code, checks["restores"]) == (0, "ok")
@@ -27,6 +28,7 @@ def test_the_zone_goes_dark_while_a_restore_is_under_way(tmp_path: Path) -> None
     assert events.index("lost power") < events.index("served after")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plant", ["past-the-moment", "uneven-restore"])
 def test_a_wrong_moment_fails_this_check_and_no_other(tmp_path: Path, plant: str) -> None:
     code, checks = played(tmp_path, "fat-finger", "--plant", plant)

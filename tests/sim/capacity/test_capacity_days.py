@@ -15,7 +15,7 @@ from cluster.core.capacity.peaks import Peak
 from cluster.node.control.capacity.balancer import Balancer
 from reports.rundir import Verdict
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.slow
 
 GROWN_AND_DARK = """
 title: A zone grows, and goes dark

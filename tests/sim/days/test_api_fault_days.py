@@ -93,6 +93,7 @@ def test_routers_that_throttle_a_write_after_it_are_caught(
     assert {check.name for check in verdict.checks if check.result == "failed"} & {"linearizability", "eventual_reads"}
 
 
+@pytest.mark.slow
 def test_an_application_that_does_things_twice_is_caught(
     play: Callable[..., Verdict], monkeypatch: pytest.MonkeyPatch
 ) -> None:

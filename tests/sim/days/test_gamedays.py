@@ -9,6 +9,7 @@ import pytest
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 from tests.helpers.database import SimDatabase
+from tests.helpers.programs import slow_except
 
 
 def zone_power_off(db: SimDatabase) -> None:
@@ -60,7 +61,7 @@ def control_plane_and_caches_away(db: SimDatabase) -> None:
     db.sim.run_for(1)
 
 
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("seed", slow_except([1, 2], 1))
 @pytest.mark.parametrize(
     "play", [zone_power_off, region_power_off, lost_disks, leader_cut_from_its_peers, control_plane_and_caches_away]
 )
@@ -106,7 +107,7 @@ def test_a_table_made_while_a_zone_is_dark_spreads_into_it_when_it_is_back() -> 
                 assert {m.zone for m in replica.group.config.voters} == {"a", "b", "c"}
 
 
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", slow_except([1, 2, 3], 1))
 def test_a_zone_that_is_back_catches_up_under_load(seed: int) -> None:
     """Redundancy must come back while writes go on, not only once they pause."""
     db = SimDatabase(seed)

@@ -39,6 +39,7 @@ def test_each_is_felt_and_ends(tmp_path):
     assert all(it["outcome"] == "ok" and it["ms"] < 100 for it in probes[-9:])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "ignored"),
     [
@@ -68,6 +69,7 @@ report: {before: 2s, after: 8s}
 """
 
 
+@pytest.mark.slow
 def test_a_zone_that_is_throttled_and_loses_its_connections_is_felt_and_recovers(tmp_path):
     code, lines = play(tmp_path, SCARCE)
     assert code == 0

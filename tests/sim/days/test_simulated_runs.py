@@ -81,6 +81,7 @@ def played(
     return run, json.loads(stdout), code, order
 
 
+@pytest.mark.slow
 def test_the_same_bits_whatever_the_hash_seed_the_addresses_and_the_collector(tmp_path: Path) -> None:
     first, verdict, code, order = played(tmp_path, "first")
     second, _, _, other = played(tmp_path, "second", salt="23", hash_seed="4242", allocator="malloc")
@@ -101,6 +102,7 @@ def test_the_same_bits_whatever_the_hash_seed_the_addresses_and_the_collector(tm
         assert (first / path).read_bytes() == (second / path).read_bytes(), path
 
 
+@pytest.mark.slow
 def test_explored_seeds_are_the_same_to_the_bit_in_every_process() -> None:
     first, order, _ = run_python(SEEDS, "700", "0", "pymalloc")
     second, other, _ = run_python(SEEDS, "23", "777", "malloc")
@@ -108,6 +110,7 @@ def test_explored_seeds_are_the_same_to_the_bit_in_every_process() -> None:
     assert first == second
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plant", ["apply-on-two"])
 def test_a_planted_bug_fails_it(tmp_path: Path, plant: str) -> None:
     _, verdict, code, _ = played(tmp_path, "planted", "--plant", plant)

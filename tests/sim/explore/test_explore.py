@@ -29,6 +29,7 @@ from cluster.sim import invariants
 from cluster.sim.simulation import Simulation
 from tests.helpers.places import DOCS
 from tests.helpers.plants import seeds_for
+from tests.helpers.programs import slow_except
 
 FOUND_EARLY = ("ack-before-fsync", "ack-before-quorum", "apply-on-two", "dirty-answers", "forget-promises", "skip-log")
 """Plants that one of the first seeds finds; docs/explore.md has all, and in how many."""
@@ -64,7 +65,7 @@ def test_an_unknown_fault_is_refused() -> None:
         from_yaml(to_yaml(Scenario(seed=1, method=[Action("meteor", 1.0)])), "x.yaml")
 
 
-@pytest.mark.parametrize("name", FOUND_EARLY)
+@pytest.mark.parametrize("name", slow_except(FOUND_EARLY, "ack-before-fsync", "apply-on-two"))
 def test_a_planted_bug_is_found(name: str) -> None:
     outcomes = (workers.explore_one(seed, name) for seed in seeds_for(name, EARLY))
     found = next((outcome.finding for outcome in outcomes if outcome.finding is not None), None)
@@ -121,6 +122,7 @@ def test_an_unknown_plant_is_refused_with_a_suggestion() -> None:
         planted("no-fsink")
 
 
+@pytest.mark.slow
 def test_shrinking_leaves_little_that_fails_the_same_way_and_can_be_drawn() -> None:
     plant = planted("count-old-ballots")
     failing = (generate(seed) for seed in seeds_for("count-old-ballots", 40))
@@ -223,6 +225,7 @@ def test_coverage_knows_what_there_is_and_names_what_was_never_met() -> None:
     assert "move" in never["faults"] or total.count("faults", "move")
 
 
+@pytest.mark.slow
 def test_the_command(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     assert cli.run(["explore", "--seeds", "2", "--start", "3", "--jobs", "1", "--json"]) == 0
     summary = json.loads(capsys.readouterr().out)

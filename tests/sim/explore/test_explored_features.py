@@ -28,6 +28,7 @@ from loadgen.transactions import Bank
 from reports.rundir import IndexRows, Scrub
 from reports.rundir.history import CANCELLED, CONDITION_FAILED, Operation
 from tests.helpers.plants import seeds_for
+from tests.helpers.programs import slow_except
 
 NARROW = Scenario(seed=5, clients=1, rate=10.0, safety_s=2.0)
 TRANSACTIONS = msgspec.structs.replace(
@@ -326,7 +327,7 @@ def test_a_transaction_that_nobody_finishes_is_a_finding() -> None:
     assert finding.prop == QUIET
 
 
-@pytest.mark.parametrize("plant", [plant.name for plant in catalogue() if plant.needs])
+@pytest.mark.parametrize("plant", slow_except([plant.name for plant in catalogue() if plant.needs], "commit-half"))
 def test_a_plant_that_needs_a_feature_is_found_and_its_seed_is_clean_without(plant: str) -> None:
     for seed in seeds_for(plant, 10):
         scenario = scenario_of(seed, plant)
@@ -336,6 +337,7 @@ def test_a_plant_that_needs_a_feature_is_found_and_its_seed_is_clean_without(pla
     raise AssertionError("none of ten seeds found it")
 
 
+@pytest.mark.slow
 def test_shrinking_takes_away_a_feature_that_is_not_needed_and_keeps_the_one_that_is() -> None:
     found = shrink(scenario_of(0, "commit-half"), planted("commit-half"), lambda text: None, tries_max=25)
     assert found is not None
@@ -352,6 +354,7 @@ def test_two_accounts_are_the_least_that_a_bank_has() -> None:
     assert payer[1] != payee[1]
 
 
+@pytest.mark.slow
 def test_the_survey_says_how_many_seeds_each_plant_takes(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     chosen = [plant for plant in catalogue() if plant.name in ("no-fsync", "reads-without-lease")]
     monkeypatch.setattr("chaos.explore.survey.catalogue", lambda: chosen)

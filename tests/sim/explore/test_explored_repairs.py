@@ -261,6 +261,7 @@ def test_a_node_whose_clock_was_set_back_is_taken_back_after_it_lost_its_disk() 
     assert ended == [True, True]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seed", [3629, 4741], ids=["a restored table is split while it is read", "the control plane cannot spare a zone"]
 )

@@ -8,6 +8,7 @@ import pytest
 
 from tests.helpers.indexed import LATER, NAME, IndexedDatabase
 from tests.helpers.plants import plant
+from tests.helpers.programs import slow_except
 
 
 def leaders_change_under_writes(database: IndexedDatabase) -> None:
@@ -37,7 +38,7 @@ PLAYS: dict[str, Callable[[IndexedDatabase], None]] = {
 
 
 @pytest.mark.parametrize("planted", [True, False], ids=["planted", "honest"])
-@pytest.mark.parametrize("name", sorted(PLAYS))
+@pytest.mark.parametrize("name", slow_except(sorted(PLAYS), "forget-outbox"))
 def test_a_planted_bug_of_indexes(name: str, planted: bool) -> None:
     install = plant(name).install if planted else None
     database = IndexedDatabase(7, install)

@@ -29,6 +29,7 @@ def test_there_is_a_plant_for_each_promise() -> None:
     assert {plant.name for plant in PLANTS} == {"skip-read-check", "commit-half", "lose-ledger"}
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(240)
 @pytest.mark.parametrize("plant", PLANTS, ids=lambda plant: plant.name)
 def test_the_check_catches_it_and_no_other_of_the_history_is_troubled(tmp_path: Path, plant: Plant) -> None:
@@ -41,6 +42,7 @@ def test_the_check_catches_it_and_no_other_of_the_history_is_troubled(tmp_path: 
     assert anomalies <= ({"G-single", "G2"} if blind else {"bank"})
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(240)
 @pytest.mark.parametrize("name", ["skip-read-check", "commit-half"])
 def test_without_the_plant_the_game_day_passes(tmp_path: Path, name: str) -> None:

@@ -28,6 +28,7 @@ def test_there_is_a_plant_for_each() -> None:
     assert {plant.caught_by for plant in PLANTS} == set(WATCHERS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plant", PLANTS, ids=lambda plant: plant.name)
 def test_the_named_check_catches_it_and_no_other_is_troubled(tmp_path: Path, plant: Plant) -> None:
     verdict = played(tmp_path, plant, planted=True)
@@ -37,6 +38,7 @@ def test_the_named_check_catches_it_and_no_other_is_troubled(tmp_path: Path, pla
     assert "zone-b" in str(failed[plant.caught_by].findings) or "zone b" in str(failed[plant.caught_by].findings)
 
 
+@pytest.mark.slow
 def test_without_a_plant_both_are_content(tmp_path: Path) -> None:
     verdict = played(tmp_path, PLANTS[0], planted=False)
     assert verdict.verdict == "passed", verdict.why

@@ -25,6 +25,7 @@ from loadgen.streams.consumer import TARGET
 from tests.helpers.accounts import index as index_on
 from tests.helpers.auto_scaling import reads, writes
 from tests.helpers.embedded import KEYED
+from tests.helpers.programs import slow_except
 
 pytestmark = pytest.mark.long
 
@@ -314,7 +315,7 @@ def test_what_is_refused() -> None:
             attempt()
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", slow_except(range(2), 0))
 def test_no_write_is_lost_while_replicas_come_and_go_under_cuts_and_crashes(seed: int) -> None:
     it, rng, acknowledged = Regions(3), Random(seed), {}
     for number in range(60):

@@ -64,6 +64,7 @@ def test_nobody_notices_an_upgrade_from_the_last_release(play: Play) -> None:
     assert "v2 on 1 node" in releases(page)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "changes", "cause"),
     [
@@ -81,15 +82,18 @@ def test_a_release_is_taken_back(play: Play, name: str, changes: dict[str, str],
     assert story.last["why"] in " ".join(verdict.why)
 
 
+@pytest.mark.slow
 def test_errors_that_no_limit_stops_fail_the_run(play: Play) -> None:
     lax = {"select: all": "select: node=router-a", "bake: 1s": "bake: 6s, flaw: errors, error-rate: 1"}
     assert " fail, the first at" in play("rolling-upgrade", lax, fails=True).verdict.why[1]
 
 
+@pytest.mark.slow
 def test_an_older_plan_touches_nothing(play: Play) -> None:
     assert play("stale-plan").story.restarts == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("plant", "name", "changes", "said"),
     [

@@ -15,10 +15,11 @@ from chaos.plants import Planted
 from cluster.node.replicas import codec
 from cluster.sim.releases.older import UNREADABLE, read_only_up_to
 from cluster.sim.releases.pins import RELEASES, pin_of
+from tests.helpers.programs import slow_except
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("format", RELEASES.values())
+@pytest.mark.parametrize("format", slow_except(RELEASES.values(), max(RELEASES.values())))
 def test_a_release_reads_all_that_is_said_at_its_format(format: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("chaos.explore.settled._format", lambda cluster: "")  # it is never activated
     older = ModuleType("older")

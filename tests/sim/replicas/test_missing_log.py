@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from cluster.node.config import ArchiveConfig, Limits
 from cluster.sim.deploy import ARCHIVE, peers
 from tests.helpers.database import SimDatabase
@@ -69,6 +71,7 @@ def test_a_candidate_reads_from_the_archive_what_log_replicas_let_go_of() -> Non
         play.end()
 
 
+@pytest.mark.slow
 def test_without_the_archive_it_waits_and_leads_once_that_is_back() -> None:
     play = Succession(5)
     with play.db.sim:
@@ -84,6 +87,7 @@ def test_without_the_archive_it_waits_and_leads_once_that_is_back() -> None:
         play.end()
 
 
+@pytest.mark.slow
 def test_what_is_not_archived_is_kept_for_who_is_away() -> None:
     play = Succession(5, archive=HOLDS_NOTHING)
     with play.db.sim:

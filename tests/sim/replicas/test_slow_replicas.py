@@ -47,6 +47,7 @@ def test_replicas_leave_a_slow_disk_one_at_a_time() -> None:
     assert [(r.name, r.result) for r in db.finish() if r.result != "ok"] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("slowed", [lambda db: [n for n in db.nodes if n.startswith("storage")], lambda db: []])
 def test_nobody_leaves_where_all_are_equally_slow(slowed: Callable[[SimDatabase], list[str]]) -> None:
     db = database()

@@ -17,6 +17,7 @@ from cluster.node.replicas.transfer import CALL_TIMEOUT_S, Transfer
 from cluster.node.rpc import RpcError
 from cluster.store.btree import Tree
 from tests.helpers.database import SimDatabase
+from tests.helpers.programs import slow_except
 
 BEHIND_S = 1.0
 SMALL = Limits(snapshot_rows=4)
@@ -144,7 +145,7 @@ def test_rows_that_the_log_has_brought_meanwhile_are_not_taken(monkeypatch: pyte
     play.judged()
 
 
-@pytest.mark.parametrize("chunk", [1, 2, 4])
+@pytest.mark.parametrize("chunk", slow_except([1, 2, 4], 2))
 @pytest.mark.parametrize("lose_unsynced", [True, False])
 def test_a_follower_that_restarts_while_it_takes_rows_has_its_own(
     monkeypatch: pytest.MonkeyPatch, chunk: int, lose_unsynced: bool

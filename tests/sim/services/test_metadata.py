@@ -11,6 +11,7 @@ from cluster.core.formats import MAP_CHANGES
 from cluster.sim.client import SimClient
 from cluster.sim.simulation import Simulation
 from tests.helpers.accounts import OURS, Scene, table
+from tests.helpers.programs import slow_except
 
 pytestmark = pytest.mark.long
 ADMINS = ["autoadmin-a", "autoadmin-b", "autoadmin-c"]
@@ -57,7 +58,7 @@ def test_a_cold_router_asks_for_as_much_as_a_warm_one_and_for_its_table_once() -
     assert [scene.sim.run(burst()) for _ in ("cold", "warm")] == [51, 50]
 
 
-@pytest.mark.parametrize("partitions", [16, 48])
+@pytest.mark.parametrize("partitions", slow_except([16, 48], 16))
 def test_a_cold_router_sends_no_more_messages_than_a_warm_one_and_fetches_no_list_of_partitions(
     partitions: int,
 ) -> None:

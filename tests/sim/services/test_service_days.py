@@ -14,7 +14,7 @@ from chaos.simulated.day import SimulatedDay
 from reports.checkers.dependencies import NAME
 from reports.rundir import Verdict
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.slow
 PLANTS = [plant for plant in catalogue() if plant.caught_by == NAME]
 
 

@@ -15,6 +15,7 @@ from cluster.node.replicas.replica import Replica
 from cluster.sim.deploy import peers
 from reports.rundir import ScrubGroup
 from tests.helpers.database import SimDatabase
+from tests.helpers.programs import slow_except
 from tests.helpers.splitting import acting, catalog, split, until_retired
 from tests.sim.test_recovery import ARCHIVED_S, forget, rows
 
@@ -39,7 +40,7 @@ def scrubbed(db: SimDatabase) -> list[ScrubGroup]:
 
 
 @pytest.mark.parametrize("roles", [(STORAGE, CONTROL), (CONTROL,)])
-@pytest.mark.parametrize("catalog_knows", [True, False])
+@pytest.mark.parametrize("catalog_knows", slow_except([True, False], False))
 def test_a_recovery_follows_splits(roles: tuple[str, ...], catalog_knows: bool) -> None:
     db = twice_split(1)
     if not catalog_knows:

@@ -21,7 +21,7 @@ def play(out: Path) -> int:
     return cli.run(["run", "hot-partition", "--runtime", "simulated", "--out", str(out)])
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_it_is_throttled_split_and_served(tmp_path: Path) -> None:
     assert play(tmp_path) == 0
     (run,) = tmp_path.glob("2*")
@@ -39,7 +39,7 @@ def test_it_is_throttled_split_and_served(tmp_path: Path) -> None:
     assert not state.unreadable
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_it_fails_where_nothing_is_split(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(SplitPlanner, "obstacle", lambda *_: "nobody wants it")
     assert play(tmp_path) == 1

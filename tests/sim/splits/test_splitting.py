@@ -17,6 +17,7 @@ from cluster.world import Space
 from tests.helpers.database import SimDatabase
 from tests.helpers.indexed import NAME, IndexedDatabase
 from tests.helpers.pauses import Writers
+from tests.helpers.programs import slow_except
 from tests.helpers.splitting import acting, catalog, plan, split, until_retired
 
 
@@ -71,7 +72,7 @@ def test_writes_pause_no_longer_than_for_a_hand_over_even_without_a_control_plan
 
 
 @pytest.mark.parametrize("victims", ["leader", "region"])
-@pytest.mark.parametrize("step", ["copying", "proposed", "decided", "born"])
+@pytest.mark.parametrize("step", slow_except(["copying", "proposed", "decided", "born"], "proposed"))
 def test_a_power_cut_at_any_step_loses_nothing(step: str, victims: str) -> None:
     db = loaded(3)
     parent = db.leaders()[0]

@@ -20,6 +20,7 @@ from reports.checkers.evidence import History
 from reports.rundir import CheckResult
 from tests.helpers.database import Install, SimDatabase
 from tests.helpers.plants import plant
+from tests.helpers.programs import slow_except
 from tests.helpers.splitting import split, until_retired
 
 pytestmark = pytest.mark.long
@@ -108,7 +109,11 @@ def test_every_change_is_told_once_and_in_order(archived: bool) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "words"), [("lose-record", "no record"), ("repeat-record", "twice"), ("orphan-shards", "out of order")]
+    ("name", "words"),
+    slow_except(
+        [("lose-record", "no record"), ("repeat-record", "twice"), ("orphan-shards", "out of order")],
+        ("lose-record", "no record"),
+    ),
 )
 def test_a_planted_bug_is_caught(name: str, words: str) -> None:
     result = through_failovers_and_a_split(Streamed(plant(name).install))

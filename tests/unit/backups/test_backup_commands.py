@@ -82,6 +82,7 @@ def test_a_key_that_no_item_has_is_suspected(capsys, tmp_path):
     assert "Do --key and --sort-key name" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_an_export_is_imported_from_a_directory_and_from_a_bucket(cluster, typed, monkeypatch, tmp_path):
     from moto.server import ThreadedMotoServer
 

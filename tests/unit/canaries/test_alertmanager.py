@@ -136,6 +136,7 @@ def silences(url: str) -> list[dict[str, Any]] | None:
         return json.load(response)
 
 
+@pytest.mark.slow
 def test_a_game_day_wakes_people_only_for_what_it_did_not_expect(
     alertmanager: Alertmanager, pager: Receiver, tmp_path: Path
 ) -> None:

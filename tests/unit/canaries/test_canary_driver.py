@@ -117,6 +117,7 @@ def test_a_canary_that_ends_by_itself_is_noticed_with_its_last_words(tmp_path: P
     assert "zone a ended by itself" in (canaries.died() or "")
 
 
+@pytest.mark.slow
 def test_canaries_end_once_nobody_judges_them(tmp_path: Path) -> None:
     """Their judge may be killed; they see that it gives no sign of life any more."""
     with servers.standin() as port:

@@ -26,7 +26,7 @@ from tests.helpers.servers.load import deaf, free_port
 from tests.helpers.servers.receiver import Receiver, receiving
 from tests.helpers.watching import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(find_spec("moto") is None, reason="needs moto (extra: dev)")]
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(find_spec("moto") is None, reason="needs moto (extra: dev)")]
 TABLE = "blackstart-canaries"
 
 

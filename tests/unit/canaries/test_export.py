@@ -48,7 +48,7 @@ def promtool(tmp_path: Path, rules: Any, tests: Any) -> subprocess.CompletedProc
 
 
 @needs_promtool
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_examples_own_tests_pass_in_promtool_and_a_wrong_one_does_not(tmp_path: Path) -> None:
     """Among them: silence is no success."""
     file, document = load(str(EXAMPLE))

@@ -28,7 +28,7 @@ from tests.helpers.programs import needs
 from tests.helpers.servers.load import free_port
 
 PROGRAM = "prometheus"
-pytestmark = [pytest.mark.long, needs(PROGRAM)]
+pytestmark = [pytest.mark.slow, needs(PROGRAM)]
 
 
 class Prometheus:

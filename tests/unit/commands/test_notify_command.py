@@ -125,7 +125,7 @@ def test_nobody_waits_for_a_receiver_while_canaries_watch(tmp_path: Path) -> Non
         assert receiver.taken() == [("x", "fired")]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_heartbeats_go_on_as_long_as_canaries_are_judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Whoever waits for them is to be woken when the judge hangs, although its process is there."""
     monkeypatch.setattr("canaries.notify.notifier.ALIVE_S", 0.5)

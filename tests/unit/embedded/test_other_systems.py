@@ -39,7 +39,7 @@ with Server() as server, server.database() as database:
 """
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [

@@ -90,7 +90,7 @@ def test_empty_again(blackstart):
     assert "3 passed" in said, said
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_workers_have_servers_of_their_own(tmp_path):
     text = """
 @pytest.mark.parametrize("number", range(4))
@@ -110,7 +110,7 @@ def test_a_wrong_setting_is_told(tmp_path):
     assert "blackstart = perhaps: this is on or off" in done.stderr
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_an_application_may_ask_while_it_is_imported_and_faults_take_their_options(tmp_path):
     said = played(
         tmp_path,
@@ -139,7 +139,7 @@ def test_options(blackstart):
     assert "1 passed" in said, said
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_project_that_makes_backups_asks_for_a_topology_with_an_archive(tmp_path):
     text = """
 def test_backup(blackstart):

@@ -14,7 +14,7 @@ from cluster.runtime import claims, state
 from tests.helpers.embedded import serving
 from tests.helpers.places import ROOT
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.slow
 
 COMMANDS = {
     "load": (["load", "--rate", "20"], "load/a.jsonl"),

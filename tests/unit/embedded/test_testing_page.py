@@ -30,7 +30,7 @@ def played(path: Path, shop: str) -> str:
     return subprocess.run(program, cwd=path, capture_output=True, text=True).stdout
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_example_shows_the_double_charge_and_passes_once_it_is_mended(tmp_path):
     faulty, mended = [text for name, text in BLOCKS if name.startswith("shop.py")]
     said = played(tmp_path, faulty)

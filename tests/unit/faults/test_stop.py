@@ -90,7 +90,7 @@ def test_others_are_found_by_their_homes_and_by_their_reapers(tmp_path, monkeypa
     assert other_homes(proc) == [usual, unusual]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.root
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 def test_only_everyone_reads_the_journals_of_others_and_says_whose_they_are(cluster, tmp_path, monkeypatch, capsys):

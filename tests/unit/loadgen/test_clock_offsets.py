@@ -57,6 +57,7 @@ def measured() -> Measurement:
         return measure(lambda: other.stdin.write(b"\n") and int(other.stdout.readline()), clock.boot_ns)
 
 
+@pytest.mark.slow
 @pytest.mark.root
 @pytest.mark.parametrize(("wrong_ms", "owned_ms", "sound"), [(0, 0, True), (200, 200, True), (200, 0, False)])
 def test_a_driver_in_a_time_namespace(tmp_path: Path, wrong_ms: int, owned_ms: int, sound: bool) -> None:

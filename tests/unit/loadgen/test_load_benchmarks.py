@@ -43,6 +43,7 @@ def test_the_closed_loop_counts_good_answers(operation: str) -> None:
     assert 20 <= result["p50_ms"] < 60
 
 
+@pytest.mark.slow
 @pytest.mark.root
 @pytest.mark.skipif(os.geteuid() != 0, reason="nsenter wants root")
 def test_hollow_nodes_check_signatures_and_give_back_what_was_put() -> None:

@@ -133,6 +133,7 @@ def test_with_every_router_dead_arrivals_are_still_counted_and_nothing_may_have_
     assert done["sent"] + done["skipped"] == done["offered"]
 
 
+@pytest.mark.slow
 def test_no_answers_fill_the_users_and_what_cannot_be_sent_is_skipped_not_hidden(tmp_path: Path) -> None:
     with standin("--delay", "30") as port:
         play(tmp_path, start(configure(tmp_path, [port], users=8, answer_timeout_s=1.0, patience_s=0.3)), 3)
@@ -239,6 +240,7 @@ def test_a_last_window_with_nothing_but_skipped_arrivals_is_told() -> None:
     assert [window.skipped for window in told] == [1]
 
 
+@pytest.mark.slow
 def test_workers_share_the_rate_and_their_seconds_are_added_up(tmp_path: Path) -> None:
     with standin() as port:
         play(tmp_path, start(configure(tmp_path, [port]), "--workers", "2"), 2)
@@ -253,6 +255,7 @@ def test_workers_share_the_rate_and_their_seconds_are_added_up(tmp_path: Path) -
     assert [line["second"] for line in seconds(tmp_path)] == list(range(len(seconds(tmp_path))))
 
 
+@pytest.mark.slow
 def test_a_worker_that_dies_is_reported_and_the_others_finish(tmp_path: Path) -> None:
     with standin() as port:
         process = start(configure(tmp_path, [port]), "--workers", "2")

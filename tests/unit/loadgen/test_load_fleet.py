@@ -63,6 +63,7 @@ def test_the_secret_is_gone_when_the_drivers_have_it_and_is_in_no_other_file(tmp
             fleet.kill()
 
 
+@pytest.mark.slow
 def test_what_was_skipped_is_counted_once_by_the_report(tmp_path: Path) -> None:
     with standin("--delay", "30") as port:
         shared = {**SHARED, "users": 2, "answer_timeout_s": 0.5, "patience_s": 0.1}
@@ -85,6 +86,7 @@ def test_a_driver_that_ends_at_once_is_reported_with_its_words(tmp_path: Path) -
     fleet.kill()
 
 
+@pytest.mark.slow
 def test_a_driver_that_is_killed_is_reported_after_the_others_have_ended(tmp_path: Path) -> None:
     with standin() as port:
         fleet = LoadFleet(tmp_path, zones(port), CREDENTIALS, SHARED)

@@ -14,6 +14,7 @@ from chaos.releases.build import build
 from cluster.sim.releases.pins import RELEASES
 from cluster.store import lost_votes
 from tests.helpers.places import ROOT
+from tests.helpers.programs import slow_except
 
 LIFE = """
 import asyncio, json, os, pathlib, random, sys
@@ -35,7 +36,7 @@ asyncio.run(main())
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", slow_except(RELEASES, list(RELEASES)[-1]))
 def test_a_release_takes_over_from_a_node_that_was_killed(release: str, tmp_path: Path) -> None:
     try:
         old = build(release).code

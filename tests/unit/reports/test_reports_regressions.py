@@ -162,7 +162,7 @@ def test_runs_are_named_by_where_they_lie(
     assert "has no verdict.json; `blackstart recheck" in capsys.readouterr().err
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_planted_bug_is_named_and_another_seed_is_not(compared: Compared, tmp_path: Path) -> None:
     """Three real game days, in which every zone loses its power."""
     playbook = str(PLAYBOOKS / "plants" / "region-blink.yaml")

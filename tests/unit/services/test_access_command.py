@@ -17,7 +17,7 @@ from tests.helpers.services.access import allow, policy
 from tests.helpers.services.encrypted import sse
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_user_and_a_key_from_beginning_to_end(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

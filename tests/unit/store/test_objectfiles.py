@@ -146,6 +146,7 @@ def test_what_was_under_way_at_the_end_is_swept_away(tmp_path: Path) -> None:
     assert list((tmp_path / "incoming").iterdir()) == []
 
 
+@pytest.mark.slow
 @pytest.mark.root
 @pytest.mark.parametrize("syncs", ["syncs", "forgets"])
 def test_what_was_acknowledged_outlives_power_cuts(volume: Path, tmp_path: Path, syncs: str) -> None:

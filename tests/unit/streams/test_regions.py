@@ -54,7 +54,7 @@ def test_a_load_that_no_check_could_judge_is_refused(tmp_path: Path) -> None:
         prepare(str(path))
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_an_embedded_cluster_has_global_tables(tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     with serving(tmp_path, **{**vars(topology.parse(TEXT)), "any_credentials": True}) as cluster:

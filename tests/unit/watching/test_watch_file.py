@@ -135,7 +135,7 @@ def test_every_operation_is_tried_timed_and_broken_down(
     assert capsys.readouterr().out.splitlines()[-1].split()[:3] == ["c", "own", "canaries"]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_throttles_have_their_own_alarm_which_outlives_a_crash(tmp_path: Path) -> None:
     def changes(name: str) -> list[str]:
         return [state for alarm, state in alarms_below(tmp_path) if alarm == name]
@@ -156,7 +156,7 @@ def test_throttles_have_their_own_alarm_which_outlives_a_crash(tmp_path: Path) -
     assert {(it.status, it.good) for it in read_probes(directory)[0] if it.status} == {(400, True), (500, False)}
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_alarms_of_a_removed_endpoint_end_at_the_receivers(tmp_path: Path, capfd: Capture) -> None:
     with odd_endpoint() as endpoint, receiving() as hook:
         endpoint.answers["Query"] = lambda body: error("InternalServerError", 500)

@@ -146,7 +146,7 @@ def test_a_week_of_sleep_is_no_data_and_an_unfinished_window_is_kept(rig: Rig) -
     assert read_breakdown(rig.files / FILE, [], 0)[0].requests == Requests(ok=3, server_error=2)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_disk_and_memory_stop_growing_while_alarms_flap(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
     """The limits are smaller than the real ones, so that they are reached in a day."""
     for name in ("canaries.series.BLOCKS_KEPT", "canaries.sources.store.BLOCKS_KEPT"):

@@ -51,8 +51,11 @@ PRODUCT = (
     "tests/plants",
 )
 EXPLORER = (*DATABASE, "chaos/explore", "chaos/simulated", "loadgen", "reports/checkers")
-LIBRARY_USERS = ("pyproject.toml", "cluster/store", "cluster/wire", "cluster/runtime", "chaos/cli.py")
+LIBRARY_USERS = ("pyproject.toml", "cluster/store", "cluster/wire", "cluster/runtime", "chaos/cli.py", "chaos/playbook")
+SERVED = (*DATABASE, "Dockerfile", "blackstart", "chaos/commands", "chaos/faults")
 DAYS = (*PRODUCT, ".ci/gamedays.py")
+TEST_SUPPORT = ("tests/helpers", "tests/*conftest.py", "tests/*.yaml", "docs/your-system.md")
+"""The last has the files that the game days on etcd use."""
 PYTHON = ".venv/bin/python"
 SIDE_BY_SIDE = "-n 3 --dist loadfile"
 
@@ -60,7 +63,7 @@ SIDE_BY_SIDE = "-n 3 --dist loadfile"
 def slow(name: str, arguments: str, seconds: int) -> Step:
     """Slow tests, which depend on the product and on the test files that ``arguments`` names."""
     tests = (argument for argument in arguments.split() if argument.startswith("tests"))
-    paths = (*PRODUCT, "tests/helpers", "tests/conftest.py", *tests)
+    paths = (*PRODUCT, *TEST_SUPPORT, *tests)
     return Step(name, f".venv/bin/pytest -q -m slow {arguments}", paths, seconds)
 
 
@@ -89,8 +92,8 @@ STEPS = (
     slow("external-systems", f"-n 4 --dist loadfile {' '.join(SYSTEMS)}", 400),
     slow("killed-controller", SELFTEST, 300),
     Step("more-seeds", ".venv/bin/blackstart explore --start 100 --seeds 200", EXPLORER, 250),
-    Step("contract", f"{PYTHON} .ci/contract.py", (*DATABASE, "tests/contract", ".ci/contract.py"), 150),
-    Step("clients", f"{PYTHON} .ci/clients.py", (*DATABASE, ".ci/clients.py", ".ci/real_clients"), 200),
+    Step("contract", f"{PYTHON} .ci/contract.py", (*SERVED, "tests/contract", ".ci/contract.py"), 150),
+    Step("clients", f"{PYTHON} .ci/clients.py", (*SERVED, ".ci/clients.py", ".ci/real_clients"), 200),
     Step("lowest-versions", ".ci/lowest.sh", (*LIBRARY_USERS, ".ci/lowest.sh"), 60),
     Step("newest-python", f"{PYTHON} .ci/newest.py", (*EXPLORER, ".ci/newest.py"), 90),
     slow("engines", ENGINES, 300),
@@ -124,6 +127,8 @@ class Passes:
         """Why the last pass does not hold for ``paths`` as they are now; empty if it does."""
         if step.name not in self._entries:
             return "no pass is recorded"
+        if self._entries[step.name]["command"] != step.command:
+            return "its command has changed"
         commit = self._entries[step.name]["commit"]
         changes = self._changes(commit, paths)
         if changes is None:
@@ -145,7 +150,7 @@ class Passes:
     def record(self, step: Step, commit: str, seconds: float) -> None:
         """A pass counts for ``commit`` only if what the step tests still is as it is there."""
         if self._changes(commit, step.paths) == []:
-            self._entries[step.name] = {"commit": commit, "seconds": round(seconds)}
+            self._entries[step.name] = {"commit": commit, "seconds": round(seconds), "command": step.command}
         self._save()
 
     def forget(self, step: Step) -> None:

@@ -28,6 +28,8 @@ class Measurements:
     events: Sequence[Event] = ()
     pressure: HostPressure = field(default_factory=HostPressure)
     ended: str = "completed"
+    write_gaps: Sequence[Period] = ()
+    """The times without an acknowledged write."""
 
 
 def grade(plan: Plan, measured: Measurements) -> list[Expectation]:
@@ -66,13 +68,23 @@ def _recoveries(what: str, limit: Any, plan: Plan, measured: Measurements) -> It
         yield _unknown(name, f"at most {limit:g} s", "no fault was injected that has a recovery time")
     # The cluster has nothing to notice of a fault that only spoils answers.
     unnoticed = {fault.name for fault in plan.faults if fault.kind in ANSWERS_ONLY} if what == "detect" else ()
-    injected = {fault.name: fault.injected_s or 0.0 for fault in measured.faults}
+    faults = {fault.name: fault for fault in measured.faults}
     for recovery in measured.recovery:
         if recovery.fault not in unnoticed:
-            begin_s, took_s = injected.get(recovery.fault, 0.0), getattr(recovery, _RECOVERY[what][0])
-            period = (begin_s, math.inf if took_s is None else begin_s + took_s)
             result = _recovery(what, limit, recovery, measured)
-            yield measured.pressure.qualify(result, [period], excusable=what == "writes")
+            fault = faults.get(recovery.fault)
+            periods = _overdue(what, limit, recovery, fault, measured.write_gaps) if fault else []
+            yield measured.pressure.qualify(result, periods, excusable=what == "writes")
+
+
+def _overdue(what: str, limit: float, recovery: Recovery, fault: FaultRecord, gaps: Sequence[Period]) -> list[Period]:
+    """When a recovery was beyond its limit. Writes may stop at any time during the fault, and more than once."""
+    injected_s, took_s = fault.injected_s or 0.0, getattr(recovery, _RECOVERY[what][0])
+    if what != "writes":
+        return [(injected_s, math.inf if took_s is None else injected_s + took_s)]
+    healed_s = math.inf if fault.healed_s is None else fault.healed_s
+    during = (gap for gap in gaps if gap[1] > injected_s and gap[0] < healed_s)
+    return sorted((begin_s + limit, end_s) for begin_s, end_s in during if end_s - begin_s > limit)
 
 
 def _recovery(what: str, limit: float, recovery: Recovery, measured: Measurements) -> Expectation:

@@ -131,15 +131,15 @@ def judge(
     faults = _with_planned(metrics.fault_records(events), plan)
     # Nobody writes to a neighbour between its surges, which is no outage.
     steady = [each for each in evidence.load if each.table not in plan.extra.get("neighbours", ())]
-    recovery = metrics.recoveries(
-        faults, events, steady, evidence.start_ns, int(plan.extra.get("partitions") or metrics.SLICES)
-    )
+    slices = int(plan.extra.get("partitions") or metrics.SLICES)
+    recovery = metrics.recoveries(faults, events, steady, evidence.start_ns, slices)
     recovery = partitions.with_chains(recovery, faults, events, steady, evidence.start_ns)
     alarms = canaries.alarm_records(events)
     pressure = HostPressure(evidence.host)
-    expect = expectations.grade(
-        plan, expectations.Measurements(checks, faults, recovery, load, events, pressure, ended)
-    )
+    busy = pressure.describe(0.0, evidence.seconds)
+    gaps = metrics.write_gaps(steady, evidence.start_ns, slices) if busy else []
+    measured = expectations.Measurements(checks, faults, recovery, load, events, pressure, ended, gaps)
+    expect = expectations.grade(plan, measured)
     expect += canaries.grade(plan.expect, alarms, faults, evidence.probes, ended, events)
     expect += throttling.grade(plan.expect, evidence.load, events, evidence.start_ns, ended)
     if ended != "completed":
@@ -171,7 +171,7 @@ def judge(
         replacements=replacements.replacements(evidence.said, partitions.places(events)),
     )
     why = [wording.headline(draft, plan, reasons), *reasons, *wording.details(draft)]
-    if busy := pressure.describe(0.0, evidence.seconds):
+    if busy:
         why.append(f"Latency and availability may have suffered from the host: {busy}.")
     return msgspec.structs.replace(draft, why=why)
 

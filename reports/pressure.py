@@ -51,7 +51,7 @@ class HostPressure:
         ``excusable`` one that failed only under pressure is unknown."""
         if result.result != "failed" or not periods:
             return result
-        described = self.describe(periods[0][0] - LINGERS_S, periods[-1][1])
+        described = self.describe(periods[0][0] - LINGERS_S, max(end_s for _, end_s in periods))
         if excusable and all(map(self.covers, periods)):
             why = f"{result.why}, but only while {described}; run it again on a quiet machine"
             return msgspec.structs.replace(result, result="unknown", why=why)

@@ -40,7 +40,8 @@ class ProcessTimes(NamedTuple):
     kernel: bool
     started: int
     ticks: int
-    """Its own and those of the children that it has waited for, so that short-lived processes count."""
+    children_ticks: int
+    """Of the children that it has waited for: this is how short-lived processes count."""
 
 
 class Ticks(NamedTuple):
@@ -59,6 +60,8 @@ class CpuAccounting:
     def __init__(self, controller: int, mark: str, unmarked: Unmarked, proc: Path = PROC) -> None:
         self._controller, self._mark, self._unmarked, self._proc = controller, mark.encode(), unmarked, proc
         self._owners: dict[tuple[int, int, str], Owner] = {}
+        self._parents_of_own: set[int] = set()
+        """They inherit the run's time when its processes end."""
         self._own_containers = set(_CONTAINER.findall(self._read(controller, "cgroup")))
 
     def read(self) -> Ticks:
@@ -76,7 +79,12 @@ class CpuAccounting:
 
         ticks: dict[Owner, int] = {"own": 0, "other": 0, "unattributed": 0}
         for process in processes.values():
-            ticks[owner_of(process)] += process.ticks
+            if owner_of(process) == "own":
+                self._parents_of_own.add(process.parent)
+        for process in processes.values():
+            owner = owner_of(process)
+            mixed = owner == "other" and process.pid in self._parents_of_own
+            ticks[owner] += process.ticks + (0 if mixed else process.children_ticks)
         busy = user + nice + system + irq + softirq
         return Ticks(busy + idle + iowait + steal, busy, steal, ticks["own"], ticks["other"])
 
@@ -85,8 +93,8 @@ class CpuAccounting:
             head, _, tail = self._read(pid, "stat").decode(errors="replace").rpartition(")")
             if fields := tail.split():
                 kernel = bool(int(fields[6]) & KERNEL_THREAD)
-                name, ticks = head.partition("(")[2], sum(map(int, fields[11:15]))
-                yield ProcessTimes(pid, name, int(fields[1]), kernel, int(fields[19]), ticks)
+                name, ticks = head.partition("(")[2], [int(field) for field in fields[11:15]]
+                yield ProcessTimes(pid, name, int(fields[1]), kernel, int(fields[19]), sum(ticks[:2]), sum(ticks[2:]))
 
     def _classify(self, process: ProcessTimes) -> Owner:
         if process.pid == self._controller:

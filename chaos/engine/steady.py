@@ -103,12 +103,17 @@ class Monitor:
                 return None if reading is None else not reading.ok
         return self.canaries is not None and condition.alarm in self.canaries.firing()
 
+    def _no_data_limit_s(self, condition: StopCondition) -> float:
+        probes = self.playbook.steady_state_hypothesis.probes
+        answer_s = max((probe.timeout or 0.0 for probe in probes if probe.name == condition.probe), default=0.0)
+        return max(condition.for_, NO_DATA_S + answer_s)
+
     def _enforce(self, condition: StopCondition, now: float) -> None:
         """A time without data does not interrupt a condition that held before it."""
         name, met = condition.name, self._is_met(condition)
         if met is not None:
             self._no_data_since.pop(name, None)
-        elif now - self._no_data_since.setdefault(name, now) >= (limit := max(condition.for_, NO_DATA_S)):
+        elif now - self._no_data_since.setdefault(name, now) >= (limit := self._no_data_limit_s(condition)):
             self.stop.request("aborted", f"stop condition '{name}' had no data for {limit:g} s")
         if met:
             self._since.setdefault(name, now)

@@ -5,8 +5,9 @@ The closing sweep reads every item strongly (``final``). An item has lost a writ
 * **No order.** Its acknowledged writes, with any of the unanswered ones, fit no order that respects real time and the
   predecessors they reported, and that ends in the value of the closing read.
 * **Rollback.** An operation that began after a write was acknowledged saw an older state, and the write never came
-  back: every write that had begun by then and is seen from then on had ended before that one began. This finds a loss
-  that later writes have covered.
+  back: every write that had begun by then and is seen from then on had taken effect before that one began. (A write has
+  taken effect once it has ended, or its value, if no other write has the same, was seen.) This finds a loss that later
+  writes have covered.
 
 That asks less than linearizability: a read may be stale as long as what it missed is seen again. Where writes do not
 report their predecessors or were not answered, the number of lost writes is a lower bound.
@@ -14,6 +15,7 @@ report their predecessors or were not answered, the number of lost writes is a l
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from heapq import heappop, heappush
 from operator import attrgetter
@@ -102,9 +104,17 @@ def _rolled_back(writes: Sequence[Operation], observations: list[Operation]) -> 
     """The acknowledged writes that a rollback took, in one sweep over the observations."""
     observations.sort(key=_ended)
     last_seen = {observation.observed: observation.ended_ns for observation in observations}
+    first_seen = {observation.observed: observation.ended_ns for observation in reversed(observations)}
+    writers = Counter(write.value for write in writes)
+
+    def effective_by(write: Operation) -> int:
+        if write.value is None or writers[write.value] > 1:
+            return write.ended_ns
+        return min(write.ended_ns, max(write.invoked_ns, first_seen[write.value]))
+
     to_begin = sorted((write for write in writes if write.value in last_seen), key=_invoked, reverse=True)
     to_end = sorted((write for write in writes if write.outcome == "ok"), key=_ended, reverse=True)
-    seen_again: list[tuple[int, int]] = []  # a heap of (-end, when the value was last seen)
+    seen_again: list[tuple[int, int]] = []  # a heap of (-effective_by, when the value was last seen)
     acknowledged: list[tuple[int, int, Operation]] = []  # a heap, the latest invocation first
     now = None
     for observation in observations:
@@ -113,7 +123,7 @@ def _rolled_back(writes: Sequence[Operation], observations: list[Operation]) -> 
         now = observation.invoked_ns
         while to_begin and to_begin[-1].invoked_ns <= observation.ended_ns:
             write = to_begin.pop()
-            heappush(seen_again, (-write.ended_ns, last_seen[write.value]))
+            heappush(seen_again, (-effective_by(write), last_seen[write.value]))
         while seen_again and seen_again[0][1] < now:
             heappop(seen_again)
         while to_end and to_end[-1].ended_ns < now:

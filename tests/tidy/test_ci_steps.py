@@ -66,4 +66,4 @@ def test_a_pass_with_uncommitted_changes_is_not_recorded(repository):
 
 
 def test_every_path_that_a_step_names_exists():
-    assert [path for step in ci.STEPS for path in step.paths if not (ROOT / path).exists()] == []
+    assert [path for step in ci.STEPS for path in step.paths if not any(ROOT.glob(path.replace("*", "**/*")))] == []

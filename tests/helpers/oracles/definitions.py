@@ -61,10 +61,16 @@ def durable(history):
             return [operation.value] if operation.observed == state else []
         return register(state, operation)
 
+    def took_effect_before(one, other):
+        """It had ended, or had begun and was seen, before the other began."""
+        identified = one.value is not None and [o.value for o in acknowledged + unanswered].count(one.value) == 1
+        seen = identified and any(o.observed == one.value and o.ended_ns < other.invoked_ns for o in observations)
+        return one.ended_ns < other.invoked_ns or (seen and one.invoked_ns < other.invoked_ns)
+
     def rolled_back(write, witness):
         still_seen = [o.observed for o in observations if o.ended_ns >= witness.invoked_ns]
         survivors = [o for o in acknowledged + unanswered if o.invoked_ns <= witness.ended_ns and o.value in still_seen]
-        return write.ended_ns < witness.invoked_ns and all(o.ended_ns < write.invoked_ns for o in survivors)
+        return write.ended_ns < witness.invoked_ns and all(took_effect_before(o, write) for o in survivors)
 
     if any(rolled_back(write, witness) for write in acknowledged for witness in observations):
         return False

@@ -17,7 +17,8 @@ PROCESSES = {
     "controller": (10, 1, "", "", ""),
     "load (driver)": (11, 10, "", "", ""),
     "worker": (12, 11, "", "", ""),
-    "reaper": (13, 1, "", "reaper bs123456", ""),
+    "subreaper": (5, 1, "", "", ""),
+    "reaper": (13, 5, "", "reaper bs123456", ""),
     "node": (14, 3, CONTAINER, "", "/state/bs123456/node.json"),
     "compiler": (20, 1, "", "", "/state/bs123456/disk"),
     "stranger": (21, 3, CONTAINER, "", "/"),
@@ -25,14 +26,16 @@ PROCESSES = {
 
 
 @pytest.mark.parametrize(
-    ("unmarked", "others"), [("nowhere", ["compiler", "stranger"]), ("containers", ["compiler"]), ("anywhere", [])]
+    ("unmarked", "others"),
+    [("nowhere", ["subreaper", "compiler", "stranger"]), ("containers", ["subreaper", "compiler"]), ("anywhere", [])],
 )
 def test_a_process_is_anothers_only_on_evidence(tmp_path, unmarked, others):
     (tmp_path / "stat").write_text("cpu  1 2 3 4 5 6 7 8 0 0\n")
     for name, (pid, parent, *texts) in PROCESSES.items():
         (home := tmp_path / str(pid)).mkdir()
         flags = KERNEL_THREAD if name == "kworker" else 0
-        (home / "stat").write_text(f"{pid} ({name}) S {parent} 0 0 0 0 {flags} 0 0 0 0 {1 << pid} 0 0 0 0 0 1 0 {pid}")
+        ticks = f"{1 << pid} 0 {1 << 14 if name == 'subreaper' else 0} 0"  # it has waited for an earlier node
+        (home / "stat").write_text(f"{pid} ({name}) S {parent} 0 0 0 0 {flags} 0 0 0 0 {ticks} 0 0 1 0 {pid}")
         for file, text in zip(("cgroup", "cmdline", "mountinfo"), texts, strict=True):
             (home / file).write_text(text)
     ticks = CpuAccounting(10, "bs123456", unmarked, tmp_path).read()

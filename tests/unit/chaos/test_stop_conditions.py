@@ -41,3 +41,11 @@ def test_requests_that_are_merely_under_way_are_not_overdue_and_one_zone_does_no
     assert LoadWindow([line("a", ok=100, hanging=50)], [line("a", ok=100)]).availability() == 1.0
     window = LoadWindow([line("a", ok=80), line("b")], [line("a", ok=80), line("b", hanging=20)])
     assert (window.overdue, window.availability()) == (20, 0.8)
+
+
+def test_a_probe_may_take_as_long_as_its_timeout(monkeypatch):
+    monkeypatch.setattr("chaos.engine.probes.outside.OutsideProbes._answer", lambda *_: None)
+    probes = "steady-state-hypothesis: {probes: [{name: p, command: slow, timeout: 30s}]}\n"
+    it = Monitored(probes + "safety: {stop-conditions: [{name: s, probe: p}]}")
+    assert not it.run(35, second).stop.requested
+    assert it.run(10, second).stop.reason == "stop condition 's' had no data for 40 s"

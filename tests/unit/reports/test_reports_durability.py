@@ -201,6 +201,11 @@ def test_a_loss_is_found_although_a_later_write_covers_it() -> None:
     assert lost_names([*rolled_back, blind(4, 40, 45, "z"), final(5, "z")]) == {"w#2"}
 
 
+def test_an_unanswered_write_that_was_read_does_not_excuse_a_rollback_to_it() -> None:
+    unanswered = [operation("put", 1, 0, None, value="x"), operation("get", 2, 5, 6, observed="x")]
+    assert lost_names([*unanswered, blind(3, 10, 20, "y"), blind(4, 30, 40, "z"), final(5, "x")]) == {"w#3", "w#4"}
+
+
 def test_no_closing_read_is_unknown() -> None:
     result = durability.check(History([operation("put", 1, 0, 10, value="x")]))
     assert result.result == "unknown"

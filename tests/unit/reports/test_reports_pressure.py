@@ -7,7 +7,7 @@ from reports.expectations import Measurements, grade
 from reports.judge import gather, judge
 from reports.pressure import HostPressure
 from reports.render.page import render
-from reports.rundir import Plan
+from reports.rundir import FaultRecord, Plan, Recovery
 from reports.rundir.host import HostSample
 from tests.helpers.report_runs import Shape, make_run
 
@@ -45,6 +45,17 @@ def test_a_probe_of_the_load_is_unknown_only_if_it_failed_under_pressure_through
 
 def test_other_probes_have_the_pressure_named_and_stay_failed():
     assert graded(samples(10, 20, other=0.6), (11, 15), query="redundancy") == ("failed", True)
+
+
+@pytest.mark.parametrize(("busy", "result"), [((9, 11), "failed"), ((40, 47), "unknown")])
+def test_time_without_writes_is_held_against_the_host_when_writes_stopped(busy, result):
+    measured = Measurements(
+        faults=[FaultRecord(name="f", kind="pause", injected_s=10, healed_s=50)],
+        recovery=[Recovery(fault="f", writes_stopped_s=5)],
+        pressure=HostPressure(samples(*busy, other=0.6)),
+        write_gaps=[(10, 11), (40, 45), (60, 70)],
+    )
+    assert grade(Plan(playbook="p", expect={"recovery": {"writes": 2}}), measured)[0].result == result
 
 
 def test_lost_data_is_a_failure_whatever_the_host_did_and_the_report_draws_the_host(tmp_path):

@@ -127,7 +127,7 @@ def play(site: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
     return play
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(("body", "code", "said"), [("ready", 0, "100 % of the load"), ("no", 3, "no operation")])
 def test_any_locustfile_is_load_and_must_have_had_an_answer(
     play: Any, site: Any, body: str, code: int, said: str
@@ -180,7 +180,7 @@ safety: {stop-conditions: [{name: hurts, alarm: cfa-zone-a, for: 0s}]}
 """
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(("forgets", "code", "said"), [(False, 0, "PASSED"), (True, 3, "the alarm cfa-zone-a was on")])
 def test_a_canary_reads_back_through_the_users_client_and_its_alarm_stops_the_run(
     play: Any, forgets: bool, code: int, said: str

@@ -163,7 +163,7 @@ def _steady_state(plan: Plan, measured: Measurements) -> Iterator[Expectation]:
 
 def _probe(name: str, events: Sequence[Event], measured: Measurements) -> Expectation:
     """The last reading counts; of a continuous probe every one. A bad start proves nothing, nor does a reading without
-    data. While faults are active only changes are recorded, so a reading stands until the next."""
+    data. While a probe is watched only changes are recorded, so a reading stands until the next."""
     last = events[-1]
     counted = events if last.get("mode") == "continuous" else [last]
     bad = [event for event in counted if not event.get("ok")]
@@ -187,7 +187,8 @@ def _probe(name: str, events: Sequence[Event], measured: Measurements) -> Expect
 def _period(reading: Event, events: Sequence[Event], measured: Measurements) -> Period:
     """For how long a reading stood."""
     begin_s = float(reading["t"])
-    if reading.get("when") != "during":
+    if reading.get("mode") not in ("continuous", "during"):
         return begin_s, begin_s
-    ends = [e["t"] for e in measured.events if e.get("phase") == "method" and e.get("state") == "end"]
-    return begin_s, min((t for t in (*ends, *(event["t"] for event in events)) if t > begin_s), default=math.inf)
+    phase = "method" if reading.get("when") == "during" else "steady-after"
+    ends = [e["t"] for e in measured.events if e.get("phase") == phase and e.get("state") == "end"]
+    return begin_s, min((t for t in (*ends, *(event["t"] for event in events)) if t > begin_s), default=begin_s)

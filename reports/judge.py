@@ -123,7 +123,7 @@ def judge(
     results of checks that nobody can repeat from the directory, such as what a simulator saw from inside."""
     plan, events = evidence.plan, evidence.events
     ended, reason = _ending(events, ended, reason)
-    checks = [*run_checks(evidence.run, evidence.history, plan.checks), *also]
+    checks = [*run_checks(evidence.run, evidence.history, plan.checks, plan.extra.get("known_checks", ())), *also]
     if ended != "completed":
         verified = _came_to(events, "verify")
         checks = [check if verified and check.name not in WATCHING else _not_reached(check, ended) for check in checks]

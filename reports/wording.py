@@ -7,7 +7,19 @@ from collections.abc import Sequence
 
 from cluster.core.keys import decode_key
 from reports.expectations import STEADY_STATE
-from reports.phrases import agreeing, counted, every, listed, named, percent, seconds, shortened, span, whole_percent
+from reports.phrases import (
+    agreeing,
+    counted,
+    every,
+    latency,
+    listed,
+    named,
+    percent,
+    seconds,
+    shortened,
+    span,
+    whole_percent,
+)
 from reports.rundir import Chain, CheckResult, Expectation, FaultRecord, NodeInfo, Plan, Recovery, Verdict
 
 _VERBS = {
@@ -52,10 +64,12 @@ def _headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
         return f"{who}: {story}, {_broken(verdict)}."
     if verdict.verdict == "invalid":
         return f"This run proves nothing either way: {reasons[0] if reasons else 'the evidence does not suffice'}."
-    ended = "The run was aborted" if verdict.verdict == "aborted" else "A person interrupted the run"
+    ended = "A person interrupted the run"
+    if verdict.verdict == "aborted":
+        ended = reasons[0].replace("the run", "The run", 1) if reasons else "The run was aborted"
     if _passed(verdict).keys() & _OF_DATA:
         return f"{ended}; up to there nothing was found lost or wrong."
-    return f"{ended}; no data was checked."
+    return f"{ended}. Lost or wrong data was not looked for."
 
 
 def _redundant(verdict: Verdict, plan: Plan) -> str:
@@ -108,12 +122,18 @@ def _unjudged(verdict: Verdict, plan: Plan) -> str:
     sentences = [] if _passed(verdict).keys() & _OF_DATA else ["No data was checked."]
     share = verdict.availability.during_faults
     modes = plan.extra.get("availability_probes", ())
-    if share is not None and share < 1 and "continuous" not in modes:
-        judged = "a probe judged only their last seconds" if "during" in modes else "no probe judged that"
+    if share is not None and share < 1:
+        judged = next((words for mode, words in _JUDGED.items() if mode in modes), "no probe judged that")
         failed = whole_percent(1 - share) if share <= 0.99 else "Under 1 %"
         sentences.append(f"{failed} of the requests failed during the faults; {judged}.")
+    elif (verdict.load.max_ms or 0.0) >= STALL_MS:  # requests that wait for the end of an outage all succeed
+        sentences.append(f"The slowest request took {latency(verdict.load.max_ms or 0.0)}.")
     return "".join(f" {sentence}" for sentence in sentences)
 
+
+STALL_MS = 1000.0
+_JUDGED = {"continuous": "a probe allowed that", "during": "a probe judged only their last seconds"}
+"""By the mode of a probe of availability, what it made of the requests that failed."""
 
 _OF_DATA = {"durability", "linearizability", "transactions", "regions", "restores", "stream"}
 """The checks that judge what clients wrote and read."""

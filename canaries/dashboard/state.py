@@ -404,8 +404,8 @@ class PageState:
             )
 
     def _probe(self, t: float, event: Mapping[str, Any]) -> None:
-        holds = "holds" if event.get("ok") else "FAILS"
-        self._say(t, "steady state", f"{event.get('query')} {event.get('value')} {holds}")
+        result = f"{event.get('value')} {'holds' if event.get('ok') else 'FAILS'}"
+        self._say(t, "steady state", f"{event.get('query')} {'has no data' if event.get('no_data') else result}")
 
     def _note(self, t: float, event: Mapping[str, Any]) -> None:
         self._say(t, "note", str(event["text"]))

@@ -88,9 +88,10 @@ class ScreenState:
             why = f" ({event['detail']})" if event["state"] == "ended" else ""
             return f"{event['node']} is {event['state']}{why}"
         if kind == "probe":
-            return (
-                f"steady state {event['name']}: {event['query']} {event['value']} {'holds' if event['ok'] else 'FAILS'}"
+            result = (
+                "has no data" if event.get("no_data") else f"{event['value']} {'holds' if event['ok'] else 'FAILS'}"
             )
+            return f"steady state {event['name']}: {event['query']} {result}"
         if kind == "alarm":
             fired = event["state"] == "fired"
             self.alarms = [name for name in self.alarms if name != event["name"]] + ([str(event["name"])] * fired)

@@ -8,6 +8,7 @@ from typing import Annotated
 import typer
 
 from chaos.commands.operating.venue import RunningOption, TargetsOption, Venue
+from chaos.errors import Deviation
 
 app = typer.Typer(add_completion=False)
 
@@ -37,3 +38,5 @@ def plan(
         print(json.dumps(prepared.plan.to_json(), indent=2))
     else:
         show_plan(prepared)
+    if prepared.unworkable:
+        raise Deviation(f"this game day would be invalid: {prepared.unworkable[0]}")

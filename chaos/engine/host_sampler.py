@@ -45,7 +45,7 @@ class ProcessTimes(NamedTuple):
 
 
 class Ticks(NamedTuple):
-    """Clock ticks since boot; those of ``own`` and ``other`` are of the processes that exist now."""
+    """Clock ticks since boot; those of ``own`` and ``other`` only of processes that were seen."""
 
     total: int
     busy: int
@@ -62,6 +62,9 @@ class CpuAccounting:
         self._owners: dict[tuple[int, int, str], Owner] = {}
         self._parents_of_own: set[int] = set()
         """They inherit the run's time when its processes end."""
+        self._counted: dict[int, tuple[ProcessTimes, Owner, int]] = {}
+        """By id, the processes of the last reading, with the ticks that were counted for each."""
+        self._ended: dict[Owner, int] = {"own": 0, "other": 0, "unattributed": 0}
         self._own_containers = set(_CONTAINER.findall(self._read(controller, "cgroup")))
 
     def read(self) -> Ticks:
@@ -77,16 +80,32 @@ class CpuAccounting:
                 self._owners[key] = known.get(key) or ("own" if inherited else self._classify(process))
             return self._owners[key]
 
-        ticks: dict[Owner, int] = {"own": 0, "other": 0, "unattributed": 0}
-        for process in processes.values():
-            if owner_of(process) == "own":
-                self._parents_of_own.add(process.parent)
-        for process in processes.values():
+        self._parents_of_own.update(process.parent for process in processes.values() if owner_of(process) == "own")
+        counted = {}
+        for pid, process in processes.items():
             owner = owner_of(process)
-            mixed = owner == "other" and process.pid in self._parents_of_own
-            ticks[owner] += process.ticks + (0 if mixed else process.children_ticks)
+            counted[pid] = (process, owner, process.ticks + process.children_ticks * self._inherits(pid, owner))
+        self._keep_ended(counted)
+        ticks = dict(self._ended)
+        for _, owner, count in counted.values():
+            ticks[owner] += count
         busy = user + nice + system + irq + softirq
         return Ticks(busy + idle + iowait + steal, busy, steal, ticks["own"], ticks["other"])
+
+    def _inherits(self, pid: int, owner: Owner) -> bool:
+        """Whether the ticks of the children that a process has waited for count as its own."""
+        return owner == "own" or pid not in self._parents_of_own
+
+    def _keep_ended(self, counted: dict[int, tuple[ProcessTimes, Owner, int]]) -> None:
+        """Keep the ticks of processes that have ended, unless an ancestor of the same owner now has them."""
+        before, self._counted = self._counted, counted
+        for pid in before.keys() - counted.keys():
+            process, owner, count = before[pid]
+            while process.parent in before and process.parent not in counted:
+                process = before[process.parent][0]
+            heir = counted.get(process.parent)
+            if heir is None or heir[1] != owner or not self._inherits(process.parent, owner):
+                self._ended[owner] += count
 
     def _processes(self) -> Iterator[ProcessTimes]:
         for pid in map(int, filter(str.isdigit, os.listdir(self._proc))):
@@ -120,8 +139,8 @@ class CpuAccounting:
 
 
 def sample_between(before: Ticks, after: Ticks, begin_s: float, end_s: float) -> HostSample:
-    """A process that ends takes its ticks out of a sum or hands them to its parent, so differences are bounded by what
-    the machine really did, and the run's own share is served first."""
+    """Processes are not read at one instant, so differences are bounded by what the machine really did, and the run's
+    own share is served first."""
     total, busy, steal, own, other = (later - earlier for earlier, later in zip(before, after, strict=True))
     own = min(max(own, 0), busy)
     other = min(max(other, 0), busy - own)

@@ -47,7 +47,7 @@ NEVER = ("disks that lie about syncing",)
 
 def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptions) -> Plan:
     """``plan.json``: everything that was decided before anything was touched."""
-    from reports.rundir import LoadPlan, NodeInfo, Plan, PlannedFault
+    from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault
 
     playbook, plan = prepared.playbook, prepared.plan
     load, probes = playbook.load, playbook.steady_state_hypothesis.probes
@@ -103,6 +103,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             "neighbours": list(load.neighbours),
             "probes": [[probe.name, probe.mode] for probe in probes],
             "availability_probes": [probe.mode for probe in probes if probe.query == "availability"],
+            "known_checks": list(CHECKS),
             "canaries": playbook.canaries.enabled,
             "unworkable": list(prepared.unworkable),
             "before_s": plan.before_s,

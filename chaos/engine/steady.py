@@ -138,6 +138,7 @@ class Monitor:
         for condition in safety.stop_conditions:
             self._enforce(condition, now)
         for probe in self.playbook.steady_state_hypothesis.probes:
-            wanted = probe.mode == "continuous" or (probe.mode == "during" and self.fault_in())
-            if wanted and self.phase == "during":
+            if probe.mode == "continuous" and self.phase != "before":
+                self._judge(probe, self.phase, quiet=True)
+            elif probe.mode == "during" and self.phase == "during" and self.fault_in():
                 self._judge(probe, "during", quiet=True)

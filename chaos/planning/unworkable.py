@@ -24,8 +24,9 @@ OPEN_ENDED = ("human", "deploy", "drain", "grow", "restore")
 
 def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, checks_durability: bool) -> Iterator[str]:
     """A sentence for each, which names it and says what to change. ``alarms`` are those that the playbook names."""
-    yield from _stop_conditions(playbook)
-    yield from _alarms(playbook, plan, alarms)
+    duration_s = _longest_s(playbook, plan)
+    yield from _stop_conditions(playbook, duration_s)
+    yield from _alarms(playbook, plan, alarms, duration_s)
     faults = [action for action in plan.actions if action.kind != "human"]
     for probe in playbook.steady_state_hypothesis.probes:
         if probe.mode == "during" and not faults:
@@ -44,25 +45,29 @@ def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, chec
         )
 
 
-def _stop_conditions(playbook: Playbook) -> Iterator[str]:
-    longest = playbook.safety.max_duration
+def _longest_s(playbook: Playbook, plan: RunPlan) -> float:
+    """For how long the load and the canaries may run."""
+    waits = any(promise.clears_within for promise in playbook.expect.alarms)
+    if waits or any(action.kind in OPEN_ENDED or patience_of(action, playbook) for action in plan.actions):
+        return playbook.safety.max_duration
+    return plan.before_s + plan.method_s + plan.after_s
+
+
+def _stop_conditions(playbook: Playbook, duration_s: float) -> Iterator[str]:
     for condition in playbook.safety.stop_conditions:
         begin = f"the stop condition '{condition.name}' can never fire"
         if condition.query and condition.when and True not in outcomes(condition.query, condition.when):
             yield f"{begin}: {condition.query} is never '{condition.when}'"
-        elif condition.for_ >= longest:
-            yield f"{begin}: its 'for' is not shorter than safety.max-duration ({format_duration(longest)})"
+        elif condition.for_ >= duration_s:
+            yield f"{begin}: its 'for' must be shorter than the run ({format_duration(duration_s)})"
 
 
-def _alarms(playbook: Playbook, plan: RunPlan, named: Sequence[str]) -> Iterator[str]:
+def _alarms(playbook: Playbook, plan: RunPlan, named: Sequence[str], duration_s: float) -> Iterator[str]:
     spec, zones = playbook.canaries, sorted({node.az for node in plan.nodes if node.az})
     for promise in playbook.expect.alarms:
         if promise.within < spec.window:
             needs = f"it needs two bad windows of {format_duration(spec.window)}; shorten canaries.window"
             yield f"the alarm {promise.name} can never fire within {format_duration(promise.within)}: {needs}"
-    duration_s = plan.before_s + plan.method_s + plan.after_s
-    if any(action.kind in OPEN_ENDED or patience_of(action, playbook) for action in plan.actions):
-        duration_s = playbook.safety.max_duration
     schedule = ProbeSchedule(dict.fromkeys(zones, STEPS), spec.interval, spec.window, duration_s)
     yield from never_firing(
         [rule for rule in rules_for(zones, spec.threshold) if rule.name in named], schedule

@@ -57,8 +57,6 @@ CHECKERS: dict[str, Check] = {
     leftovers.NAME: lambda run, history: leftovers.check(run.read_leftovers()),
 }
 
-NOT_REQUIRED = "the run does not require it, or was recorded before this check existed"
-
 
 def check_safely(name: str, check: Callable[[], CheckResult]) -> CheckResult:
     """Run one check; a checker that crashes proves nothing, so its result is unknown. Its time is noted."""
@@ -80,10 +78,11 @@ def check_safely(name: str, check: Callable[[], CheckResult]) -> CheckResult:
     )
 
 
-def run_checks(run: RunDir, history: History, required: Sequence[str]) -> list[CheckResult]:
+def run_checks(run: RunDir, history: History, required: Sequence[str], known: Sequence[str] = ()) -> list[CheckResult]:
     """All ``required`` checks in order, then those we know that were not asked for, as ``skipped``.
 
-    A required check that does not exist is unknown, not ignored.
+    A required check that does not exist is unknown, not ignored. ``known`` are the checks that existed when the run was
+    recorded, if it says so.
     """
     results = []
     for name in required:
@@ -92,7 +91,8 @@ def run_checks(run: RunDir, history: History, required: Sequence[str]) -> list[C
             results.append(CheckResult(name=name, result="unknown", why=f"there is no check named {name!r}"))
         else:
             results.append(check_safely(name, lambda check=check: check(run, history)))  # type: ignore[misc]
-    results.extend(
-        CheckResult(name=name, result="skipped", why=NOT_REQUIRED) for name in CHECKERS if name not in required
-    )
+    for name in CHECKERS:
+        if name not in required:
+            older = "" if name in known else ", or is older than this check"
+            results.append(CheckResult(name=name, result="skipped", why=f"the run does not ask for it{older}"))
     return results

@@ -269,7 +269,7 @@ def _latency(columns: Sequence[Bin], axis: Axis, y: float, height: float, note: 
 
 def _host(samples: Sequence[HostSample], axis: Axis, y: float, height: float) -> str:
     """Stacked areas, with what can touch a verdict at the bottom, where it can be held against the limit."""
-    note = f"red: other processes and steal time, limit {whole_percent(SHARE_MAX)}; grey: unattributed; green: this run"
+    note = f"from the bottom: other processes and steal time (limit {whole_percent(SHARE_MAX)}), unattributed, this run"
     out = [_title(y, "CPU of the host", note)]
     layers = {
         "good": [sample.other + sample.steal + sample.unattributed + sample.own for sample in samples],
@@ -325,7 +325,8 @@ def _zones(columns: Sequence[Bin], axis: Axis, y: float, zones: Sequence[str]) -
     ]
     for row, zone in enumerate(zones):
         line = y + row * (STRIP + 3)
-        out.append(_text(LEFT - 6, line + STRIP - 4, f"zone {zone}", "tick", "end"))
+        name = f"zone {zone}"
+        out.append(_row_name(line, name if len(name) <= ROW_LETTERS else zone))
         out.append(_strip([(c.begin_s, share_class(c.zones.get(zone))) for c in columns], axis, line))
     return "".join(out)
 

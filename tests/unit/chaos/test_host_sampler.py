@@ -38,7 +38,8 @@ def test_a_process_is_anothers_only_on_evidence(tmp_path, unmarked, others):
         (home / "stat").write_text(f"{pid} ({name}) S {parent} 0 0 0 0 {flags} 0 0 0 0 {ticks} 0 0 1 0 {pid}")
         for file, text in zip(("cgroup", "cmdline", "mountinfo"), texts, strict=True):
             (home / file).write_text(text)
-    ticks = CpuAccounting(10, "bs123456", unmarked, tmp_path).read()
+    accounting = CpuAccounting(10, "bs123456", unmarked, tmp_path)
+    ticks = accounting.read()
 
     def among(total):
         return [name for name, (pid, *_) in PROCESSES.items() if total >> pid & 1]
@@ -46,6 +47,9 @@ def test_a_process_is_anothers_only_on_evidence(tmp_path, unmarked, others):
     assert among(ticks.own) == ["controller", "load (driver)", "worker", "reaper", "node"]
     assert among(ticks.other) == others
     assert (ticks.total, ticks.busy, ticks.steal) == (36, 19, 8)
+    for name in ("node", "compiler"):
+        (tmp_path / str(PROCESSES[name][0]) / "stat").unlink()
+    assert accounting.read() == ticks, "what has ended must not hide the time of those that go on"
 
 
 def test_ticks_that_a_parent_inherits_at_once_are_bounded_by_what_the_machine_did():

@@ -3,6 +3,8 @@
 import pytest
 
 from chaos.engine.load_window import LoadWindow
+from reports.expectations import Measurements, grade
+from reports.rundir import Plan
 from tests.helpers.in_process.monitoring import Monitored, second
 
 
@@ -49,3 +51,13 @@ def test_a_probe_may_take_as_long_as_its_timeout(monkeypatch):
     it = Monitored(probes + "safety: {stop-conditions: [{name: s, probe: p}]}")
     assert not it.run(35, second).stop.requested
     assert it.run(10, second).stop.reason == "stop condition 's' had no data for 40 s"
+
+
+def test_a_continuous_probe_goes_on_after_the_last_fault():
+    it = Monitored(
+        "steady-state-hypothesis: {probes: [{name: p, query: availability, tolerance: '> 0.9', mode: continuous}]}"
+    )
+    it.monitor.phase = "after"
+    it.run(5, lambda: second(ok=9)).run(3, lambda: second(failed=9)).run(9, lambda: second(ok=9))
+    assert it.monitor.edge("after", 4.0) == []
+    assert [one.result for one in grade(Plan(playbook="p"), Measurements(events=it.events))] == ["failed"]

@@ -2,6 +2,7 @@
 
 import pytest
 
+from chaos import cli
 from chaos.engine.records import resolved_playbook
 from chaos.planning.prepare import prepare
 from chaos.playbook.load import PLAYBOOKS
@@ -22,7 +23,7 @@ def prepared(tmp_path, text):
     [
         (f"{METHOD}safety: {NEVER_FIRES}", "'s' can never fire: availability is never '< 0'"),
         (METHOD + "safety: {stop-conditions: [{name: s, query: redundancy, when: '> 50'}]}", "'s' can never fire"),
-        (METHOD + "safety: {stop-conditions: [{name: s, alarm: cfa-zone-a, for: 10m}]}", "'s' can never fire"),
+        (METHOD + "safety: {stop-conditions: [{name: s, alarm: cfa-zone-a, for: 5m}]}", "'s' can never fire"),
         (METHOD + "expect: {alarms: [{name: cfa-zone-b, within: 5s}]}", "cfa-zone-b can never fire within 5s"),
         (METHOD + "canaries: {window: 1m}\nexpect: {quiet: [cfa-zone-a]}", "cfa-zone-a can never fire"),
         (
@@ -35,6 +36,10 @@ def prepared(tmp_path, text):
 )
 def test_what_cannot_work_is_named(tmp_path, text, said):
     assert any(said in problem for problem in prepared(tmp_path, text).unworkable)
+
+
+def test_plan_exits_with_3(tmp_path):
+    assert cli.run(["plan", str(prepared(tmp_path, f"{METHOD}safety: {NEVER_FIRES}").path)]) == 3
 
 
 def test_a_resolved_playbook_does_not_ask_for_the_defaults_that_it_writes_out(tmp_path):

@@ -31,10 +31,16 @@ def test_with_edge_probes_only_it_names_them_and_the_requests_that_failed_unjudg
     )
 
 
-def test_nothing_is_said_to_be_unchecked_that_was_checked():
+def test_what_was_checked_is_not_called_unchecked():
     watched = msgspec.structs.replace(SHOP, extra={"targets": "", "availability_probes": ["continuous"]})
     durable = CheckResult(name="durability", result="ok", looked_at=7)
-    assert headline(watched, 0.72, durable).endswith("for 2 s, all 7 acknowledged writes survived.")
+    assert headline(watched, 1.0, durable).endswith("for 2 s, all 7 acknowledged writes survived.")
+    assert headline(watched, 0.9, durable).endswith("failed during the faults; a probe allowed that.")
+
+
+def test_an_outage_that_requests_merely_waited_out_is_named():
+    verdict = Verdict(verdict="passed", expect=EDGES, load=LoadSummary(max_ms=7000.0))
+    assert wording.headline(verdict, SHOP, []).endswith("The slowest request took 7.0 s.")
 
 
 def test_a_run_that_checks_nothing_of_the_system_is_invalid():

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.checkers.evidence import FINDINGS_MAX, History, faults_with_evidence
 from reports.phrases import counted, shortened
 from reports.rundir import CheckResult, DamageEntry, Finding, RunDir, read_ledger
 
@@ -16,7 +16,7 @@ NAME = "corruption"
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
-    planned = [fault for fault in run.read_plan().faults if fault.kind == "bit-rot"]
+    planned = [fault for fault in faults_with_evidence(run) if fault.kind == "bit-rot"]
     at_live_bytes = [fault.name for fault in planned if fault.options.get("space") != "free"]
     return check(read_ledger(run.ledger), planned=bool(planned), faults=at_live_bytes)
 

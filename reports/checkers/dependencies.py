@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from reports.checkers.evidence import History, conclude, describe, finding
+from reports.checkers.evidence import History, conclude, describe, faults_with_evidence, finding
 from reports.metrics import fault_records, is_good, load_operations
 from reports.phrases import counted
 from reports.rundir import CheckResult, Event, Finding, Operation, Plan, RunDir, read_events, read_probes
@@ -65,7 +65,8 @@ def check(run: RunDir, history: History) -> CheckResult:
     said += [f"warm routers served {counted(served, 'request')} during faults of services"] if served else []
     doubts = [f"the timeline cannot be read ({problem})" for problem in unreadable[:1]]
     recorded = {event.get("name") for event in events if event.get("event") == "fault"}
-    doubts += [f"the timeline has nothing of '{fault.name}'" for fault in plan.faults if fault.name not in recorded]
+    unrecorded = [fault.name for fault in faults_with_evidence(run) if fault.name not in recorded]
+    doubts += [f"the timeline has nothing of '{name}'" for name in unrecorded]
     if not lookups:
         doubts.append("MemDS left no record of its look-ups")
     if not said:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from reports.rundir import CheckResult, Finding, Operation, Problem, read_history
+from reports.rundir import CheckResult, Finding, Operation, PlannedFault, Problem, RunDir, read_events, read_history
 from reports.rundir.history import NEVER_NS, TRANSACTIONS
 
 FINDINGS_MAX = 20
@@ -69,6 +69,19 @@ class History:
             return ""
         more = f" and {len(self.problems) - 1} more" if len(self.problems) > 1 else ""
         return f"part of the history cannot be read ({self.problems[0]}{more})"
+
+
+def faults_with_evidence(run: RunDir) -> list[PlannedFault]:
+    """The planned faults that must have left evidence: not those that were left out, nor those that a run which was
+    cut short never injected."""
+    events = read_events(run.events)[0]
+    states = {(event.get("name"), event.get("state")) for event in events if event.get("event") == "fault"}
+    cut_short = any(event.get("event") == "run" and event.get("ended", "completed") != "completed" for event in events)
+    return [
+        fault
+        for fault in run.read_plan().faults
+        if (fault.name, "skipped") not in states and ((fault.name, "injected") in states or not cut_short)
+    ]
 
 
 def seconds(ns: int, start_ns: int) -> float | None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from reports.checkers.evidence import History, conclude, describe, finding, item_text
+from reports.checkers.evidence import History, conclude, describe, faults_with_evidence, finding, item_text
 from reports.checkers.transactions import steps_of
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding, Operation, RunDir
@@ -25,7 +25,7 @@ Wrong = tuple[str, Operation | None]
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
-    return check(history, run.read_restores(), planned=sum(it.kind == "restore" for it in run.read_plan().faults))
+    return check(history, run.read_restores(), planned=sum(it.kind == "restore" for it in faults_with_evidence(run)))
 
 
 def check(

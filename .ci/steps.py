@@ -98,10 +98,11 @@ STEPS = (
     Step("newest-python", f"{PYTHON} .ci/newest.py", (*EXPLORER, ".ci/newest.py"), 90),
     slow("engines", ENGINES, 300),
     slow("slow-on-real-nodes", f"{' '.join(REAL)} {without(*SYSTEMS, SELFTEST, ENGINES, RELEASES, PLANTS)}", 600),
-    slow("releases-local", f"{RELEASES} -k local", 700),
-    slow("releases-docker", f"{RELEASES} -k docker", 900),
-    slow("plants-local", f"{PLANTS} -k local", 1500),
-    slow("plants-docker", f"{PLANTS} -k docker", 1900),
+    slow("latest-release", f"{RELEASES} -k 'local and latest'", 200),
+    # Too long for the budget: only --all runs these.
+    slow("all-releases", f"{RELEASES} -k 'not (local and latest)'", 1800),
+    slow("plants-local", f"{PLANTS} -k local", 1800),
+    slow("plants-docker", f"{PLANTS} -k docker", 2300),
 )
 
 

@@ -21,10 +21,10 @@ from tests.helpers.blackstart import Blackstart, wait_until
 from tests.helpers.places import ROOT
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
-FIRST = next(iter(RELEASES))
+FIRST, *_, LATEST = RELEASES
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", RELEASES, ids=lambda release: release + "-latest" * (release == LATEST))
 def test_there_and_back_again(blackstart: Blackstart, release: str) -> None:
     # Leaders of the first release step down without waiting for the writes under way.
     errors = 20 if release == FIRST else 0

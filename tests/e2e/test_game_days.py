@@ -16,6 +16,16 @@ from tests.helpers.places import ROOT
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(420)]
 SHORT = "playbooks/plants/region-blink.yaml"
+CHECKED = (
+    "durability",
+    "linearizability",
+    "eventual_reads",
+    "replicas_agree",
+    "archive_agrees",
+    "canaries",
+    "alarms",
+    "leftovers",
+)
 
 
 def test_a_short_game_day_passes_and_its_run_directory_is_whole(blackstart: Blackstart) -> None:
@@ -25,7 +35,9 @@ def test_a_short_game_day_passes_and_its_run_directory_is_whole(blackstart: Blac
     assert (process.returncode, verdict["verdict"]) == (0, "passed"), (verdict["why"], blackstart.said()[-2000:])
     assert verdict["runtime"] == blackstart.runtime
     assert [fault["effect"] for fault in verdict["faults"]] == ["confirmed"]
-    assert {check["result"] for check in verdict["checks"]} == {"ok"}
+    assert {
+        check["name"]: check["result"] for check in verdict["checks"] if check["result"] != "skipped"
+    } == dict.fromkeys(CHECKED, "ok")
     (run,) = (blackstart.home / "runs").iterdir()
     for name in ("playbook.yaml", "plan.json", "events.jsonl", "scrub.json", "leftovers.json", "verdict.json",
                  "report.html", "junit.xml"):  # fmt: skip

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from canaries.alarms import Rule, alarms_for
 from canaries.availability import Window
-from canaries.metrics.export import HEARTBEAT, OTHER_WINDOW, SELDOM, SILENT, labels_of
+from canaries.metrics.export import HEARTBEAT, OTHER_WINDOW, SELDOM, labels_of
 from canaries.metrics.promql import duration, matching, quoted
 from canaries.promtool.file import PromtoolFile, RuleTestGroup
 from canaries.promtool.origin import ExportedRules, origin_of
@@ -19,6 +19,7 @@ from canaries.rules.applied import alarms_of
 from canaries.rules.case import WINDOWS_MAX
 from canaries.rules.file import AlertRule
 from canaries.rules.trial import AlarmMismatch, CaseOutcome
+from canaries.watchdog import SILENT
 from cluster.documents.problems import DocumentError, in_order, suggest
 from cluster.documents.tree import Document
 

@@ -14,7 +14,7 @@ import msgspec
 
 from canaries.availability import RECORD_S, overdue_after
 from canaries.config import GAME_DAY, OWNER, RENEWED, UNJUDGED_S, CanaryConfig, Endpoint, Probing, write_credentials
-from loadgen.fleet import Credentials, Driver, Launcher
+from loadgen.fleet import Credentials, Driver, Launcher, log_tail
 from reports.rundir.probes import Probe, parse_probe
 from reports.rundir.tail import Tail
 
@@ -219,7 +219,4 @@ class CanaryFleet:
         return "the canary" if self.apart else f"the canary of zone {az}"
 
     def _said(self, az: str) -> str:
-        try:
-            return (self.directory / f"{az}.log").read_text(errors="replace").strip()[-500:] or "it said nothing"
-        except OSError:
-            return "it left no log"
+        return log_tail(self.directory / f"{az}.log")

@@ -22,6 +22,7 @@ from loadgen.surges import divided
 from reports.rundir.clock import boot_s
 
 POLL_S = 0.05
+LOG_TAIL_CHARS = 500
 
 
 class Driver(Protocol):
@@ -176,7 +177,8 @@ class LoadFleet:
             if code is None:
                 problems.append(f"zone {zone.az}: still running after {limit_s:.0f} s")
             elif last is None or last.get("error"):
-                problems.append(f"zone {zone.az}: {last['error'] if last else self._said(zone.az)} (code {code})")
+                said = last["error"] if last else f"its log ends with: {self._said(zone.az)}"
+                problems.append(f"zone {zone.az}: ended with code {code}; {said}")
         if problems:
             raise FleetFailed("load drivers failed: " + "; ".join(problems))
         return self.finished
@@ -205,10 +207,19 @@ class LoadFleet:
         return lines
 
     def _said(self, az: str) -> str:
-        try:
-            return self._file(az, "log").read_text(errors="replace").strip()[-500:] or "it said nothing"
-        except OSError:
-            return "it left no log"
+        return log_tail(self._file(az, "log"))
+
+
+def log_tail(log: Path) -> str:
+    """The end of a driver's log as one line, for an error message."""
+    try:
+        text = log.read_text(errors="replace").strip()
+    except OSError:
+        return "(no log)"
+    lines = text[-LOG_TAIL_CHARS:].splitlines()
+    if len(text) > LOG_TAIL_CHARS and len(lines) > 1:
+        del lines[0]  # only its end is left
+    return " | ".join(line.strip() for line in lines) or "(no output)"
 
 
 def on_this_host(az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path) -> Driver:

@@ -86,6 +86,16 @@ def test_a_driver_that_ends_at_once_is_reported_with_its_words(tmp_path: Path) -
     fleet.kill()
 
 
+def test_warnings_in_the_log_do_not_hide_why_a_driver_ended(tmp_path: Path) -> None:
+    script = "import os; print('a library warns\\n' * 100, flush=True); os.kill(os.getpid(), 9)"
+    fleet = LoadFleet(tmp_path, zones(free_port())[:1], CREDENTIALS, SHARED)
+    fleet.launch(lambda az, argv, **more: on_this_host(az, ["python", "-c", script], **more))
+    with pytest.raises(
+        FleetFailed, match=r"zone a: ended with code -9; its log ends with: a library warns \| .*warns$"
+    ):
+        fleet.wait(60)
+
+
 @pytest.mark.slow
 def test_a_driver_that_is_killed_is_reported_after_the_others_have_ended(tmp_path: Path) -> None:
     with standin() as port:

@@ -1,9 +1,9 @@
 """What a fault plug-in is written against. Only Blackstart's own processes, which load plug-ins, can import it."""
 
-from chaos.kinds.base import Effect, FaultRefused, Kind, Mechanism, Simulated, Step, Victim, step
-from chaos.kinds.fields import Duration
-from chaos.kinds.network.rules import Filter
-from cluster.documents.strict import Strict as Options
+from blackstart.options import Strict as Options
+from chaos.faults.fields import Duration
+from chaos.faults.kind import Effect, FaultRefused, Kind, Mechanism, Simulated, Step, Victim, step
+from chaos.faults.network.rules import Filter
 
 __all__ = [
     "Duration",

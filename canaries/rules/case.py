@@ -9,8 +9,8 @@ from typing import Annotated, Any, Final, TypeVar
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
+from blackstart.options import Strict
 from canaries.plan import ALL_OPERATIONS
-from cluster.documents.strict import Strict
 from cluster.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 
 WINDOWS_MAX: Final = 400_000

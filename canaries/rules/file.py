@@ -13,6 +13,7 @@ from typing import Annotated, Any, Final, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, model_validator
 
+from blackstart.options import Strict
 from canaries.alarms import Missing
 from canaries.rules.case import Case
 from canaries.rules.objective import Objective
@@ -20,7 +21,6 @@ from canaries.rules.values import NAME, SHARE_PATTERN, Level, Operation, Share, 
 from cluster.documents import source
 from cluster.documents.check import DocumentKind
 from cluster.documents.problems import DocumentError, in_order, suggest
-from cluster.documents.strict import Strict
 from cluster.documents.tree import Document
 from cluster.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 from cluster.documents.variables import Variables

@@ -9,9 +9,9 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
+from blackstart.options import Strict
 from canaries.rules.values import NAME, Operation, Share, Target
 from canaries.series import KEPT_S
-from cluster.documents.strict import Strict
 from reports.phrases import counted
 
 MONTH: Final = "1M"

@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 
 from pydantic import AfterValidator, Field, WithJsonSchema, field_validator, model_validator
 
+from blackstart.options import Strict
 from canaries.config import ENDPOINT_NAME, FRESH_EVERY, TABLE, Endpoint
 from canaries.notify.file import Seconds
 from canaries.plan import ALL_OPERATIONS
@@ -19,7 +20,6 @@ from canaries.sources.prometheus import QUERY, WINDOW
 from cluster.documents import source
 from cluster.documents.check import DocumentKind
 from cluster.documents.problems import DocumentError, in_order
-from cluster.documents.strict import Strict
 from cluster.documents.variables import Variables
 from loadgen.address import Address, region_of
 from reports.rundir.probes import ProbeOp

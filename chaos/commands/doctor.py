@@ -15,7 +15,7 @@ from typing import Annotated
 
 import typer
 
-from chaos.faults.availability import which
+from chaos.nemesis.availability import which
 
 app = typer.Typer(add_completion=False)
 

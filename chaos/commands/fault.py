@@ -40,7 +40,7 @@ class ListedFault(NamedTuple):
 
 def in_force(it: Cluster) -> list[ListedFault]:
     """The faults that are in a cluster."""
-    from chaos.faults.journal import Journal
+    from chaos.nemesis.journal import Journal
     from cluster.runtime.embedded import EmbeddedCluster
     from reports.rundir.clock import boot_s
 
@@ -56,12 +56,12 @@ def in_force(it: Cluster) -> list[ListedFault]:
 def list_faults(cluster: ClusterOption = None, as_json: JsonOption = False) -> None:
     """What kinds of fault there are, whether this machine has what they need, and what is in at the moment."""
     from chaos.commands.show import results
-    from chaos.faults import FAULTS
-    from chaos.faults.availability import KINDS, missing
-    from chaos.kinds import kinds
+    from chaos.faults.registry import kinds
+    from chaos.machines.record import known_ids
+    from chaos.nemesis.availability import KINDS, missing
+    from chaos.nemesis.forms import FAULTS
     from cluster.runtime import attach, list_clusters
     from cluster.runtime.base import NoSuchCluster
-    from cluster.runtime.foreign.record import known_ids
 
     ids = [cluster] if cluster is not None else sorted({*list_clusters(), *known_ids()})
     entries = []
@@ -133,8 +133,8 @@ class Undone(NamedTuple):
 
 def heal_everything(it: Cluster) -> list[Undone]:
     """Undo every fault that is in a cluster."""
-    from chaos.faults.healing import drop_tables, heal_all
-    from chaos.faults.journal import Journal
+    from chaos.nemesis.healing import drop_tables, heal_all
+    from chaos.nemesis.journal import Journal
     from cluster.runtime.embedded import EmbeddedCluster
 
     if isinstance(it, EmbeddedCluster):
@@ -167,8 +167,8 @@ def inject(
     Exits with 3 if its effect is not confirmed. The fault is left active then, too.
     """
     from chaos.commands.show import results
-    from chaos.faults.lockout import refuse_if_locked
-    from chaos.faults.one_fault import by_hand, one_action_playbook, options_in
+    from chaos.nemesis.lockout import refuse_if_locked
+    from chaos.nemesis.one_fault import by_hand, one_action_playbook, options_in
     from chaos.planning.guard import BeyondBudget
     from chaos.playbook.units import format_duration
     from cluster.runtime.embedded import EmbeddedCluster, ServerRefused
@@ -228,7 +228,7 @@ def selftest(
     """On a cluster of its own: inject each kind, SIGKILL the controller, and prove nodes and host unchanged."""
     from chaos.commands.show import console, results
     from chaos.errors import ExitCode
-    from chaos.faults import selftest as test
+    from chaos.nemesis import selftest as test
     from cluster.documents.problems import suggest
     from cluster.runtime import ON_MACHINES, choose
 

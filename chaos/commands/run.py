@@ -156,7 +156,7 @@ def game_on(prepared: Prepared, options: RunOptions, stop: StopRequest, display:
         refuse_unplayable(prepared.plan.actions, "embedded")
         return SimulatedDay(prepared, options, stop, tell, EmbeddedSystem)
     from chaos.engine.cluster import ClusterSystem
-    from chaos.faults.availability import refuse_on_machines
+    from chaos.nemesis.availability import refuse_on_machines
 
     refuse_on_machines(prepared.plan.actions, here=not prepared.topology.engines)
     return GameDay(prepared, options, stop, tell, ClusterSystem(prepared, options, stop, display.progress))

@@ -17,11 +17,11 @@ import typer
 from chaos.commands.fault import JsonOption, heal_everything
 from chaos.commands.show import console, results
 from chaos.errors import InputError, PlatformError
-from chaos.faults import lockout, reaper
-from chaos.faults.healing import heal_entry
-from chaos.faults.journal import Journal, JournalEntry, read_entry
+from chaos.machines import record
+from chaos.nemesis import lockout, reaper
+from chaos.nemesis.healing import heal_entry
+from chaos.nemesis.journal import Journal, JournalEntry, read_entry
 from cluster.runtime import RuntimeFailed, attach, claims, state
-from cluster.runtime.foreign import record
 
 app = typer.Typer(add_completion=False)
 AT_ONCE = 16

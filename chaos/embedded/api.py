@@ -86,7 +86,7 @@ def _carry_out(service: Service, method: str, route: list[str], body: bytes) -> 
 def inject(faults: FaultsByHand, body: bytes) -> Answer:
     """Bring in a fault that the cluster can bear."""
     from chaos.embedded.by_hand import FaultRequest
-    from chaos.faults.one_fault import by_hand
+    from chaos.nemesis.one_fault import by_hand
     from chaos.planning.guard import BeyondBudget
 
     try:

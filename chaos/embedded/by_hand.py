@@ -14,7 +14,7 @@ from chaos.engine.stop import StopRequest
 from chaos.engine.system import Targets
 from chaos.engine.watch import WATCHED
 from chaos.errors import InputError, PlatformError
-from chaos.faults.one_fault import found_by_hand, one_action_playbook
+from chaos.nemesis.one_fault import found_by_hand, one_action_playbook
 from chaos.planning.plan import make_plan
 from chaos.planning.targets import CLIENT, NodeRef
 from chaos.simulated.clock import VirtualTime

@@ -11,10 +11,10 @@ from chaos.engine.realtime import RealClock
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Targets
 from chaos.engine.watch import View, Watcher
-from chaos.faults import reaper
 from chaos.faults.base import Effect, FaultUnavailable, node_refs
-from chaos.faults.leased import LeasedFaults
-from chaos.faults.one_fault import found_by_hand
+from chaos.nemesis import reaper
+from chaos.nemesis.nemesis import LeasedFaults
+from chaos.nemesis.one_fault import found_by_hand
 from chaos.planning.guard import BeyondBudget
 from chaos.planning.plan import make_plan
 

@@ -20,7 +20,7 @@ import msgspec
 
 from canaries.series import copy_database
 from chaos.errors import InputError
-from chaos.faults.journal import host_boot_id
+from chaos.nemesis.journal import host_boot_id
 from chaos.releases.watchers import announce
 from cluster.runtime.state import clusters
 from reports.rundir import EventLog, RunDir, read_events

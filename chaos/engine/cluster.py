@@ -25,11 +25,11 @@ from chaos.engine.system import About, Emit, Parts, Targets
 from chaos.engine.traffic import Traffic
 from chaos.engine.watch import Watcher
 from chaos.errors import PlatformError
-from chaos.faults import reaper
 from chaos.faults.base import node_refs
-from chaos.faults.journal import Journal
-from chaos.faults.leased import LeasedFaults
-from chaos.faults.leftovers import OwnerMarks, Snapshot, collect, set_apart
+from chaos.nemesis import reaper
+from chaos.nemesis.journal import Journal
+from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect, set_apart
+from chaos.nemesis.nemesis import LeasedFaults
 from chaos.playbook.surges import surges_of
 from chaos.releases.build import build
 from chaos.releases.real import RealFleet

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from chaos.faults.bit_rot import MountedFiles
 from chaos.faults.damage import Damage, fingerprint
+from chaos.faults.node.bit_rot import MountedFiles
 from chaos.planning.guard import ALL, NOTHING, Disturbance, Hurt
 from reports.rundir import append_damage, read_ledger
 from reports.rundir.clock import boot_s

@@ -6,7 +6,7 @@ import threading
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from chaos.errors import PlatformError
-from chaos.faults.journal import Journal
+from chaos.nemesis.journal import Journal
 from cluster.runtime.base import RuntimeFailed
 from cluster.runtime.embedded import EmbeddedCluster
 

@@ -25,7 +25,7 @@ from chaos.engine.stop import Stopped, StopRequest, aborts
 from chaos.engine.system import OnHost, RunRecords, Transparent
 from chaos.engine.verify import verify
 from chaos.errors import BlackstartError, Deviation, InputError, PlatformError
-from chaos.faults.lockout import LockedOut, why_locked
+from chaos.nemesis.lockout import LockedOut, why_locked
 from chaos.planning.playable import ONE_PROCESS
 from chaos.plants import module_of
 from chaos.playbook.surges import surges_of

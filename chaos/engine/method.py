@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from chaos.engine.operating.pause import MethodPause
 from chaos.errors import InputError, PlatformError
 from chaos.faults.base import Changed, Effect, Spec
-from chaos.faults.bit_rot import hurt
-from chaos.planning.cuts import Pair
+from chaos.faults.network.cuts import Pair
+from chaos.faults.node.bit_rot import hurt
 from chaos.planning.growth import with_added
 from chaos.planning.guard import ALL, NOTHING, BeyondBudget, Disturbance, assess, enforce
 from chaos.planning.plan import (

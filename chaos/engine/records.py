@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from chaos.faults.bit_rot import KIND as BIT_ROT
-from chaos.kinds import kinds
+from chaos.faults.node.bit_rot import KIND as BIT_ROT
+from chaos.faults.registry import kinds
 from chaos.planning.prepare import Foreign
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.units import format_duration

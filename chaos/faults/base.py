@@ -4,7 +4,7 @@ The undo record is computed by :meth:`Fault.undo_record` *before* anything happe
 the fault injected. ``heal`` works from that record alone, in any process, any number of times.
 
 This is the interface of faults that hit many nodes in one step, or ask the database. One that hits each victim by
-itself is written more briefly as a :class:`chaos.kinds.base.Kind`.
+itself is written more briefly as a :class:`chaos.faults.kind.Kind`.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol
 
 from chaos.errors import PlatformError
-from chaos.kinds.base import Effect, FaultUnavailable
+from chaos.faults.kind import Effect, FaultUnavailable
 from chaos.planning.targets import CLIENT, GroupView, NodeRef, in_regions
 
 if TYPE_CHECKING:
-    from chaos.faults.journal import JournalEntry
-    from chaos.planning.cuts import Pair
+    from chaos.faults.network.cuts import Pair
+    from chaos.nemesis.journal import JournalEntry
     from chaos.planning.guard import Disturbance
     from cluster.runtime.base import Cluster
 

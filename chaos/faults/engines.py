@@ -11,18 +11,18 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, cast
 
 from chaos.errors import PlatformError
-from chaos.faults import nft
 from chaos.faults.base import Effect, Fault, Spec
-from chaos.faults.disk_full import DiskFull, fillers
-from chaos.faults.power_off import PowerOff
-from chaos.faults.restart import Restart
-from chaos.kinds.base import Step, step
+from chaos.faults.kind import Step, step
+from chaos.faults.node.disk_full import DiskFull, fillers
+from chaos.faults.node.power_off import PowerOff
+from chaos.faults.node.restart import Restart
+from chaos.machines import nft
 from cluster.runtime.docker import container_of
 from cluster.runtime.engine import at_once
 from cluster.runtime.host import Host, HostError
 
 if TYPE_CHECKING:
-    from chaos.faults.journal import JournalEntry
+    from chaos.nemesis.journal import JournalEntry
     from cluster.runtime.base import Cluster
     from cluster.runtime.swarm.cluster import SwarmCluster
 

@@ -1,4 +1,4 @@
-"""The faults of :mod:`chaos.kinds` on real nodes: the journal holds the steps that undo each, victim by victim."""
+"""The faults of :mod:`chaos.faults.registry` on real nodes: the journal holds the steps that undo each, victim by victim."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from chaos.errors import PlatformError
 from chaos.faults.base import Spec, addresses
-from chaos.faults.journal import Journal, JournalEntry
-from chaos.kinds import kinds
-from chaos.kinds.base import ENDED, Effect, FaultRefused, Kind, Step, Victim
+from chaos.faults.kind import ENDED, Effect, FaultRefused, Kind, Step, Victim
+from chaos.faults.registry import kinds
+from chaos.nemesis.journal import Journal, JournalEntry
 from chaos.planning.guard import BeyondBudget
 from cluster.real.wall_clock import clock_file
 from cluster.runtime.base import PEER_PORT, Cluster

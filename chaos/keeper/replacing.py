@@ -11,7 +11,7 @@ import time
 from typing import Final
 
 from chaos.errors import PlatformError
-from chaos.faults.journal import Journal
+from chaos.nemesis.journal import Journal
 from cluster import runtime
 from cluster.node.control.failed_nodes import ASK_TIMEOUT_S, LOOKS
 from cluster.runtime.control import Control, ControlError

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from chaos.errors import InputError
-from chaos.planning.cuts import Pair
+from chaos.faults.network.cuts import Pair
 from chaos.planning.targets import GroupView, NodeRef
 from chaos.playbook.model import Budget
 

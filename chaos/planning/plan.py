@@ -11,7 +11,8 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from chaos.errors import InputError
-from chaos.planning import cuts, growth
+from chaos.faults.network import cuts
+from chaos.planning import growth
 from chaos.planning.guard import ALL, NOTHING, Disturbance, Hurt
 from chaos.planning.targets import CLIENT, GroupView, NodeRef, needs_live_cluster, resolve, select
 from chaos.playbook.actions import (
@@ -130,7 +131,7 @@ def plan_action(index: int, playbook: Playbook, nodes: Sequence[NodeRef], seed: 
         broad = spec.model_copy(update={"mode": "all"})
         resolve(action.targets, broad, nodes, seed)
     # A zone's clients sit in the zone: a cut of it reaches them. Its power-off ends none of them, so that they keep
-    # record; of its canaries it takes the path, which is the fault's own affair (chaos/faults/power_off.py).
+    # record; of its canaries it takes the path, which is the fault's own affair (chaos/faults/node/power_off.py).
     clients = isinstance(action, PartitionAction) and spec.mode == "all"
     chosen = [] if late else resolve(action.targets, spec, nodes, seed, clients_allowed=clients)
     if isinstance(action, ApiFaultAction):

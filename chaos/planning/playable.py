@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from chaos.errors import InputError
-from chaos.kinds import kinds
+from chaos.faults.registry import kinds
 from chaos.planning.plan import Planned
 from chaos.playbook import Playbook
 

@@ -14,15 +14,15 @@ from pydantic import (
     model_validator,
 )
 
-from chaos.kinds import kinds
-from chaos.kinds.base import Kind
+from blackstart.options import Strict
+from chaos.faults.fields import NAME_PATTERN, Selectors
+from chaos.faults.kind import Kind
+from chaos.faults.registry import kinds
 from chaos.playbook.api_fault import ApiFaultOptions
 from chaos.playbook.capacity import GrowOptions, SurgeOptions
 from chaos.playbook.deploy import DeployOptions
 from chaos.playbook.restores import RestoreOptions
-from chaos.playbook.selectors import NAME_PATTERN, Selectors
 from chaos.playbook.units import Duration
-from cluster.documents.strict import Strict
 
 
 class _Action(Strict):
@@ -151,7 +151,7 @@ class DiskFullAction(_Fault):
 
 
 class KindAction(_Fault):
-    """A fault of :mod:`chaos.kinds`. Each kind has a subclass, which narrows ``action`` and ``with``."""
+    """A fault of :mod:`chaos.faults.registry`. Each kind has a subclass, which narrows ``action`` and ``with``."""
 
     action: str
     patience: Patience = 0.0

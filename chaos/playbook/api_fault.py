@@ -6,9 +6,9 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, model_validator
 
+from blackstart.options import Strict
 from chaos.playbook.units import Duration
 from cluster.core.api_faults import SECONDS_MAX, ApiFault
-from cluster.documents.strict import Strict
 
 LAG_S = 2.0
 

@@ -6,8 +6,8 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field, field_validator, model_validator
 
+from blackstart.options import Strict
 from chaos.playbook.units import Duration
-from cluster.documents.strict import Strict
 from loadgen.profiles import PROFILES
 
 TABLE = "load"

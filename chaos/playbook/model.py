@@ -16,15 +16,15 @@ from pydantic import (
     model_validator,
 )
 
+from blackstart.options import Strict
+from chaos.faults.fields import NAME_PATTERN, Selectors
 from chaos.playbook.actions import (
     Action,
 )
 from chaos.playbook.capacity import TABLE as TABLE
 from chaos.playbook.capacity import Provisioned, TableName, TableSpec, ThrottlePromise
 from chaos.playbook.probes import ALARM_PATTERN, AlarmName, Hypothesis, StopCondition
-from chaos.playbook.selectors import NAME_PATTERN, Selectors
 from chaos.playbook.units import Duration
-from cluster.documents.strict import Strict
 from loadgen.profiles import PROFILES
 
 MODE_PATTERN = r"^(all|one|(count|percent|random)\(\d+\)|leader-of\([A-Za-z0-9_.:-]+\))$"

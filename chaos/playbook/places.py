@@ -11,8 +11,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from chaos.faults.fields import SELECT_PATTERN, as_selectors
 from chaos.playbook.model import Playbook
-from chaos.playbook.selectors import SELECT_PATTERN, as_selectors
 from cluster import topology as topologies
 from cluster.documents.problems import Path as Place
 from cluster.documents.problems import nearest

@@ -9,8 +9,8 @@ from urllib.parse import urlsplit
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, field_validator, model_validator
 
+from blackstart.options import Strict
 from chaos.playbook.units import Duration
-from cluster.documents.strict import Strict
 
 ADDRESS = "{address}"
 """Stands for the address of the node that is asked."""

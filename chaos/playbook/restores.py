@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pydantic import Field
 
+from blackstart.options import Strict
 from chaos.playbook.units import Duration
-from cluster.documents.strict import Strict
 
 
 class RestoreOptions(Strict):

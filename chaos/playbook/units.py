@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaos.kinds.fields import Duration, duration
+from chaos.faults.fields import Duration, duration
 from cluster.documents.units import format_duration
 
 __all__ = ["Duration", "duration", "format_duration"]

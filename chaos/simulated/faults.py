@@ -6,12 +6,12 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 
-from chaos.faults.api_fault import BadRouters, fault_in
 from chaos.faults.base import ALREADY_OFF, Effect, Spec
-from chaos.faults.disk_full import left_bytes
-from chaos.faults.drain import HOLD_REPLICAS, Draining, in_progress
-from chaos.faults.partition import NOTHING_CUT
+from chaos.faults.network.partition import NOTHING_CUT
+from chaos.faults.node.disk_full import left_bytes
 from chaos.planning.targets import NodeRef
+from chaos.systems.dynamo.faults.api_fault import BadRouters, fault_in
+from chaos.systems.dynamo.faults.drain import HOLD_REPLICAS, Draining, in_progress
 from cluster.node.process import Node
 from cluster.sim.simulation import Simulation
 from reports.phrases import counted

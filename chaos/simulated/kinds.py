@@ -1,12 +1,12 @@
-"""The faults of :mod:`chaos.kinds` on simulated nodes."""
+"""The faults of :mod:`chaos.faults.registry` on simulated nodes."""
 
 from __future__ import annotations
 
 from contextlib import ExitStack
 
 from chaos.faults.base import Spec
-from chaos.kinds import kinds
-from chaos.kinds.base import Effect, FaultRefused
+from chaos.faults.kind import Effect, FaultRefused
+from chaos.faults.registry import kinds
 from chaos.simulated.faults import Injected, standing
 from cluster.sim.simulation import Simulation
 

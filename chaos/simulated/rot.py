@@ -7,8 +7,8 @@ import random
 from collections.abc import Mapping
 
 from chaos.faults.base import Effect, Spec
-from chaos.faults.bit_rot import describe, wanted
 from chaos.faults.damage import LOG, OBJECTS, PAGES, READ_BYTES_MAX, Damage, choose, fingerprint
+from chaos.faults.node.bit_rot import describe, wanted
 from chaos.simulated.faults import Injected
 from cluster.sim.simulation import Simulation
 from cluster.store.memory import Content

@@ -14,10 +14,10 @@ from chaos.engine.system import About, Emit, EvidenceReader, Parts, RunOptions, 
 from chaos.engine.watch import WATCHED, placement
 from chaos.errors import InputError, PlatformError
 from chaos.faults.base import Effect, Spec
-from chaos.faults.bit_rot import KIND as BIT_ROT
 from chaos.faults.damage import Damage
-from chaos.kinds import kinds
-from chaos.kinds.base import FaultRefused
+from chaos.faults.kind import FaultRefused
+from chaos.faults.node.bit_rot import KIND as BIT_ROT
+from chaos.faults.registry import kinds
 from chaos.planning.growth import with_added
 from chaos.planning.playable import lacking
 from chaos.planning.targets import CLIENT, NodeRef, zones_within

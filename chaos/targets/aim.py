@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from chaos.errors import FileProblems, InputError
-from chaos.faults.availability import clash
 from chaos.faults.base import Spec
+from chaos.nemesis.availability import clash
 from chaos.planning.guard import assess, enforce
 from chaos.planning.plan import Planned, RunPlan, to_guard
 from chaos.planning.prepare import Foreign, Prepared, alarms_of, check_alarms, planned
@@ -30,8 +30,8 @@ from cluster.documents.variables import Variables, settings
 from cluster.runtime.foreign import cluster_of
 
 if TYPE_CHECKING:
+    from chaos.machines.record import TargetRecord
     from cluster.runtime.foreign.base import ForeignCluster
-    from cluster.runtime.foreign.record import TargetRecord
 
 UNDO = {
     "power-off": "start the nodes again; put their restart policies back",

@@ -13,10 +13,10 @@ from chaos.engine.realtime import RealClock
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Targets
 from chaos.errors import InputError
-from chaos.faults import reaper
-from chaos.faults.healing import Healed, heal_all
-from chaos.faults.journal import Journal
-from chaos.faults.one_fault import found_by_hand
+from chaos.nemesis import reaper
+from chaos.nemesis.healing import Healed, heal_all
+from chaos.nemesis.journal import Journal
+from chaos.nemesis.one_fault import found_by_hand
 from chaos.planning.plan import make_plan
 from chaos.targets import file
 from chaos.targets.aim import find, nodes_of, refuse_impossible

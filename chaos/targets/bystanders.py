@@ -1,6 +1,6 @@
 """A fault is refused where it would reach a container that it is not aimed at, unless the target file allows that.
 
-Who else uses a data volume is the concern of :mod:`cluster.runtime.foreign.own_disk`, and can never be allowed.
+Who else uses a data volume is the concern of :mod:`chaos.machines.docker.own_disk`, and can never be allowed.
 """
 
 from __future__ import annotations
@@ -9,13 +9,13 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from chaos.faults.base import FaultUnavailable
-from chaos.kinds import built_in
-from chaos.kinds.machine.wrong_clock import FILE, WrongClock
-from chaos.kinds.network.links import LinkFault
-from cluster.runtime.foreign.sharing import joined, mounting, name_of, names_beside
+from chaos.faults.network.links import LinkFault
+from chaos.faults.node.wrong_clock import FILE, WrongClock
+from chaos.faults.registry import built_in
+from chaos.machines.docker.sharing import joined, mounting, name_of, names_beside
 
 if TYPE_CHECKING:
-    from cluster.runtime.foreign.containers import Containers
+    from chaos.machines.docker.machine import Containers
 
 SPARE_THE_NETWORK = {"bit-rot", *(it.name for it in built_in() if not (issubclass(it, LinkFault) or it.ends_process))}
 """A container that ends takes its interfaces from all that joined its network. Of plug-ins nothing is known."""

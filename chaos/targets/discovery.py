@@ -9,13 +9,13 @@ from pathlib import Path
 from typing import Any
 
 from chaos.errors import InputError
+from chaos.machines.docker.machine import disk_of, networks_of
+from chaos.machines.docker.sharing import NAMESPACES, PROJECT, SERVICE, Inspected
+from chaos.machines.record import ForeignNode, TargetRecord
 from chaos.planning.targets import CLIENT
 from chaos.targets.file import NO_DATA, NODES_MAX, WORD_PATTERN, TargetFile, TargetNode
 from cluster.documents.problems import suggest
 from cluster.runtime import engine
-from cluster.runtime.foreign.containers import disk_of, networks_of
-from cluster.runtime.foreign.record import ForeignNode, TargetRecord
-from cluster.runtime.foreign.sharing import NAMESPACES, PROJECT, SERVICE, Inspected
 
 ONE_OFF = "com.docker.compose.oneoff"
 PLACES = ("az", "rack", "role")

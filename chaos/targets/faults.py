@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from chaos.errors import InputError
-from chaos.faults import fault_of
 from chaos.faults.base import Effect, FaultUnavailable, Spec
 from chaos.faults.containers.needs import containers, need_own_disks
 from chaos.faults.containers.power import RestartPolicy
-from chaos.faults.leased import LeasedFault, LeasedFaults
-from chaos.kinds import kinds
+from chaos.faults.registry import kinds
+from chaos.nemesis.forms import fault_of
+from chaos.nemesis.nemesis import LeasedFault, LeasedFaults
 from chaos.targets.bystanders import refuse_bystanders
 
 if TYPE_CHECKING:

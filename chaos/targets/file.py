@@ -10,15 +10,15 @@ from typing import Annotated, Literal
 
 from pydantic import Field, field_validator, model_validator
 
+from blackstart.options import Strict
 from chaos.errors import FileProblems
+from chaos.faults.fields import Selectors
 from chaos.playbook.load import SELECTOR
 from chaos.playbook.questions import Question, Words
-from chaos.playbook.selectors import Selectors
 from chaos.playbook.units import Duration
 from cluster.documents import source
 from cluster.documents.check import DocumentKind
 from cluster.documents.problems import in_order, nearest
-from cluster.documents.strict import Strict
 from cluster.documents.variables import Variables
 
 EXAMPLE = Path(__file__).with_name("example.yaml")

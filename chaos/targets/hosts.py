@@ -9,11 +9,11 @@ from msgspec.structs import replace
 
 from chaos.errors import InputError
 from chaos.faults.stepwise import for_each
+from chaos.machines.record import ForeignNode, TargetRecord
+from chaos.machines.ssh.machine import Hosts
 from chaos.planning.targets import CLIENT
 from chaos.targets.file import NO_DATA, TargetFile, TargetNode
 from cluster.documents.problems import suggest
-from cluster.runtime.foreign.hosts import Hosts
-from cluster.runtime.foreign.record import ForeignNode, TargetRecord
 from cluster.runtime.host import HostError
 
 IS_PROGRAM = ("sh", "-c", 'test -x "$(command -v -- "$1")"', "sh")

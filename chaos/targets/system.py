@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.system import About, Parts, Targets
 from chaos.errors import Deviation
-from chaos.faults import reaper
-from chaos.faults.journal import Journal
-from chaos.faults.leftovers import OwnerMarks, Snapshot, collect
+from chaos.machines.docker.machine import Containers
+from chaos.machines.record import KIND
+from chaos.nemesis import reaper
+from chaos.nemesis.journal import Journal
+from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.targets.aim import Aimed
 from chaos.targets.faults import ForeignFaults
 from chaos.targets.health import TargetHealth, respondent
@@ -20,8 +22,6 @@ from chaos.targets.load import UsersLoad
 from chaos.targets.tenancy import occupied, refuse_taken
 from cluster.runtime import engine
 from cluster.runtime.claims import GAME_DAY
-from cluster.runtime.foreign.containers import Containers
-from cluster.runtime.foreign.record import KIND
 from cluster.runtime.host import DirectHost
 from reports.phrases import every
 from reports.rundir import CHECKS, CheckResult, Leftovers

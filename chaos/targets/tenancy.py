@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from chaos.errors import InputError
-from chaos.faults.journal import Journal
+from chaos.machines.record import TargetRecord, known_ids, load
+from chaos.nemesis.journal import Journal
 from cluster.runtime import claims, state
 from cluster.runtime.foreign import cluster_of
-from cluster.runtime.foreign.record import TargetRecord, known_ids, load
 
 if TYPE_CHECKING:
     from cluster.runtime.foreign.base import ForeignCluster

@@ -130,8 +130,8 @@ def list_clusters() -> dict[str, str]:
 
 def attach(cluster_id: str) -> Cluster:
     """A cluster that another process started, of whichever kind. Raises :class:`NoSuchCluster`."""
+    from chaos.machines.record import load
     from cluster.runtime import foreign, state
-    from cluster.runtime.foreign.record import load
 
     if (targets := load(cluster_id)) is not None:
         return foreign.cluster_of(targets)

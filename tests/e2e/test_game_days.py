@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.faults.leftovers import OwnerMarks, collect
+from chaos.nemesis.leftovers import OwnerMarks, collect
 from tests.helpers.blackstart import Blackstart, wait_until
 from tests.helpers.places import ROOT
 

@@ -14,7 +14,7 @@ from typing import NamedTuple
 import pytest
 
 from chaos import plants
-from chaos.kinds import built_in
+from chaos.faults.registry import built_in
 from tests.helpers.places import ROOT
 
 PACKAGES = ("cluster", "chaos", "loadgen", "canaries", "reports")

@@ -118,7 +118,7 @@ def give(made: Cluster, order: Order) -> Deployment:
 
 def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
     """Until it is over. Raises :class:`Interrupted`, with no node left stopped."""
-    from chaos.faults.journal import Journal
+    from chaos.nemesis.journal import Journal
     from chaos.releases.deployer import Deployer, Surroundings
     from chaos.releases.ledger import Ledger
     from chaos.releases.watchers import Watchers

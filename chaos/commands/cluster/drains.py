@@ -13,7 +13,7 @@ from chaos.commands.whose import AsJson, ClusterId
 from chaos.errors import InputError
 
 if TYPE_CHECKING:
-    from chaos.faults.drain import DrainProgress
+    from chaos.systems.dynamo.faults.drain import DrainProgress
     from cluster.runtime.base import Cluster
 
 ToDrain = Annotated[str, typer.Argument(metavar="NODE|az=b", help="A node, or a selector as in playbooks.")]
@@ -28,7 +28,7 @@ def drain(
 ) -> None:
     """Have leaders and replicas leave nodes, so that these can be stopped. Exit code 1 while they cannot."""
     from chaos.commands.progress import working
-    from chaos.faults.drain import counted, of_cluster
+    from chaos.systems.dynamo.faults.drain import counted, of_cluster
     from cluster.runtime.control import Control
 
     made = whose.attach_to_change(whose.one_name(cluster, option), force=force)
@@ -75,7 +75,7 @@ def undrain(
 ) -> None:
     """Take drained nodes back: leaders and replicas return by themselves."""
     from chaos.commands.show import results
-    from chaos.faults.drain import of_cluster
+    from chaos.systems.dynamo.faults.drain import of_cluster
     from cluster.runtime.control import Control
 
     made = whose.attach_to_change(whose.one_name(cluster, option), force=force)
@@ -92,9 +92,9 @@ def nodes_meant(made: Cluster, what: str) -> list[str]:
     """The nodes that a name or a selector means, of those that leaders or replicas can leave. Raises
     :class:`InputError`."""
     from chaos.faults.base import node_refs
-    from chaos.faults.drain import HOLD_REPLICAS
+    from chaos.faults.fields import SELECT_PATTERN, as_selectors
     from chaos.planning.targets import known, select
-    from chaos.playbook.selectors import SELECT_PATTERN, as_selectors
+    from chaos.systems.dynamo.faults.drain import HOLD_REPLICAS
 
     nodes = [node for node in node_refs(made) if node.name in made.nodes]
     selector = as_selectors(what if "=" in what else f"node={what}")[0]

@@ -21,7 +21,7 @@ from chaos.commands.whose import ForceOption
 from chaos.engine.operating.hours import Hours
 from chaos.engine.system import RunOptions
 from chaos.errors import ExitCode, InputError
-from chaos.faults.lockout import LockedOut
+from chaos.nemesis.lockout import LockedOut
 from chaos.planning.playable import ONE_PROCESS
 from chaos.playbook import find
 from chaos.playbook.units import duration

@@ -61,14 +61,14 @@ class Venue(NamedTuple):
         if prepared.topology.engines and runtime not in ONE_PROCESS:
             self._check_engines(prepared)
         elif runtime in ("docker", "local"):
-            from chaos.faults.availability import refuse_on_machines
+            from chaos.nemesis.availability import refuse_on_machines
 
             refuse_on_machines(prepared.plan.actions)
         refuse_unprobeable(prepared.playbook, runtime)
         return prepared
 
     def _check_engines(self, prepared: Prepared) -> None:
-        from chaos.faults.availability import refuse_on_machines
+        from chaos.nemesis.availability import refuse_on_machines
         from chaos.planning.playable import refuse_on_engines
         from cluster.runtime import choose
         from cluster.runtime.swarm.runtime import free_overlay

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 from chaos.engine.cluster import ClusterSystem, Progress
 from chaos.errors import InputError, PlatformError
-from chaos.faults.journal import Journal
-from chaos.faults.leftovers import OwnerMarks, Snapshot, collect
+from chaos.nemesis.journal import Journal
+from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from cluster.runtime import ON_MACHINES, claims, state
 from loadgen.table import Admin, TableFailed
 

@@ -6,14 +6,14 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from chaos.faults import nft
 from chaos.faults.base import Effect, FaultUnavailable, Spec
 from chaos.faults.containers.needs import containers, need_bridges
-from chaos.faults.partition import NOTHING_CUT, NetworkPartition, listings
-from chaos.faults.power_off import PROBE_TIMEOUT_S
+from chaos.faults.network.partition import NOTHING_CUT, NetworkPartition, listings
+from chaos.faults.node.power_off import PROBE_TIMEOUT_S
+from chaos.machines import nft
 
 if TYPE_CHECKING:
-    from chaos.faults.journal import JournalEntry
+    from chaos.nemesis.journal import JournalEntry
     from cluster.runtime.base import Cluster
 
 PROBES_MAX = 8

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 from chaos.errors import PlatformError
 from chaos.faults.base import Effect, Spec
 from chaos.faults.containers.needs import containers
-from chaos.faults.disk_full import DiskFull
+from chaos.faults.kind import ENDED
+from chaos.faults.node.disk_full import DiskFull
 from chaos.faults.stepwise import holders
-from chaos.kinds.base import ENDED
 from cluster.runtime.base import RuntimeFailed
 from cluster.runtime.host import HostError
 
 if TYPE_CHECKING:
-    from chaos.faults.journal import JournalEntry
+    from chaos.nemesis.journal import JournalEntry
     from cluster.runtime.base import Cluster
 
 DYING_S = 2.0

@@ -6,12 +6,12 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, cast
 
 from chaos.faults.base import FaultUnavailable
-from cluster.runtime.foreign.own_disk import definition
+from chaos.machines.docker.own_disk import definition
 
 if TYPE_CHECKING:
+    from chaos.machines.docker.machine import Containers
     from cluster.runtime.base import Cluster
     from cluster.runtime.foreign.base import ForeignCluster
-    from cluster.runtime.foreign.containers import Containers
 
 
 def containers(cluster: Cluster) -> Containers:

@@ -5,14 +5,14 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any
 
-from chaos.faults import nft
 from chaos.faults.base import ALREADY_OFF, Effect, FaultUnavailable, Spec
 from chaos.faults.containers.needs import containers, need_bridges, need_own_disks
-from chaos.faults.power_off import DEATH_TIMEOUT_S, PowerOff
-from chaos.faults.restart import Restart
+from chaos.faults.node.power_off import DEATH_TIMEOUT_S, PowerOff
+from chaos.faults.node.restart import Restart
+from chaos.machines import nft
 
 if TYPE_CHECKING:
-    from chaos.faults.journal import JournalEntry
+    from chaos.nemesis.journal import JournalEntry
     from cluster.runtime.base import Cluster
 
 OR_KEEP = "Or say 'with: {unsynced: keep}': the node is then silenced and killed, and its disk is left alone."

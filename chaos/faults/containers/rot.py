@@ -7,9 +7,9 @@ from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any
 
 from chaos.faults.base import FaultUnavailable, Spec
-from chaos.faults.bit_rot import BitRot, MountedFiles, wanted
 from chaos.faults.containers.needs import containers
 from chaos.faults.damage import SECTOR_BYTES, DataFiles, make
+from chaos.faults.node.bit_rot import BitRot, MountedFiles, wanted
 from cluster.runtime.host import HostError
 from cluster.store.anatomy import Extent
 

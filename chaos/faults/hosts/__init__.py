@@ -1,4 +1,4 @@
-"""Faults on hosts over SSH. Those of :mod:`chaos.kinds` work as they are; the others have a form of their own here."""
+"""Faults on hosts over SSH. Those of :mod:`chaos.faults.registry` work as they are; the others have a form of their own here."""
 
 from __future__ import annotations
 

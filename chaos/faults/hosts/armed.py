@@ -6,15 +6,15 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from chaos.errors import PlatformError
+from chaos.faults.kind import Effect, Kind, Step, Victim, step
+from chaos.faults.network.links import LinkFault
 from chaos.faults.stepwise import Stepwise, carry_out, cut_short, for_each, holders
-from chaos.kinds.base import Effect, Kind, Step, Victim, step
-from chaos.kinds.network.links import LinkFault
 
 if TYPE_CHECKING:
     from chaos.faults.base import Spec
-    from chaos.faults.journal import JournalEntry
+    from chaos.machines.ssh.machine import Hosts
+    from chaos.nemesis.journal import JournalEntry
     from cluster.runtime.base import Cluster
-    from cluster.runtime.foreign.hosts import Hosts
 
 LIFTED = "{} lifted the fault early: the connection was lost, or silent for longer than the lease"
 

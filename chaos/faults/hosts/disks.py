@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from chaos.faults.containers.rot import FileRot
-from chaos.faults.disk_full import SLACK_BYTES, fill, free_bytes
 from chaos.faults.hosts.armed import Armed, hosts
-from chaos.kinds.base import Effect, FaultRefused, Kind, Step, Victim, step
+from chaos.faults.kind import Effect, FaultRefused, Kind, Step, Victim, step
+from chaos.faults.node.disk_full import SLACK_BYTES, fill, free_bytes
 from chaos.playbook.actions import DiskFullOptions
 
 if TYPE_CHECKING:
     from chaos.faults.base import Spec
-    from chaos.faults.journal import JournalEntry
+    from chaos.nemesis.journal import JournalEntry
     from cluster.runtime.base import Cluster
 
 

@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from chaos.faults.hosts.armed import Armed
-from chaos.faults.nft import NEW_ONLY
-from chaos.kinds.base import Effect, Victim
-from chaos.kinds.network.rules import Filter
+from chaos.faults.kind import Effect, Victim
+from chaos.faults.network.rules import Filter
+from chaos.machines.nft import NEW_ONLY
 from chaos.playbook.actions import PartitionOptions
 
 if TYPE_CHECKING:

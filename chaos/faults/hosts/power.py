@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from chaos.faults.hosts.armed import Armed, hosts
-from chaos.faults.power_off import MARK
-from chaos.kinds.base import Effect, FaultRefused, Step, Victim, step
-from chaos.kinds.machine.crash import Crash
-from chaos.kinds.network.rules import Filter
+from chaos.faults.kind import Effect, FaultRefused, Step, Victim, step
+from chaos.faults.network.rules import Filter
+from chaos.faults.node.crash import Crash
+from chaos.faults.node.power_off import MARK
 from chaos.playbook.actions import PowerOffOptions
 from cluster.runtime.hostops import EXT4_GOING_FLAGS_NOLOGFLUSH
 

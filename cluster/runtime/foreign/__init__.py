@@ -9,16 +9,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from chaos.machines.record import TargetRecord
     from cluster.runtime.foreign.base import ForeignCluster
-    from cluster.runtime.foreign.record import TargetRecord
 
 
 def cluster_of(record: TargetRecord) -> ForeignCluster:
     """Connect to the nodes of a record."""
     if record.on_hosts:
-        from cluster.runtime.foreign.hosts import Hosts
+        from chaos.machines.ssh.machine import Hosts
 
         return Hosts(record)
-    from cluster.runtime.foreign.containers import Containers
+    from chaos.machines.docker.machine import Containers
 
     return Containers.connect(record)

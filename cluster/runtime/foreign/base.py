@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from chaos.machines.record import KIND, ForeignNode, TargetRecord
 from cluster.runtime.base import ClientProgram, Cluster, DeployedNode, RuntimeFailed
-from cluster.runtime.foreign.record import KIND, ForeignNode, TargetRecord
 from cluster.runtime.state import Disk
 
 if TYPE_CHECKING:

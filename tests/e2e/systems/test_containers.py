@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from chaos import cli
-from chaos.kinds import kinds
-from chaos.kinds.base import ENDED
+from chaos.faults.kind import ENDED
+from chaos.faults.registry import kinds
 from cluster.runtime import engine
 from tests.e2e.systems.redis_project import DURABLE, start
 from tests.helpers.blackstart import wait_until

@@ -18,14 +18,14 @@ from chaos.engine.method import ActiveFault, Method, NoTargets
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Targets
 from chaos.engine.watch import EMPTY
-from chaos.faults import FAULTS
 from chaos.faults.base import Effect, FaultUnavailable, Spec
 from chaos.faults.containers import ON_CONTAINERS
 from chaos.faults.hosts import OWN_FORMS, on_hosts
-from chaos.faults.journal import JournalEntry
+from chaos.faults.kind import Victim
+from chaos.faults.registry import built_in, kinds
 from chaos.faults.stepwise import Stepwise
-from chaos.kinds import built_in, kinds
-from chaos.kinds.base import Victim
+from chaos.nemesis.forms import FAULTS
+from chaos.nemesis.journal import JournalEntry
 from chaos.planning.guard import NOTHING
 from chaos.planning.plan import Planned
 from chaos.planning.targets import NodeRef
@@ -115,7 +115,7 @@ def on_paper(place: str, kind: str, answer: Callable[[str], Any], directory: Pat
     with (
         patch("cluster.runtime.control.Control") as control,
         patch("time.sleep"),
-        patch("chaos.faults.bit_rot.damages", return_value=[DAMAGE]),
+        patch("chaos.faults.node.bit_rot.damages", return_value=[DAMAGE]),
     ):
         control.return_value.__enter__.return_value.call = ask
         control.return_value.__exit__.return_value = False

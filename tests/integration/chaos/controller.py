@@ -12,10 +12,11 @@ import sys
 import time
 from typing import Any
 
-from chaos.faults import fault_of, reaper
 from chaos.faults.base import Spec, node_refs
-from chaos.faults.journal import Journal, JournalEntry, host_boot_id
-from chaos.planning import cuts
+from chaos.faults.network import cuts
+from chaos.nemesis import reaper
+from chaos.nemesis.forms import fault_of
+from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
 from cluster.runtime import attach, hostops
 from reports.rundir.clock import boot_s
 

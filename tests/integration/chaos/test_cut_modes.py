@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from chaos.faults import nft
+from chaos.machines import nft
 
 pytestmark = [
     pytest.mark.root,

@@ -13,14 +13,14 @@ from pathlib import Path
 
 import pytest
 
-from chaos.faults import fault_of
 from chaos.faults.base import Changed, Effect, FaultUnavailable, Spec, node_refs
-from chaos.faults.bit_rot import damages
 from chaos.faults.damage import fingerprint
-from chaos.faults.healing import drop_tables, heal_all, heal_entry
-from chaos.faults.journal import Journal, JournalEntry, host_boot_id
-from chaos.faults.leftovers import OwnerMarks, collect, difference
-from chaos.planning import cuts
+from chaos.faults.network import cuts
+from chaos.faults.node.bit_rot import damages
+from chaos.nemesis.forms import fault_of
+from chaos.nemesis.healing import drop_tables, heal_all, heal_entry
+from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
+from chaos.nemesis.leftovers import OwnerMarks, collect, difference
 from cluster.runtime import Cluster
 from cluster.store.files import RealLogDirectory
 from cluster.store.wal import Wal
@@ -137,7 +137,7 @@ def test_a_canary_keeps_its_path_while_any_node_of_its_zone_is_up(cluster: Clust
 
 def test_a_canary_of_a_dark_zone_with_a_path_is_a_mismatch(cluster: Cluster, tmp_path: Path) -> None:
     """The proof can fail: with only the nodes left silent, the canary refuses the probe and reaches the others."""
-    from chaos.faults import nft
+    from chaos.machines import nft
 
     canary = watcher(cluster, tmp_path, canary=True)
     spec = Spec("dark", ZONE_B, {"unsynced": "lose"})
@@ -168,7 +168,7 @@ def test_a_canary_has_its_path_back_when_the_controller_is_killed(cluster: Clust
 
 def test_a_power_off_that_keeps_unsynced_data_is_not_taken_for_a_real_one(cluster: Cluster, say: Say) -> None:
     """The proof can fail: with the file system left alone, the unsynced mark survives, and that is a mismatch."""
-    from chaos.faults.power_off import check_marks, write_marks
+    from chaos.faults.node.power_off import check_marks, write_marks
 
     say("storage-b1", "write survives a mere kill")
     write_marks(cluster, [cluster.nodes["storage-b1"]])
@@ -183,7 +183,7 @@ def test_a_power_off_that_keeps_unsynced_data_is_not_taken_for_a_real_one(cluste
 
 def test_a_power_off_that_did_not_happen_is_a_mismatch(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """The proof can fail: nothing was injected, and the nodes run on."""
-    monkeypatch.setattr("chaos.faults.power_off.DEATH_TIMEOUT_S", 0.2)
+    monkeypatch.setattr("chaos.faults.node.power_off.DEATH_TIMEOUT_S", 0.2)
     spec = Spec("dark", ("storage-b1",), {"unsynced": "lose"})
     fault = fault_of("power-off")
     entry = JournalEntry(
@@ -216,7 +216,7 @@ def test_partition_cuts_what_it_says_and_no_more(cluster: Cluster, say: Say, dir
 
 def test_a_partition_that_does_not_hold_is_a_mismatch(cluster: Cluster) -> None:
     """The proof can fail: with the table gone again, the probe gets through."""
-    from chaos.faults import nft
+    from chaos.machines import nft
 
     spec = storage_cut(cluster)
     entry, _ = put_in(cluster, "partition", spec)

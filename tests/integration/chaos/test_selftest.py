@@ -9,8 +9,8 @@ import pytest
 
 from chaos import cli
 from chaos.faults.base import Spec
-from chaos.faults.leased import LeasedFaults
-from chaos.faults.leftovers import OwnerMarks, collect
+from chaos.nemesis.leftovers import OwnerMarks, collect
+from chaos.nemesis.nemesis import LeasedFaults
 from cluster.runtime.victimops.inside import wait_until
 from tests.unit.faults.plug_in import with_plug_in
 

@@ -16,16 +16,16 @@ from pathlib import Path
 import pytest
 
 from chaos import cli
-from chaos.faults import fault_of
 from chaos.faults.base import Spec
-from chaos.faults.leased import LeasedFaults
-from chaos.kinds import kinds
-from chaos.kinds.network.rules import Filter
+from chaos.faults.network.rules import Filter
+from chaos.faults.registry import kinds
+from chaos.machines.ssh.session import SshHost
+from chaos.nemesis.forms import fault_of
+from chaos.nemesis.nemesis import LeasedFaults
 from chaos.targets.aim import find
 from cluster.documents.variables import Variables
 from cluster.runtime.base import RuntimeUnusable
 from cluster.runtime.foreign import cluster_of
-from cluster.runtime.foreign.ssh_host import SshHost
 from cluster.runtime.victimops.inside import in_network, wait_until
 from tests.helpers.programs import slow_except, three_times
 
@@ -85,7 +85,7 @@ def test_a_fault_that_does_nothing_is_not_confirmed(hosts, monkeypatch, kind):
         monkeypatch.setattr(definition, "rules", lambda self: {"input": ["counter name seen"]})
     else:
         monkeypatch.setattr(definition, "inject", lambda self, victim: None)
-    monkeypatch.setattr("chaos.kinds.network.rules.TRAFFIC_WAIT_S", 0)
+    monkeypatch.setattr("chaos.faults.network.rules.TRAFFIC_WAIT_S", 0)
     plainly = {"latency": {"delay": 5}, "slow-disk": {"lag": 0.5}}  # beyond what a busy machine does by itself
     fault = bring_in(hosts, kind, plainly.get(kind, dict(definition.example)))
     effect = fault.verify()

@@ -13,7 +13,7 @@ import pytest
 from chaos.engine.canary_run import CanaryRun
 from chaos.engine.cluster_eye import ClusterEye
 from chaos.engine.watched import cluster_watched
-from chaos.faults.journal import Journal, JournalEntry, host_boot_id
+from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
 from reports.rundir import UNSEEN, read_events
 
 

@@ -17,8 +17,8 @@ from chaos.engine.by_hand import catch_up
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.watch import EMPTY
 from chaos.errors import InputError
-from chaos.faults.bit_rot import hurt
 from chaos.faults.damage import READ_BYTES_MAX, Damage, DamageRequest, choose, damage_of, fingerprint
+from chaos.faults.node.bit_rot import hurt
 from chaos.planning.guard import ALL, NOTHING, BeyondBudget, Disturbance, Hurt, assess, enforce
 from chaos.planning.targets import GroupView, NodeRef
 from chaos.playbook.model import Budget

@@ -7,7 +7,7 @@ import random
 from hypothesis import given
 from hypothesis import strategies as st
 
-from chaos.planning import cuts
+from chaos.faults.network import cuts
 from chaos.planning.targets import NodeRef
 
 nodes_of = st.integers(3, 12).map(

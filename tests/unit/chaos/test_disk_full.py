@@ -10,7 +10,7 @@ import pytest
 
 from chaos.errors import PlatformError
 from chaos.faults.base import FaultUnavailable, Spec
-from chaos.faults.disk_full import DiskFull
+from chaos.faults.node.disk_full import DiskFull
 from cluster.runtime import hostops
 from cluster.runtime.host import HostError
 

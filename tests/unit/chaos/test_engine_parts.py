@@ -24,7 +24,7 @@ from chaos.engine.stop import Stopped, StopRequest, signals
 from chaos.engine.system import Parts, Targets
 from chaos.engine.watch import EMPTY, ROUNDS, Memory, Watcher
 from chaos.errors import InputError, PlatformError
-from chaos.faults.leftovers import OwnerMarks, collect, difference, set_apart
+from chaos.nemesis.leftovers import OwnerMarks, collect, difference, set_apart
 from chaos.planning.prepare import prepare
 from chaos.plants import catalogue, find_plant
 from chaos.playbook import parse
@@ -265,7 +265,7 @@ def test_marks_tell_our_things_from_others() -> None:
 
 def test_only_rules_and_qdiscs_that_bear_our_marks_are_left_behind(monkeypatch: pytest.MonkeyPatch) -> None:
     def look(rules: str, *devices: str) -> dict[str, list[str]]:
-        monkeypatch.setattr("chaos.faults.leftovers.qdiscs", lambda: [f"{it} noqueue 0: {{}}" for it in devices])
+        monkeypatch.setattr("chaos.nemesis.leftovers.qdiscs", lambda: [f"{it} noqueue 0: {{}}" for it in devices])
         return collect(OwnerMarks("bs123456", ("198.18.7.",)), run=lambda argv: rules)[0]
 
     nat = "table ip nat {\n\tchain C {\n\t\tip daddr 10.0.0.1 counter packets 1 bytes 2 accept\n\t}\n}\n"
@@ -295,7 +295,7 @@ def test_an_unreadable_kind_is_said_and_not_passed_over(monkeypatch: pytest.Monk
     def broken() -> list[str]:
         raise OSError("no such luck")
 
-    monkeypatch.setattr("chaos.faults.leftovers.mounts", broken)
+    monkeypatch.setattr("chaos.nemesis.leftovers.mounts", broken)
     snapshot, errors = collect(OwnerMarks("bs000000"))
     assert "mounts" not in snapshot
     assert errors == ["mounts: no such luck"]

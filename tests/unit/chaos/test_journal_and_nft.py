@@ -14,13 +14,15 @@ from typing import Any
 import pytest
 
 from chaos.errors import PlatformError
-from chaos.faults import FAULTS, fault_of, nft, reaper
 from chaos.faults.base import Spec
-from chaos.faults.healing import heal_all
-from chaos.faults.journal import Journal, JournalEntry, host_boot_id
-from chaos.faults.partition import inside
-from chaos.kinds.base import Victim
-from chaos.kinds.network.connection_refused import ConnectionRefused
+from chaos.faults.kind import Victim
+from chaos.faults.network.connection_refused import ConnectionRefused
+from chaos.faults.network.partition import inside
+from chaos.machines import nft
+from chaos.nemesis import reaper
+from chaos.nemesis.forms import FAULTS, fault_of
+from chaos.nemesis.healing import heal_all
+from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
 from reports.rundir.clock import boot_s
 
 

@@ -12,11 +12,12 @@ import pytest
 
 from chaos.engine.by_hand import inject_by_hand
 from chaos.errors import InputError, PlatformError
-from chaos.faults import FAULTS, reaper
 from chaos.faults.base import Changed, Effect, Spec
-from chaos.faults.journal import Journal, JournalEntry
-from chaos.faults.leased import LeasedFaults
-from chaos.faults.one_fault import one_action_playbook
+from chaos.nemesis import reaper
+from chaos.nemesis.forms import FAULTS
+from chaos.nemesis.journal import Journal, JournalEntry
+from chaos.nemesis.nemesis import LeasedFaults
+from chaos.nemesis.one_fault import one_action_playbook
 from chaos.planning.guard import BeyondBudget
 from chaos.playbook import parse
 from reports.rundir.clock import boot_s
@@ -137,7 +138,7 @@ def inject(cluster: Any, paper: Paper, monkeypatch: pytest.MonkeyPatch) -> Any:
     """Injects an ad hoc fault of any kind. Every node goes on answering, as it does behind a partition."""
     monkeypatch.setattr("cluster.runtime.control.Control", Control)
     monkeypatch.setattr(reaper, "start", lambda *_: None)
-    monkeypatch.setattr("chaos.faults._form_of", lambda *_: paper)
+    monkeypatch.setattr("chaos.nemesis.forms._form_of", lambda *_: paper)
 
     def inject(kind: str, select: str, *, unsafe: bool = False) -> object:
         return inject_by_hand(cluster, one_action_playbook(kind, [select], "all", "9s", "{}", unsafe=unsafe), 1)

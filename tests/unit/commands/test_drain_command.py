@@ -14,7 +14,7 @@ import cluster.runtime.control
 from chaos.cli import run
 from chaos.commands import whose
 from chaos.commands.cluster.status import show_status
-from chaos.faults import drain
+from chaos.systems.dynamo.faults import drain
 from cluster.runtime.control import RemoteError, Unreachable
 from cluster.topology import load
 

@@ -9,7 +9,7 @@ import pytest
 from chaos import cli
 from chaos.errors import InputError
 from chaos.faults.base import Effect
-from chaos.faults.one_fault import by_hand, found_by_hand, one_action_playbook
+from chaos.nemesis.one_fault import by_hand, found_by_hand, one_action_playbook
 from chaos.planning.guard import BeyondBudget, Impact, enforce
 from chaos.planning.plan import make_plan, resolve_late
 from chaos.planning.targets import NodeRef

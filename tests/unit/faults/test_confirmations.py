@@ -8,10 +8,10 @@ import pytest
 
 from chaos.errors import InputError
 from chaos.faults.base import Effect, Spec
-from chaos.faults.drain import Draining, in_progress
 from chaos.faults.hosts.power import HostStop
 from chaos.planning.guard import BeyondBudget
 from chaos.simulated.system import SimulatedFaults
+from chaos.systems.dynamo.faults.drain import Draining, in_progress
 from cluster.sim.simulation import Simulation
 from tests.helpers import smallest_system
 from tests.helpers.smallest_system import PLAYBOOK, Switch, Switches, game_day

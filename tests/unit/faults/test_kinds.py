@@ -8,8 +8,8 @@ import re
 import pytest
 
 from chaos import cli
-from chaos.faults.availability import KINDS
-from chaos.kinds import kinds
+from chaos.faults.registry import kinds
+from chaos.nemesis.availability import KINDS
 from chaos.planning.playable import lacking
 from chaos.playbook.actions import ACTIONS
 from chaos.playbook.load import PLAYBOOKS

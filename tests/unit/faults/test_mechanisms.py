@@ -11,9 +11,9 @@ from types import SimpleNamespace
 import pytest
 
 from chaos.faults.base import Spec
+from chaos.faults.kind import FaultRefused, Victim
+from chaos.faults.registry import kinds
 from chaos.faults.stepwise import carry_out
-from chaos.kinds import kinds
-from chaos.kinds.base import FaultRefused, Victim
 from chaos.simulated.kinds import simulate
 from cluster.runtime.host import DirectHost
 from cluster.runtime.hostops import OPS, OpFailed, start_time

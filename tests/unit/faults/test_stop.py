@@ -11,9 +11,10 @@ import pytest
 from chaos import cli
 from chaos.commands import stop
 from chaos.commands.stop import other_homes
-from chaos.faults import FAULTS, lockout
 from chaos.faults.base import Spec
-from chaos.faults.leased import LeasedFaults
+from chaos.nemesis import lockout
+from chaos.nemesis.forms import FAULTS
+from chaos.nemesis.nemesis import LeasedFaults
 from cluster.runtime import claims, state
 
 

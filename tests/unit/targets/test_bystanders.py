@@ -7,10 +7,10 @@ from types import SimpleNamespace
 import pytest
 
 from chaos.faults.base import FaultUnavailable
+from chaos.machines.docker.machine import Containers
+from chaos.machines.docker.sharing import PROJECT, SERVICE
+from chaos.machines.record import ForeignNode, TargetRecord
 from chaos.targets.bystanders import refuse_bystanders
-from cluster.runtime.foreign.containers import Containers
-from cluster.runtime.foreign.record import ForeignNode, TargetRecord
-from cluster.runtime.foreign.sharing import PROJECT, SERVICE
 
 
 def container(service, project="shop", network="default", pids="", mount="", writes=True):

@@ -10,13 +10,13 @@ import pytest
 import yaml
 
 from chaos.errors import InputError
+from chaos.machines.record import ForeignNode, TargetRecord
 from chaos.playbook import parse
 from chaos.targets import file
 from chaos.targets.aim import unjudgeable
 from chaos.targets.discovery import PROJECT, SERVICE, containers
 from chaos.targets.tenancy import refuse_taken
 from cluster.runtime.claims import GAME_DAY, Use
-from cluster.runtime.foreign.record import ForeignNode, TargetRecord
 
 
 def container(name: str, labels: dict[str, str] | None = None, status: str = "running", **host: str) -> dict[str, Any]:

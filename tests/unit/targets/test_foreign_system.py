@@ -13,14 +13,14 @@ from docker.errors import APIError
 from chaos import cli
 from chaos.engine import game
 from chaos.faults.base import Effect, Fault
+from chaos.machines.docker.machine import Containers
+from chaos.machines.record import ForeignNode, TargetRecord
 from chaos.playbook.questions import Question
 from chaos.targets import aim, system, tenancy
 from chaos.targets.file import TargetRole
 from chaos.targets.health import TargetHealth
 from cluster.runtime.base import Process
 from cluster.runtime.foreign.base import ForeignCluster
-from cluster.runtime.foreign.containers import Containers
-from cluster.runtime.foreign.record import ForeignNode, TargetRecord
 
 LOCUSTFILE = """
 from locust import HttpUser, constant, task
@@ -99,7 +99,7 @@ def test_the_guard_counts_the_active_faults_of_a_target_file(
     monkeypatch.setattr(tenancy, "cluster_of", Machines)
     monkeypatch.setattr(system.reaper, "start", lambda *_: None)
     fault = Mock(Fault, undo_record=lambda *_: {}, inject=lambda *_: "", verify=lambda *_: Effect("confirmed", ""))
-    monkeypatch.setattr("chaos.faults._form_of", lambda *_: fault)
+    monkeypatch.setattr("chaos.nemesis.forms._form_of", lambda *_: fault)
     inject = ["fault", "inject", "partition", "--targets", str(path), "--select"]
     assert [cli.run([*inject, "az=a"]), cli.run([*inject, "az=b"])] == [0, 2]
     assert "disturbs 2 zones (a, b)" in capsys.readouterr().err

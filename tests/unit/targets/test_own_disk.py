@@ -8,8 +8,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaos.machines.docker.own_disk import Volume, mounts_in, objection
 from cluster.runtime import hostops
-from cluster.runtime.foreign.own_disk import Volume, mounts_in, objection
 
 POINT = "/var/lib/docker/volumes/v/_data"
 VOLUME = Volume(POINT, mounted_by_engine=True)

@@ -7,11 +7,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaos.machines.docker.machine import Containers
+from chaos.machines.record import ForeignNode, TargetRecord
 from chaos.targets.health import TargetHealth
 from chaos.targets.system import recovered
 from cluster.runtime.base import Process
-from cluster.runtime.foreign.containers import Containers
-from cluster.runtime.foreign.record import ForeignNode, TargetRecord
 
 CHECK = {"Test": ["CMD", "true"], "Interval": 10**9, "StartPeriod": 120 * 10**9}
 LONG_AGO = "2020-01-01T00:00:00.123456789+01:00"

@@ -1,0 +1,59 @@
+"""A narrow link. The proof is how long a connection from the victim waits behind a burst of known size."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from pydantic import Field
+
+from chaos.faults.kind import Effect, Harm, Simulated, Victim
+from chaos.faults.network.links import PROBE, UNWITNESSED, Between, worsen
+from chaos.faults.network.queued import Queued
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+BURST_S = 0.2
+
+
+class BandwidthOptions(Between):
+    """How narrow."""
+
+    mbit: float = Field(default=1, ge=0.05, le=100, description="megabits a second that each target can send")
+
+
+class Bandwidth(Queued[BandwidthOptions]):
+    """The targets can send only so much a second."""
+
+    name = "bandwidth"
+    takes = BandwidthOptions
+    verb = "had little bandwidth"
+    place = ("mangle", "POSTROUTING")
+
+    def harm(self) -> Harm:
+        return "cut"
+
+    def link(self) -> dict[str, float]:
+        return {"bytes_per_s": self.options.mbit * 125_000}
+
+    @property
+    def burst(self) -> int:
+        return int(self.options.mbit * 125 * BURST_S) * 1000
+
+    def judge(self, seconds: float) -> Effect:
+        mbit = self.burst / max(seconds, 1e-6) / 125_000
+        return Effect.of(mbit <= 1.1 * self.options.mbit, f"{self.burst:,} bytes left at {mbit:.2f} Mbit/s")
+
+    def verify(self, victim: Victim) -> Effect:
+        if self.witness is None:
+            return UNWITNESSED
+        heard = self.reach(victim, behind=self.burst, timeout_s=8.0)
+        if heard["result"] == "silent":
+            return Effect("not-confirmed", f"nothing gets through to {self.witness[0]}")
+        return self.judge(heard["seconds"])
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        heal = worsen(sim, [(node, peer) for peer in (*peers, PROBE)], byte_s=1 / self.link()["bytes_per_s"])
+        sim.network.send(node, PROBE, bytes(self.burst))
+        return Simulated(self.judge(sim.network.delay(node, PROBE) or 0.0), heal)

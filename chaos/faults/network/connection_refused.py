@@ -1,0 +1,35 @@
+"""Refused connections: the first packet of each is answered with a reset."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from chaos.faults.kind import Effect, Simulated, Victim
+from chaos.faults.network.links import PROBE, Between
+from chaos.faults.network.rules import Filter
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+
+class ConnectionRefused(Filter[Between]):
+    """New TCP connections from and to the targets are refused; open ones go on."""
+
+    name = "connection-refused"
+    takes = Between
+    verb = "refused connections"
+
+    def rules(self) -> Mapping[str, Sequence[str]]:
+        rule = "tcp flags & (syn | ack) == syn counter name hit reject with tcp reset"
+        return {"input": [rule], "output": [rule]}
+
+    def verify(self, victim: Victim) -> Effect:
+        return self.stopped(victim, "refused")
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        from cluster.sim import connections
+
+        heal = connections.refuse(sim, node, [*peers, PROBE])
+        result = connections.reach(sim, node, PROBE)
+        return Simulated(Effect.of(result == "refused", f"a connection was {result}"), heal)

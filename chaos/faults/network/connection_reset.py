@@ -1,0 +1,35 @@
+"""Reset connections: the handshake succeeds, and the first data is answered with a reset, as by a broken proxy."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from chaos.faults.kind import Effect, Simulated, Victim
+from chaos.faults.network.links import PROBE, Between
+from chaos.faults.network.rules import Filter
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+
+class ConnectionReset(Filter[Between]):
+    """TCP connections from and to the targets are reset as soon as they carry data."""
+
+    name = "connection-reset"
+    takes = Between
+    verb = "had connections reset"
+
+    def rules(self) -> Mapping[str, Sequence[str]]:
+        rule = "tcp flags & (psh | rst) == psh counter name hit reject with tcp reset"
+        return {"input": [rule], "output": [rule]}
+
+    def verify(self, victim: Victim) -> Effect:
+        return self.stopped(victim, "reset", talk=True)
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        from cluster.sim import connections
+
+        heal = connections.reset(sim, node, [*peers, PROBE])
+        result = connections.reach(sim, node, PROBE)
+        return Simulated(Effect.of(result == "reset", f"a connection was {result}"), heal)

@@ -1,0 +1,47 @@
+"""DNS that fails, on loopback too: Docker's and systemd's resolvers listen there."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Literal
+
+from pydantic import Field
+
+from blackstart.options import Strict
+from chaos.faults.kind import Effect, Harm, Victim
+from chaos.faults.network.rules import Filter
+
+
+class DnsFailureOptions(Strict):
+    """How it fails."""
+
+    how: Literal["timeout", "refuse"] = Field(default="timeout", description="no answer comes, or an error at once")
+
+
+class DnsFailure(Filter[DnsFailureOptions]):
+    """The targets' name servers cannot be reached."""
+
+    name = "dns-failure"
+    takes = DnsFailureOptions
+    verb = "had no DNS"
+    loopback = True
+
+    def harm(self) -> Harm:
+        return "none"
+
+    def candidates(self, victim: Victim) -> list[tuple[str, int]]:
+        return []
+
+    def rules(self) -> Mapping[str, Sequence[str]]:
+        if self.options.how == "refuse":
+            return {"output": ["udp dport 53 reject", "tcp dport 53 reject with tcp reset"]}
+        # The answers, because whoever's datagram is dropped on its way out is told so.
+        return {"input": ["udp sport 53 drop", "tcp sport 53 drop"]}
+
+    def verify(self, victim: Victim) -> Effect:
+        result = victim.host.call("try_dns", network=victim.network)
+        told = "a query got no answer" if result == "silent" else f"a query was {result}"
+        return Effect.of(result == ("refused" if self.options.how == "refuse" else "silent"), told)
+
+    def refusal(self, *, simulated: bool) -> str | None:
+        return "its nodes look up no names, so nothing would be tried" if simulated else None

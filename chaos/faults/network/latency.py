@@ -1,0 +1,52 @@
+"""Latency and jitter. The proof is the time that a connection from the victim takes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from pydantic import Field
+
+from chaos.faults.fields import Duration
+from chaos.faults.kind import Effect, Harm, Simulated, Victim
+from chaos.faults.network.links import PROBE, UNWITNESSED, Between, worsen
+from chaos.faults.network.queued import Queued
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+
+class LatencyOptions(Between):
+    """How late."""
+
+    delay: Duration = Field(default=0.05, ge=0.001, le=10, description="added to each packet that a target sends")
+    jitter: Duration = Field(default=0.0, le=10, description="and up to so much more; packets keep their order")
+
+
+class Latency(Queued[LatencyOptions]):
+    """What the targets send arrives late."""
+
+    name = "latency"
+    takes = LatencyOptions
+    verb = "had a slow network"
+    place = ("raw", "OUTPUT")
+
+    def harm(self) -> Harm:
+        return "cut" if self.options.delay + self.options.jitter >= 0.5 else "none"
+
+    def link(self) -> dict[str, float]:
+        return {"delay_s": self.options.delay, "jitter_s": self.options.jitter}
+
+    def verify(self, victim: Victim) -> Effect:
+        if self.witness is None:
+            return UNWITNESSED
+        heard = self.reach(victim, timeout_s=2 * (self.options.delay + self.options.jitter) + 4)
+        if heard["result"] == "silent":
+            return Effect("not-confirmed", f"{self.witness[0]} does not answer any more")
+        told = f"a round trip to {self.witness[0]} takes {heard['seconds'] * 1000:.0f} ms"
+        return Effect.of(heard["seconds"] >= self.options.delay, told)
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        heal = worsen(sim, [(node, peer) for peer in (*peers, PROBE)], **self.link())
+        took_s = sim.network.delay(node, PROBE) or 0.0
+        return Simulated(Effect.of(took_s >= self.options.delay, f"a message takes {took_s * 1000:.0f} ms"), heal)

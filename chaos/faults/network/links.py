@@ -1,0 +1,76 @@
+"""What faults of links have in common: the other side, somebody to probe, and the simulator's links."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from pydantic import Field
+
+from blackstart.options import Strict
+from chaos.faults.fields import Selectors
+from chaos.faults.kind import Effect, Kind, Options, Victim
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+CLOSED_PORT = 9
+PROBE = "probe"
+"""In the simulator: a peer that is sent to, and does not listen."""
+UNWITNESSED = Effect("not-confirmed", "none of its peers answered before the fault, so nothing could be compared")
+
+
+class Between(Strict):
+    peers: Selectors | None = Field(default=None, description="the other side; everybody where absent")
+
+
+class LinkFault(Kind[Options]):
+    """A fault between the victim and its peers."""
+
+    witness: tuple[str, int] | None = None
+    """An address and a port that answered just before the fault."""
+
+    def peers(self) -> Sequence[str] | None:
+        return self.options.peers if isinstance(self.options, Between) else None
+
+    def candidates(self, victim: Victim) -> list[tuple[str, int]]:
+        """Who may become the witness, the best first."""
+        return [(address, port or CLOSED_PORT) for address, port in victim.others]
+
+    def baseline(self, victim: Victim) -> None:
+        for candidate in self.candidates(victim):
+            self.witness = candidate
+            if self.reach(victim)["result"] != "silent":
+                return
+        self.witness = None
+
+    def reach(self, victim: Victim, **how: Any) -> Any:
+        """What comes of a connection from the victim to the witness."""
+        assert self.witness is not None
+        return victim.host.call("reach", network=victim.network, address=self.witness[0], port=self.witness[1], **how)
+
+
+def worsen(sim: Simulation, links: Sequence[tuple[str, str]], **by: float) -> Callable[[], None]:
+    """Add to the profiles of simulated links; returns what takes that back. Several faults add up."""
+
+    def add(sign: int) -> None:
+        for link in links:
+            was = sim.network.profile(*link)
+            changed = {name: round(getattr(was, name) + sign * more, 15) for name, more in by.items()}
+            sim.network.shape(*link, was._replace(**changed))
+
+    add(1)
+    return lambda: add(-1)
+
+
+def plausible(hits: int, packets: int, percent: float, what: str) -> Effect:
+    """Whether chance explains so many hits: within five standard deviations, and not none."""
+    expected, told = packets * percent / 100, f"{hits} of {packets} packets were {what}"
+    if abs(hits - expected) > 5 * expected**0.5 + 3:
+        return Effect("mismatch", told)
+    return Effect("confirmed" if hits else "not-confirmed", told)
+
+
+def sample_size(percent: float) -> int:
+    """So many packets that forty are hit on average."""
+    return round(4000 / percent)

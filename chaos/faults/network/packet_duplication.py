@@ -1,0 +1,57 @@
+"""Duplicated packets. The proof counts the copies as they leave, not the decisions to make them. IPv4 only."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from pydantic import Field
+
+from chaos.faults.kind import Effect, Harm, Simulated, Victim
+from chaos.faults.network.links import PROBE, Between, plausible, sample_size, worsen
+from chaos.faults.network.rules import Filter, by_chance, nftables
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+COPY = 0x0800_0000
+"""The bit of a packet's mark that only copies carry."""
+
+
+class PacketDuplicationOptions(Between):
+    """How many."""
+
+    percent: float = Field(default=10, ge=0.5, le=100, description="of the packets that a target sends")
+
+
+class PacketDuplication(Filter[PacketDuplicationOptions]):
+    """Some packets from the targets arrive twice."""
+
+    name = "packet-duplication"
+    takes = PacketDuplicationOptions
+    verb = "sent packets twice"
+    family = "ip"
+    needs = (nftables(f"{by_chance(1)} dup to ip daddr", "that can duplicate"),)
+
+    def harm(self) -> Harm:
+        return "none"
+
+    def rules(self) -> Mapping[str, Sequence[str]]:
+        flip = f"meta mark set meta mark ^ {COPY}"
+        return {
+            "postrouting": [
+                f"meta mark & {COPY} != 0 counter name hit accept",
+                f"counter name seen {by_chance(self.options.percent)} {flip} dup to ip daddr {flip}",
+            ]
+        }
+
+    def verify(self, victim: Victim) -> Effect:
+        return self.sampled(victim, self.options.percent, "sent twice")
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        percent, before = self.options.percent, sim.network.counters.duplicated
+        heal = worsen(sim, [(node, peer) for peer in (*peers, PROBE)], duplicate=percent / 100)
+        for _ in range(sample_size(percent)):
+            sim.network.send(node, PROBE, b"")
+        copies = sim.network.counters.duplicated - before
+        return Simulated(plausible(copies, sample_size(percent), percent, "sent twice"), heal)

@@ -1,0 +1,46 @@
+"""Packet loss, on the way in: a drop on the way out is reported to the sender's TCP, which tries again at once."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from pydantic import Field
+
+from chaos.faults.kind import Effect, Harm, Simulated, Victim
+from chaos.faults.network.links import PROBE, Between, plausible, sample_size, worsen
+from chaos.faults.network.rules import Filter, by_chance, nftables
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+
+class PacketLossOptions(Between):
+    """How many."""
+
+    percent: float = Field(default=10, ge=0.5, le=100, description="of the packets that a target is sent")
+
+
+class PacketLoss(Filter[PacketLossOptions]):
+    """Packets to the targets are lost at random."""
+
+    name = "packet-loss"
+    takes = PacketLossOptions
+    verb = "lost packets"
+    needs = (nftables(f"{by_chance(1)} drop", "with random numbers"),)
+
+    def harm(self) -> Harm:
+        return "cut" if self.options.percent > 10 else "none"
+
+    def rules(self) -> Mapping[str, Sequence[str]]:
+        return {"input": [f"counter name seen {by_chance(self.options.percent)} counter name hit drop"]}
+
+    def verify(self, victim: Victim) -> Effect:
+        return self.sampled(victim, self.options.percent, "lost")
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        percent, before = self.options.percent, sim.network.counters.lost
+        heal = worsen(sim, [*((peer, node) for peer in peers), (PROBE, f"{node}/{PROBE}")], loss=percent / 100)
+        for _ in range(sample_size(percent)):
+            sim.network.send(PROBE, f"{node}/{PROBE}", b"")
+        return Simulated(plausible(sim.network.counters.lost - before, sample_size(percent), percent, "lost"), heal)

@@ -1,0 +1,49 @@
+"""Faults that hold back what the victim sends (:mod:`cluster.runtime.victimops.queue`). IPv4 only."""
+
+from __future__ import annotations
+
+import zlib
+from abc import abstractmethod
+from typing import ClassVar
+
+from chaos.faults.kind import Mechanism, Options, Step, Victim, step
+from chaos.faults.network.links import LinkFault
+
+NFQUEUE = Mechanism(
+    "iptables with NFQUEUE (package iptables, module xt_NFQUEUE)",
+    ("iptables", "-w", "-t", "mangle", "-A", "OUTPUT", "-j", "NFQUEUE", "--queue-bypass"),
+)
+
+
+class Queued(LinkFault[Options]):
+    """Write :meth:`link` and ``verify``."""
+
+    undone = "delete its iptables chain and end the program that holds packets (without which they pass, too)"
+    needs = (NFQUEUE,)
+    place: ClassVar[tuple[str, str]]
+    """Table and chain of iptables. A packet that leaves a queue skips the rest of the table: each kind has its own."""
+
+    @abstractmethod
+    def link(self) -> dict[str, float]:
+        """The arguments of ``hold_packets``."""
+
+    def undo(self, victim: Victim) -> list[Step]:
+        where = {"network": victim.network, "table": self.place[0], "hook": self.place[1]}
+        absent = victim.host.call("absent_hook", **where)
+        return [step("delete_chain", **where, tag=victim.tag, absent=absent), step("end_program", tag=victim.tag)]
+
+    def renewal(self, victim: Victim) -> list[Step]:
+        return [step("renew_program", tag=victim.tag)]
+
+    def inject(self, victim: Victim) -> None:
+        tag, number = victim.tag, 1024 + zlib.crc32(victim.tag.encode()) % 60_000
+        queue = {"network": victim.network, "number": number, "lease_s": victim.lease_s}
+        victim.host.call("apart", call="hold_packets", tag=tag, **queue, **self.link())
+        rules = [f"-N {tag}"]
+        if victim.spared is not None and ":" not in victim.spared[0]:
+            rules.append(f"-A {tag} -d {victim.spared[0]} -p tcp --sport {victim.spared[1]} -j RETURN")
+        whom = "" if victim.peers is None else f"-d {','.join(victim.peers)}"
+        rules.append(f"-A {tag} ! -o lo {whom} -j NFQUEUE --queue-num {number} --queue-bypass")
+        for rule in [*rules, f"-A {self.place[1]} -j {tag}"]:
+            argv = ["iptables", "-w", "-t", self.place[0], *rule.split()]
+            victim.host.call("run_in", network=victim.network, argv=argv)

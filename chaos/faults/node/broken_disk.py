@@ -1,0 +1,63 @@
+"""Faults after which a real file system works only when it is mounted again, which takes the end of its user."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, ClassVar
+
+from chaos.faults.kind import ENDED, Effect, FaultRefused, Kind, Options, Simulated, Step, Victim, step
+from cluster.world import DiskFailed
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+
+class BrokenDisk(Kind[Options]):
+    """Write :meth:`breakage` and :meth:`switch`."""
+
+    undone = "let the disks work as before; real nodes are killed and started, to mount them again"
+    needs_disk = True
+    ends_process = True
+    occupies = "process"
+    errors: ClassVar[tuple[str, ...]]
+    """What a write and its sync may end with."""
+    _error: str | None = None
+    """What they did end with, right after the injection."""
+
+    @abstractmethod
+    def breakage(self, victim: Victim) -> Step:
+        """The operation that breaks the disk."""
+
+    @abstractmethod
+    def switch(self) -> str:
+        """The attribute of a simulated disk that does the same."""
+
+    def undo(self, victim: Victim) -> list[Step]:
+        return [step("kill_family", process=victim.process)]
+
+    def inject(self, victim: Victim) -> None:
+        call, args = self.breakage(victim)
+        self._error = victim.host.call(
+            "break_and_try_disk", process=victim.process, path=victim.data, call=call, args=args
+        )
+
+    def verify(self, victim: Victim) -> Effect:
+        error = victim.host.call("try_disk", process=victim.process, path=victim.data)
+        if error == "ended":
+            if self._error is None:
+                return ENDED
+            error = self._error
+        return Effect.of(error in self.errors, f"writing and syncing a file ends with {error or 'no error'}")
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        disk = sim.nodes[node].disk.memory
+        if getattr(disk, self.switch()):
+            raise FaultRefused("its disk fails already in that way", hint="End that fault first.")
+        setattr(disk, self.switch(), True)
+        try:
+            disk.log.prove()
+            effect = Effect("mismatch", "it wrote and synced a file")
+        except DiskFailed:
+            effect = Effect("confirmed", "a file could not be written and synced")
+        return Simulated(effect, lambda: setattr(disk, self.switch(), False))

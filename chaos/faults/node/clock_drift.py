@@ -1,0 +1,80 @@
+"""A clock that runs fast or slow. The proof is that the victim's error grows between two readings."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Literal
+
+from pydantic import Field
+
+from blackstart.options import Strict
+from chaos.faults.kind import Effect, Simulated, Step, Victim, step
+from chaos.faults.node.wrong_clock import UNTOLD, WrongClock
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+READINGS_MAX = 12
+TICK_S = 0.05
+
+
+class ClockDriftOptions(Strict):
+    """How fast."""
+
+    percent: float = Field(default=10, ge=1, le=100, description="what the clock gains or loses of each second")
+    direction: Literal["ahead", "back"] = Field(default="ahead", description="ahead: it gains")
+
+
+class ClockDrift(WrongClock[ClockDriftOptions]):
+    """The targets' wall clocks run fast or slow, and are set right ``for`` later."""
+
+    name = "clock-drift"
+    takes = ClockDriftOptions
+    verb = "had a drifting clock"
+
+    @property
+    def gain(self) -> float:
+        return self.options.percent / (100 if self.options.direction == "ahead" else -100)
+
+    def undo(self, victim: Victim) -> list[Step]:
+        return [step("end_program", tag=victim.tag), *super().undo(victim)]
+
+    def renewal(self, victim: Victim) -> list[Step]:
+        return [step("renew_program", tag=victim.tag)]
+
+    def inject(self, victim: Victim) -> None:
+        drift = {"gain": self.gain, "lease_s": victim.lease_s}
+        victim.host.call("apart", call="drift_clock", tag=victim.tag, **self.clock, **drift)
+
+    def verify(self, victim: Victim) -> Effect:
+        first, begun = self.offset(victim), time.monotonic()
+        for _ in range(READINGS_MAX):
+            time.sleep(0.3)
+            if first is None or (now := self.offset(victim)) is None:
+                return UNTOLD
+            if now[0] > first[1] or now[1] < first[0]:
+                moved = (sum(now) - sum(first)) / 2
+                told = f"its clock gained {moved:+.3f} s in {time.monotonic() - begun:.1f} s"
+                return Effect.of(moved * self.gain > 0, told)
+        return Effect("not-confirmed", "its clock keeps time, as far as can be measured")
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        clock, ticks, over = sim.nodes[node].clock, 0, False
+
+        def tick() -> None:
+            nonlocal ticks
+            if not over:
+                ticks += 1
+                clock.jump_wall(self.gain * TICK_S)
+                sim.loop.call_later(TICK_S, tick, context=sim.loop.harness)
+
+        def heal() -> None:
+            nonlocal over
+            over = True
+            clock.jump_wall(-self.gain * TICK_S * ticks)
+
+        before = clock.wall()
+        tick()
+        moved = clock.wall() - before
+        return Simulated(Effect.of(moved * self.gain > 0, f"its clock gains {moved / TICK_S:+.2f} s a second"), heal)

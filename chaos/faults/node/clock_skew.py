@@ -1,0 +1,55 @@
+"""A clock that jumps. The proof is the time that the victim tells."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Literal
+
+from pydantic import Field
+
+from blackstart.options import Strict
+from chaos.faults.fields import Duration
+from chaos.faults.kind import Effect, Simulated, Victim
+from chaos.faults.node.wrong_clock import UNTOLD, WrongClock
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+
+class ClockSkewOptions(Strict):
+    """How far."""
+
+    by: Duration = Field(default=60.0, gt=0, description="from 15m on, routers refuse signatures")
+    direction: Literal["ahead", "back"] = Field(default="ahead", description="of the jump")
+
+
+class ClockSkew(WrongClock[ClockSkewOptions]):
+    """The targets' wall clocks jump, and ``for`` later back."""
+
+    name = "clock-skew"
+    takes = ClockSkewOptions
+    verb = "had the wrong time"
+
+    @property
+    def step_s(self) -> float:
+        return self.options.by if self.options.direction == "ahead" else -self.options.by
+
+    def inject(self, victim: Victim) -> None:
+        victim.host.call("set_clock", **self.clock, offset_s=self.step_s)
+
+    def judge(self, least: float, most: float) -> Effect:
+        told = f"its clock is off by {(least + most) / 2:+.2f} s"
+        if not least - 1e-4 <= self.step_s <= most + 1e-4:
+            return Effect("mismatch", told)
+        return Effect("not-confirmed" if least <= 0 <= most else "confirmed", told)
+
+    def verify(self, victim: Victim) -> Effect:
+        bounds = self.offset(victim)
+        return UNTOLD if bounds is None else self.judge(*bounds)
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        clock = sim.nodes[node].clock
+        before = clock.wall()
+        clock.jump_wall(self.step_s)
+        moved = clock.wall() - before
+        return Simulated(self.judge(moved, moved), lambda: clock.jump_wall(-self.step_s))

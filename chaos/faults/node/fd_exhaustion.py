@@ -1,0 +1,81 @@
+"""File descriptors that are used up: each process's own limit is lowered, and the machine's table stays free."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from pydantic import Field
+
+from blackstart.options import Strict
+from chaos.faults.kind import ENDED, Effect, FaultRefused, Kind, Simulated, Step, Victim, step
+from chaos.faults.network.links import PROBE
+from chaos.faults.node.simulated_process import life_of
+from cluster.world import DiskFailed
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+
+CLOSED_MEANWHILE_MAX = 16
+
+
+class FdExhaustionOptions(Strict):
+    """How many are left."""
+
+    left: int = Field(default=0, ge=0, le=10_000, description="descriptors that each process can still open")
+
+
+class FdExhaustion(Kind[FdExhaustionOptions]):
+    """The targets can open no more files or connections. One that dies of it is started again at the end."""
+
+    name = "fd-exhaustion"
+    takes = FdExhaustionOptions
+    verb = "ran out of file descriptors"
+    undone = "put the limit of open files back"
+    ends_process = True
+
+    def limiting(self, victim: Victim, to: str) -> dict[str, Any]:
+        found = victim.host.call("descriptors", process=victim.process, left=self.options.left)
+        limits = {str(one["process"][0]): one[to] for one in found}
+        return {"call": "limit_descriptors", "process": victim.process, "limits": limits}
+
+    def undo(self, victim: Victim) -> list[Step]:
+        return [step("apart", **self.limiting(victim, "limit"))]
+
+    def inject(self, victim: Victim) -> None:
+        victim.host.call("apart", **self.limiting(victim, "tight"))
+
+    def verify(self, victim: Victim) -> Effect:
+        found = victim.host.call("descriptors", process=victim.process)
+        if not found:
+            return ENDED
+        told = f"it can open {found[0]['free']} more, under a limit of {found[0]['limit']}"
+        return Effect.of(found[0]["free"] <= self.options.left + CLOSED_MEANWHILE_MAX, told)
+
+    def refusal(self, *, simulated: bool) -> str | None:
+        return "it does not count descriptors: leave out 'left'" if simulated and self.options.left else None
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        """It can make no file and no connection. Files that exist can still be opened."""
+        from cluster.sim import connections
+
+        life_of(sim, node)
+        disk = sim.nodes[node].disk.memory
+        if disk.no_descriptors:
+            raise FaultRefused("it has none left already", hint="End that fault first.")
+        disk.no_descriptors = True
+        reconnect = connections.refuse(sim, node, [*peers, PROBE])
+
+        def heal() -> None:
+            disk.no_descriptors = False
+            reconnect()
+            if sim.nodes[node].state == "exited":
+                sim.restart(node)
+
+        result = connections.reach(sim, node, PROBE)
+        try:
+            disk.prove()
+        except DiskFailed:
+            return Simulated(Effect.of(result == "refused", f"it can make no file; a connection was {result}"), heal)
+        return Simulated(Effect("mismatch", "it made a file"), heal)

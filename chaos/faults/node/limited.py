@@ -1,0 +1,34 @@
+"""Faults that are a limit in the victim's control group (:mod:`cluster.runtime.victimops.limits`)."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from typing import Any, ClassVar
+
+from chaos.faults.kind import Kind, Options, Step, Victim, step
+
+
+class Limited(Kind[Options]):
+    """Write :meth:`limits` and ``verify``."""
+
+    undone = "take the limit off the targets' control groups"
+    controller: ClassVar[str]
+    group: dict[str, Any]
+
+    @abstractmethod
+    def limits(self, victim: Victim) -> dict[str, tuple[str, str]]:
+        """For each file of ``group``, what it is to hold, and what it holds now. A group of v1 is yet to be made."""
+
+    def setting(self, victim: Victim, name: str) -> str:
+        return str(victim.host.call("read_setting", path=self.group["path"], name=name))
+
+    def undo(self, victim: Victim) -> list[Step]:
+        self.group = victim.host.call(
+            "group_for", process=victim.process, own=victim.cgroup, controller=self.controller, tag=victim.tag
+        )
+        before = {name: old for name, (_, old) in self.limits(victim).items()}
+        return [step("release", **self.group, settings=before)]
+
+    def inject(self, victim: Victim) -> None:
+        wanted = {name: new for name, (new, _) in self.limits(victim).items()}
+        victim.host.call("confine", process=victim.process, **self.group, settings=wanted)

@@ -1,0 +1,40 @@
+"""Memory that is used up: a limit just above what the victim has. Beyond it, it loses its cache, then its life."""
+
+from __future__ import annotations
+
+from pydantic import Field
+
+from blackstart.options import Strict
+from chaos.faults.kind import Effect, Victim
+from chaos.faults.node.limited import Limited
+
+
+class MemoryPressureOptions(Strict):
+    """How much is left."""
+
+    left_mib: int = Field(default=16, ge=4, le=1024, description="MiB that each target can take beyond what it has")
+
+
+class MemoryPressure(Limited[MemoryPressureOptions]):
+    """The targets run out of memory. One that the kernel kills for it is started again at the end."""
+
+    name = "memory-pressure"
+    takes = MemoryPressureOptions
+    verb = "was short of memory"
+    controller = "memory"
+    ends_process = True
+
+    def limits(self, victim: Victim) -> dict[str, tuple[str, str]]:
+        left = self.options.left_mib << 20
+        if self.group["v1"]:  # what it has stays charged to the group that it leaves
+            return {"memory.limit_in_bytes": (str(left), "-1")}
+        before, limit = self.setting(victim, "memory.max"), int(self.setting(victim, "memory.current")) + left
+        return {"memory.max": (str(limit if before == "max" else min(limit, int(before))), before)}
+
+    def verify(self, victim: Victim) -> Effect:
+        mib = self.options.left_mib + 8
+        refusals = victim.host.call("apart", call="try_memory", process=victim.process, size=mib << 20)
+        return Effect.of(refusals > 0, f"taking {mib} MiB beside it ran into the limit {refusals} times")
+
+    def refusal(self, *, simulated: bool) -> str | None:
+        return "its nodes share one heap; 'crash' is what running out of memory ends in" if simulated else None

@@ -1,0 +1,48 @@
+"""Pause. The kernel goes on: it accepts connections and acknowledges data for a program that does nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from chaos.faults.kind import Effect, FaultRefused, Kind, NoOptions, Simulated, Step, Victim, step
+
+if TYPE_CHECKING:
+    from cluster.sim.simulation import Simulation
+
+
+class Pause(Kind[NoOptions]):
+    """The targets stand still, as in a long garbage collection, and then go on where they were."""
+
+    name = "pause"
+    verb = "was frozen"
+    undone = "let the processes go on"
+    occupies = "process"
+
+    def undo(self, victim: Victim) -> list[Step]:
+        if victim.cgroup is None:
+            return [step("signal_family", process=victim.process, name="SIGCONT")]
+        return [step("thaw", cgroups=[victim.cgroup])]
+
+    def inject(self, victim: Victim) -> None:
+        if victim.cgroup is None:
+            victim.host.call("signal_family", process=victim.process, name="SIGSTOP")
+        else:
+            victim.host.call("freeze", cgroups=[victim.cgroup])
+
+    def verify(self, victim: Victim) -> Effect:
+        if victim.cgroup is None:
+            still = victim.host.call("is_stopped", process=victim.process)
+        else:
+            still = victim.host.call("is_frozen", cgroup=victim.cgroup)
+        return Effect.of(still, "all its processes stand still" if still else "it runs")
+
+    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
+        def heal() -> None:
+            if sim.nodes[node].state == "paused":
+                sim.resume(node)
+
+        if sim.nodes[node].state != "running":
+            raise FaultRefused(f"it is {sim.nodes[node].state}")
+        sim.pause(node)
+        return Simulated(Effect.of(node not in sim.running(), f"it is {sim.nodes[node].state}"), heal)

@@ -1,0 +1,23 @@
+"""What a fault of a process needs of a simulated node."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from chaos.faults.kind import FaultRefused
+
+if TYPE_CHECKING:
+    from cluster.sim.loop import Life
+    from cluster.sim.simulation import Simulation
+
+
+def life_of(sim: Simulation, node: str) -> Life:
+    """Raises :class:`FaultRefused` unless its code runs."""
+    from cluster.sim.objects import ROLE
+
+    it = sim.nodes[node]
+    if node == ROLE:
+        raise FaultRefused("the simulated object store is no process")
+    if it.life is None or it.state != "running":
+        raise FaultRefused(f"it is {it.state}")
+    return it.life

@@ -1,0 +1,1 @@
+"""Containers that the user has started on this machine's Docker engine."""

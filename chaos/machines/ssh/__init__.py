@@ -1,0 +1,1 @@
+"""Services on Linux hosts, reached over SSH."""

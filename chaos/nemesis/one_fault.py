@@ -1,0 +1,169 @@
+"""One fault as a playbook: the same checks, and the same words, as for any other."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any
+
+from chaos.errors import InputError
+from chaos.faults.registry import kinds
+
+if TYPE_CHECKING:
+    from pydantic import BaseModel
+
+    from chaos.planning.targets import NodeRef
+    from chaos.playbook import Playbook
+
+API_FAULT = "api-fault"
+WHO = "who"
+"""The only target set."""
+
+
+def one_action_playbook(
+    kind: str, select: list[str], mode: str, lasting: str, options: str, *, unsafe: bool
+) -> Playbook:
+    """The same checks, and the same words, as for a playbook. Raises :class:`InputError`. Only an API fault needs no
+    ``select``: it is all routers' then."""
+    from pydantic import ValidationError
+
+    from chaos.nemesis.availability import KINDS
+    from chaos.nemesis.forms import FAULTS
+    from chaos.playbook import Playbook
+    from chaos.playbook.load import KIND
+    from cluster.documents.problems import suggest
+    from cluster.documents.tree import Document
+
+    single = [*FAULTS, *kinds()]
+    if kind in KINDS and kind not in single:
+        raise InputError(f"'{kind}' is a series of faults, for playbooks", hint=f"By hand: {', '.join(single)}.")
+    if kind not in single:
+        raise InputError(f"there is no fault '{kind}'{suggest(kind, single)}")
+    if not select and kind != API_FAULT:
+        raise InputError("--select is missing: who is to be hit?", hint="Such as az=b.")
+    action: dict[str, Any] = {"action": kind, "targets": WHO}
+    if kind != "bit-rot":  # damage to disks is never undone
+        action["for"] = lasting
+    if (given := options_in(options, kind)) or kind == API_FAULT:  # which cannot do without
+        action["with"] = given
+    value = {
+        "title": "by hand",
+        "targets": {WHO: {"select": select or ["role=router"], "mode": mode}},
+        "safety": {"lease": lasting, "max-duration": "7h", "unsafe": unsafe},
+        "method": [action],
+    }
+    try:
+        return Playbook.model_validate(value)
+    except ValidationError as error:
+        document = Document("", value, dict.fromkeys(places(value), 1))
+        problems = [KIND.describe(document, problem) for problem in error.errors(include_url=False)]
+        raise InputError("\n".join(dict.fromkeys(map(in_flags, problems)))) from None
+
+
+def options_in(text: str, kind: str) -> dict[str, Any]:
+    """The options of a kind of fault, written as YAML. Raises :class:`InputError`."""
+    from chaos.playbook.actions import BitRotOptions, DiskFullOptions, PartitionOptions, PowerOffOptions
+    from chaos.playbook.api_fault import ApiFaultOptions
+    from cluster.documents.problems import DocumentError
+    from cluster.documents.schema import Schema
+    from cluster.documents.tree import read_tree
+
+    if text.strip() in ("", "{}"):
+        return {}
+    models: dict[str, type[BaseModel]] = {
+        "power-off": PowerOffOptions,
+        "partition": PartitionOptions,
+        "bit-rot": BitRotOptions,
+        "disk-full": DiskFullOptions,
+        **{name: it.takes for name, it in kinds().items() if it.takes.model_fields},
+        API_FAULT: ApiFaultOptions,
+    }
+    if kind not in models:
+        raise InputError(f"--with: a {kind} has no options")
+    schema = Schema(models[kind].model_json_schema(by_alias=True))
+    try:
+        document = read_tree(text, "--with", schema)
+    except DocumentError as error:
+        raise InputError("\n".join(map(in_flags, error.problems))) from None
+    if document.problems:
+        raise InputError("\n".join(map(in_flags, document.problems)))
+    if not isinstance(document.value, dict):
+        raise InputError(f"--with: '{text}' is not written as options are", hint=as_options(text, schema.fields(())))
+    return document.value
+
+
+def as_options(text: str, known: Sequence[str]) -> str:
+    """How options are written: what was meant by ``NAME=VALUE``, else which there are."""
+    name, equals, value = text.partition("=")
+    if equals and name in known:
+        return f"Write --with '{{{name}: {value}}}'."
+    return f"Write --with '{{NAME: VALUE}}'; the names are {', '.join(known)}."
+
+
+def places(value: Any, at: tuple[str | int, ...] = ()) -> Iterator[tuple[str | int, ...]]:
+    """The path of everything in a value."""
+    yield at
+    inside = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
+    for key, part in inside:
+        yield from places(part, (*at, key))
+
+
+FLAGS = {
+    "targets.who.select": "--select",
+    "targets.who.mode": "--mode",
+    "safety.lease": "--for",
+    "method[0].for": "--for",
+    "method[0].with": "--with",
+}
+"""What stands in the playbook of :func:`one_action_playbook`, and the flag it comes from."""
+
+
+def in_flags(problem: str) -> str:
+    """A mistake in a playbook that nobody wrote, as one in the flags that it was made of."""
+    text = re.sub(r"^line \d+: ", "", problem)
+    for place, flag in FLAGS.items():
+        if text.startswith(place):
+            # ".cut: unknown field" is about the option of that name, "[0]: ..." about one of the flag's values.
+            rest = re.sub(r"^\[\d+\]", "", text.removeprefix(place))
+            return f"{flag} {rest[1:]}" if rest.startswith(".") else f"{flag}{rest}"
+    return f"--with: {text}"  # the only one that is YAML of the user's own
+
+
+def by_hand(text: str) -> str:
+    """What the guard says of a playbook's budget, for somebody who wrote none."""
+    text = text.replace("beyond the playbook's budget", "more than a fault by hand may break")
+    return re.sub(r"safety\.budget\.\S+ is (\w+)", r"the limit is \1", text)
+
+
+@contextmanager
+def found_by_hand(playbook: Playbook, nodes: Sequence[NodeRef]) -> Iterator[None]:
+    """While the targets are looked for: that there are none is told of the flags, and with what there is."""
+    try:
+        yield
+    except InputError as error:
+        spec, among = playbook.targets[WHO], f"among '{WHO}'"
+        if error.message.startswith(f"target set '{WHO}'"):
+            raise InputError(nobody(spec.select, spec.mode, nodes)) from None
+        if among in error.message:
+            said = error.message.replace(among, f"among --select {' '.join(spec.select)}")
+            raise InputError(said, hint=error.hint) from None
+        raise
+
+
+def nobody(selectors: Sequence[str], mode: str, nodes: Sequence[NodeRef]) -> str:
+    """Why nobody was selected: the first name that does not exist, and what was probably meant."""
+    from chaos.planning.targets import CLIENT, select
+    from cluster.documents.problems import suggest
+
+    there = [node for node in nodes if node.role != CLIENT]
+    if found := select(selectors, there):
+        return f"--mode {mode} means none of {', '.join(node.name for node in found)}"
+    fields = {"az": ("zone", "az"), "node": ("node", "name")}
+    for selector in selectors:
+        for key, _, value in (term.partition("=") for term in selector.split(",") if "=" in term):
+            what, attribute = fields.get(key, (key, key))
+            known = sorted({getattr(node, attribute) for node in there} - {""})
+            if value not in known:
+                return f"{selector}: there is no {what} '{value}'{suggest(value, known)}"
+    return f"{' '.join(selectors)}: no node is all of that; there are {', '.join(n.name for n in there)}"

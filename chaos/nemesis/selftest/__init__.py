@@ -1,0 +1,139 @@
+"""The self-test: every fault is brought in by a controller that is then killed, and must go without a trace.
+
+A few storage nodes are the victims, each with another fault at the same time. Nobody but the reaper lifts anything.
+Victims and host are compared with how they were before, while the cluster still runs: taking it down would hide most
+of what a fault can leave.
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+import subprocess
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from chaos.errors import PlatformError
+from chaos.faults.registry import kinds
+from chaos.faults.stepwise import for_each
+from chaos.nemesis import reaper
+from chaos.nemesis.healing import heal_all
+from chaos.nemesis.journal import Journal
+from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect, difference
+from chaos.nemesis.lockout import refuse_if_locked
+from cluster.real.wall_clock import clock_file
+from cluster.runtime.victimops.inside import wait_until
+from cluster.runtime.victimops.limits import groups_of
+from cluster.topology import parse
+
+if TYPE_CHECKING:
+    from cluster.runtime.base import Cluster, Runtime
+
+TOPOLOGY = """
+name: selftest
+zones: {a: {a1: {storage: 6}}, b: {b1: {storage: 1}}}
+disks: {storage: 128M, autoadmin: 128M}
+"""
+WITNESS = "storage-b1"
+"""The peer of all victims; nothing is done to it."""
+REAPED_WITHIN_S = 45.0
+HOST = "host"
+DOCKER_DNS = "127.0.0.11"
+"""The engine's rules for it have other ports after each start."""
+
+
+class SelftestOutcome(NamedTuple):
+    """What became of one kind, or of the host: ``passed``, ``failed``, or ``unavailable`` on this machine."""
+
+    kind: str
+    result: str
+    detail: str
+
+
+def testable() -> list[str]:
+    """The faults that change a machine and are undone. Bit rot stays; the others are requests to the database."""
+    return [*kinds(), "partition", "disk-full", "restart", "power-off"]
+
+
+def selftest(runtime: Runtime, wanted: Sequence[str], progress: Callable[[str], object]) -> Iterator[SelftestOutcome]:
+    """An outcome for each kind as it is known, and last one for the host."""
+    refuse_if_locked()
+    marks = OwnerMarks(f"bs{secrets.token_hex(3)}")
+    before, _ = collect(marks)
+    progress(f"starting cluster {marks.cluster} on {runtime.kind}")
+    cluster = runtime.up(parse(TOPOLOGY), cluster_id=marks.cluster)
+    watching = None
+    try:
+        watching = reaper.start(cluster.id, cluster.state_dir)
+        victims = [name for name in cluster.nodes if name != WITNESS]
+        for first in range(0, len(wanted), len(victims)):
+            yield from play_round(cluster, dict(zip(victims, wanted[first:], strict=False)))
+    finally:
+        heal_all(cluster, Journal(cluster.state_dir))
+        if watching is not None:
+            watching.terminate()
+            watching.wait()
+        cluster.down()
+    changes = difference(before, collect(marks)[0])
+    yield SelftestOutcome(
+        HOST, "failed" if changes else "passed", "; ".join(changes) or f"as before: {', '.join(before)}"
+    )
+
+
+def play_round(cluster: Cluster, faults: Mapping[str, str]) -> Iterator[SelftestOutcome]:
+    """``faults`` says which node gets which."""
+    before, made_before = for_each(faults, lambda name: condition(cluster, name)), made_by_faults(cluster)
+    argv = [sys.executable, "-P", "-m", "chaos.nemesis.selftest", cluster.id, json.dumps(faults)]
+    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as controller:
+        assert controller.stdout is not None
+        try:
+            told = controller.stdout.readline()
+        finally:
+            controller.kill()
+    if not told:
+        raise PlatformError(f"the controller ended before {', '.join(faults.values())} were in")
+    journal = Journal(cluster.state_dir)
+    wait_until(lambda: not journal.entries(), REAPED_WITHIN_S)
+    stuck = {entry.kind for entry in journal.entries()}
+    after = for_each(faults, lambda name: condition(cluster, name))
+    for name, (state, detail) in json.loads(told).items():
+        wrong = difference(before[name], after[name]) + ["the reaper did not lift it"] * (faults[name] in stuck)
+        if wrong or state not in ("confirmed", "unavailable"):
+            yield SelftestOutcome(faults[name], "failed", "; ".join(wrong) or f"{state}: {detail}")
+        else:
+            yield SelftestOutcome(
+                faults[name], "passed" if state == "confirmed" else state, detail.removeprefix(f"{name}: ")
+            )
+    if left := difference(made_before, made_by_faults(cluster)):
+        yield SelftestOutcome(HOST, "failed", f"after {', '.join(faults.values())}: {'; '.join(left)}")
+
+
+def made_by_faults(cluster: Cluster) -> Snapshot:
+    """Rules, control groups and processes on the host that are named after one of the cluster's faults."""
+    found, _ = collect(OwnerMarks(cluster.id), run=lambda argv: str(cluster.host.call("run", argv=argv)))
+    return {sort: [line for line in lines if f"{cluster.id}_" in line] for sort, lines in found.items()}
+
+
+def condition(cluster: Cluster, name: str) -> Snapshot:
+    """Everything about a node that a fault can change, and that a restart does not."""
+    node, call = cluster.nodes[name], cluster.host.call
+    if (running := node.process()) is None:
+        return {"process": []}
+    process, clock = [running.pid, running.started], clock_file(node.events)
+    offset = call("node_offset", process=process, file=str(clock)) if clock.exists() else (0, 0)
+    limits = [path for name in ("cpu", "memory", "io") for path in Path(node.cgroup() or "").glob(f"{name}.max")]
+    rules = call("run_in", network=process, argv=["nft", "--stateless", "list", "ruleset"]).splitlines()
+    links = json.loads(call("run_in", network=process, argv=["ip", "-j", "link"]))
+    return {
+        "links": [f"{link['ifname']} {link['mtu']} {link['qdisc']}" for link in links],
+        "process": ["frozen" if call("is_frozen", cgroup=node.cgroup()) else "running"],
+        "rules": [line.strip() for line in rules if DOCKER_DNS not in line],
+        "cgroups": [f"{controller} {path}" for controller, path in groups_of(running.pid).items()],
+        "limits": [f"{path.name} {it}" for path in limits for it in path.read_text().splitlines() if it[:3] != "max"],
+        "open files": [str(one["limit"]) for one in call("descriptors", process=process)],
+        "disk": [call("try_disk", process=process, path=node.data) or "works"],
+        "files": [file for file in call("list_files", directory=node.data_mount()) if "/" not in file],
+        "clock": ["right" if offset and offset[0] <= 0 <= offset[1] else "wrong"],
+    }

@@ -1,0 +1,1 @@
+"""The systems under test. Each implements :class:`chaos.engine.system.System`."""

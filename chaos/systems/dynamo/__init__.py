@@ -1,0 +1,1 @@
+"""Blackstart's own database as a system under test."""

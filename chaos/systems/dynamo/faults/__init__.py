@@ -1,0 +1,1 @@
+"""Faults that are requests to the database."""

@@ -1,4 +1,4 @@
-"""What every block of a file that people write is."""
+"""The base model for the options of faults, and for every other block of a YAML file that users write."""
 
 from __future__ import annotations
 

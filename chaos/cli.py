@@ -16,7 +16,7 @@ from typing import Annotated, Any, NamedTuple
 import typer
 from typer.core import TyperCommand, TyperGroup
 
-from chaos.errors import ExitCode, InputError, Interrupted, PlatformError
+from blackstart.errors import ExitCode, InputError, Interrupted, PlatformError
 from chaos.exits import exit_code_of
 
 

@@ -1,7 +1,7 @@
 """How a command ends: what is printed of an error, and the exit code.
 
-Exit codes are :class:`chaos.errors.ExitCode`. An exception with an integer ``exit_code`` is printed as one clean error;
-anything else is a defect of ours: exit code 4, and the traceback with ``BLACKSTART_DEBUG=1``.
+Exit codes are :class:`blackstart.errors.ExitCode`. An exception with an integer ``exit_code`` is printed as one
+error; anything else is a defect of ours: exit code 4, and the traceback with ``BLACKSTART_DEBUG=1``.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import traceback
 from collections.abc import Callable
 from typing import TextIO, cast
 
-from chaos.errors import ExitCode
+from blackstart.errors import ExitCode
 from chaos.unheard import WhileHeard
 
 NO_ROOM = (errno.ENOSPC, errno.EDQUOT, errno.EROFS)

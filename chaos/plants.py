@@ -15,7 +15,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
 
-from chaos.errors import InputError, PlatformError
+from blackstart.errors import InputError, PlatformError
 
 DIRECTORY = Path(__file__).resolve().parents[1] / "tests" / "plants"
 EXPLORED = "explored"

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from blackstart.errors import InputError, PlatformError
 from chaos.commands import whose
 from chaos.commands.whose import AsJson, ClusterOption, ForceOption
-from chaos.errors import InputError, PlatformError
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster

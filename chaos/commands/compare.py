@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
 
+from blackstart.errors import ExitCode
 from chaos.commands.which_run import HELP, game_day
-from chaos.errors import ExitCode
 
 if TYPE_CHECKING:
     from reports.figures import FigureValue

@@ -45,9 +45,9 @@ def explore(
     as_json: Annotated[bool, typer.Option("--json", help="Print the summary as JSON on stdout.")] = False,
 ) -> None:
     """Explore the cluster in the simulator: random topologies, loads and faults, checked at every step."""
+    from blackstart.errors import InputError
     from chaos.commands.plants import for_exploring
     from chaos.commands.show import console
-    from chaos.errors import InputError
     from chaos.explore.features import FEATURES
 
     if shrink is not None and replay is not None:
@@ -242,8 +242,8 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
 
 
 def _replay(path: Path, *, as_json: bool) -> int:
+    from blackstart.errors import InputError
     from chaos.commands.show import results
-    from chaos.errors import InputError
     from chaos.explore.plants import planted
     from chaos.explore.play import play
     from chaos.explore.scenario import from_yaml
@@ -277,9 +277,9 @@ def _say_outcome(outcome: ScenarioOutcome, people: Console) -> None:
 
 
 def _shrink(seed: int, plant: str | None, wanted: list[str], out: Path, *, as_json: bool) -> int:
+    from blackstart.errors import InputError
     from chaos.commands.progress import working
     from chaos.commands.show import results
-    from chaos.errors import InputError
     from chaos.explore.picture import draw
     from chaos.explore.plain_words import in_plain_words
     from chaos.explore.plants import planted, scenario_of

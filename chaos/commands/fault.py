@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
 
+from blackstart.errors import Deviation, InputError
 from chaos.commands.operating.venue import TargetsOption, Venue
 from chaos.commands.whose import ClusterOption, ForceOption, attach_to_change
-from chaos.errors import Deviation, InputError
 
 if TYPE_CHECKING:
     from chaos.playbook import Playbook
@@ -38,48 +38,66 @@ class ListedFault(NamedTuple):
     expires_in_s: float
 
 
-def in_force(it: Cluster) -> list[ListedFault]:
-    """The faults that are in a cluster."""
+def in_force(machine_id: str) -> list[ListedFault]:
+    """The active faults of a cluster or of a target file's nodes."""
+    from chaos.machines.record import load
     from chaos.nemesis.journal import Journal
+    from cluster.runtime import attach
     from cluster.runtime.embedded import EmbeddedCluster
     from reports.rundir.clock import boot_s
 
-    if isinstance(it, EmbeddedCluster):
-        told = it.ask("GET", "/faults")
-        return [ListedFault(f["id"], it.id, f["action"], "by hand", f["targets"], f["ends_in_s"]) for f in told]
-    now = boot_s()
-    entries = Journal(it.state_dir).entries()
+    if record := load(machine_id):
+        directory = record.directory
+    elif isinstance(cluster := attach(machine_id), EmbeddedCluster):
+        active = cluster.ask("GET", "/faults")
+        return [ListedFault(f["id"], machine_id, f["action"], "by hand", f["targets"], f["ends_in_s"]) for f in active]
+    else:
+        directory = cluster.state_dir
+    now, entries = boot_s(), Journal(directory).entries()
     return [ListedFault(e.id, e.cluster, e.kind, e.name, list(e.targets), e.expires_boot_s - now) for e in entries]
 
 
 @app.command("list")
 def list_faults(cluster: ClusterOption = None, as_json: JsonOption = False) -> None:
-    """What kinds of fault there are, whether this machine has what they need, and what is in at the moment."""
+    """List the faults, the machines that support each, what this host lacks for them, and the active ones."""
     from chaos.commands.show import results
-    from chaos.faults.registry import kinds
+    from chaos.faults.registry import faults
     from chaos.machines.record import known_ids
-    from chaos.nemesis.availability import KINDS, missing
-    from chaos.nemesis.forms import FAULTS
-    from cluster.runtime import attach, list_clusters
+    from chaos.machines.registry import machine_types
+    from chaos.nemesis.availability import listed, missing
+    from cluster.runtime import list_clusters
     from cluster.runtime.base import NoSuchCluster
 
     ids = [cluster] if cluster is not None else sorted({*list_clusters(), *known_ids()})
     entries = []
     for one in ids:
         try:
-            entries += in_force(attach(one))
+            entries += in_force(one)
         except NoSuchCluster:
             if cluster is not None:
                 raise  # else it is one that goes, or comes, at this moment
+    machines = machine_types()
+    available: dict[str, dict[str, Any]] = {
+        kind: {
+            "about": about,
+            "missing": missing(fault),
+            "machines": [name for name, machine in machines.items() if not fault.missing(machine)],
+        }
+        for kind, (about, fault) in listed().items()
+    }
     if as_json:
         active = [{**entry._asdict(), "expires_in_s": round(entry.expires_in_s, 1)} for entry in entries]
-        available = {kind: {"about": it.about, "missing": missing(kind)} for kind, it in sorted(KINDS.items())}
-        print(json.dumps({"schema": 1, "kinds": sorted([*FAULTS, *kinds()]), "available": available, "active": active}))
+        print(json.dumps({"schema": 1, "kinds": sorted(faults()), "available": available, "active": active}))
         return
-    out = results()
-    for kind, it in sorted(KINDS.items()):
-        why = missing(kind)
-        out.print(f"{'ok  ' if why is None else 'MISS'}  {kind:18} {it.about}" + (f" ({why})" if why else ""))
+    out, width = results(), max(map(len, available))
+    for kind, row in available.items():
+        mark, why = ("MISS", f" ({row['missing']})") if row["missing"] else ("ok  ", "")
+        out.print(f"{mark}  {kind:{width}} {row['about']}{why}", markup=False, soft_wrap=True)
+    out.print(f"\n{'works on':{width}}  {'  '.join(machines)}", soft_wrap=True)
+    for kind, row in available.items():
+        cells = [("yes" if name in row["machines"] else "-").ljust(len(name)) for name in machines]
+        out.print(f"{kind:{width}}  {'  '.join(cells)}".rstrip(), soft_wrap=True)
+    out.print()
     for e in entries:
         left = max(0.0, e.expires_in_s)
         out.print(f"{e.cluster}  {e.id}  {e.kind}  {', '.join(e.targets)}  lifts itself in {left:.0f}s", markup=False)
@@ -95,8 +113,8 @@ def heal(
     as_json: JsonOption = False,
 ) -> None:
     """Undo every fault that the journal knows of; idempotent, also after the controller was killed."""
+    from blackstart.errors import PlatformError
     from chaos.commands.show import results
-    from chaos.errors import PlatformError
 
     Venue(cluster=cluster, targets=targets).check()
     if targets is not None:
@@ -133,15 +151,17 @@ class Undone(NamedTuple):
 
 def heal_everything(it: Cluster) -> list[Undone]:
     """Undo every fault that is in a cluster."""
-    from chaos.nemesis.healing import drop_tables, heal_all
+    from chaos.machines.registry import machine_of
+    from chaos.nemesis.healing import heal_all
     from chaos.nemesis.journal import Journal
     from cluster.runtime.embedded import EmbeddedCluster
 
     if isinstance(it, EmbeddedCluster):
         return [Undone(fault["id"], fault["action"], "by hand", None) for fault in it.ask("DELETE", "/faults")]
-    done = heal_all(it, Journal(it.state_dir))
+    machine = machine_of(it)
+    done = heal_all(machine, Journal(it.state_dir))
     if all(one.error is None for one in done):
-        drop_tables(it)
+        machine.drop_tables()
     return [Undone(one.entry.id, one.entry.kind, one.entry.name, one.error) for one in done]
 
 
@@ -213,10 +233,10 @@ def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, A
     if isinstance(it, Path):
         from chaos.targets.by_hand import inject_on_targets
 
-        fault_id, targets, effect = inject_on_targets(it, playbook, seed)
+        fault_id, active, effect = inject_on_targets(it, playbook, seed)
     else:
-        fault_id, targets, effect = inject_by_hand(it, playbook, seed)
-    return {"id": fault_id, "targets": list(targets), "state": effect.state, "detail": effect.detail}
+        fault_id, active, effect = inject_by_hand(it, playbook, seed)
+    return {"id": fault_id, "targets": list(active.action.targets), "state": effect.state, "detail": effect.detail}
 
 
 @app.command()
@@ -226,8 +246,8 @@ def selftest(
     as_json: JsonOption = False,
 ) -> None:
     """On a cluster of its own: inject each kind, SIGKILL the controller, and prove nodes and host unchanged."""
+    from blackstart.errors import ExitCode
     from chaos.commands.show import console, results
-    from chaos.errors import ExitCode
     from chaos.nemesis import selftest as test
     from cluster.documents.problems import suggest
     from cluster.runtime import ON_MACHINES, choose

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
 
+from blackstart.errors import ExitCode, InputError, PlatformError
 from chaos.commands.whose import ClusterOption, ForceOption, attach_to_change
-from chaos.errors import ExitCode, InputError, PlatformError
 from chaos.unheard import hangup_interrupts
 
 if TYPE_CHECKING:

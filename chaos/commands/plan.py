@@ -7,8 +7,8 @@ from typing import Annotated
 
 import typer
 
+from blackstart.errors import Deviation
 from chaos.commands.operating.venue import RunningOption, TargetsOption, Venue
-from chaos.errors import Deviation
 
 app = typer.Typer(add_completion=False)
 

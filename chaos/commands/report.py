@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from blackstart.errors import InputError
 from chaos.commands.which_run import HELP, game_day
-from chaos.errors import InputError
 
 if TYPE_CHECKING:
     from reports.rundir import Verdict

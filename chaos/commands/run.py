@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from blackstart.errors import ExitCode, InputError
 from chaos.commands.operating.venue import RunningOption, TargetsOption, Venue
 from chaos.commands.whose import ForceOption
-from chaos.errors import ExitCode, InputError
 
 if TYPE_CHECKING:
     from rich.console import Console

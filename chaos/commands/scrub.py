@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from blackstart.errors import ExitCode, PlatformError
 from chaos.commands.whose import ClusterOption, ForceOption, attach_to_change
-from chaos.errors import ExitCode, PlatformError
 
 if TYPE_CHECKING:
     from rich.console import Console

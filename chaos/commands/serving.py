@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 
+from blackstart.errors import InputError
 from chaos.commands.cluster import reach
-from chaos.errors import InputError
 from cluster.sim.collector import rare_collections
 
 if TYPE_CHECKING:

@@ -14,10 +14,10 @@ from typing import Annotated, NamedTuple
 
 import typer
 
+from blackstart.errors import InputError, PlatformError
 from chaos.commands.fault import JsonOption, heal_everything
 from chaos.commands.show import console, results
-from chaos.errors import InputError, PlatformError
-from chaos.machines import record
+from chaos.machines import record, registry
 from chaos.nemesis import lockout, reaper
 from chaos.nemesis.healing import heal_entry
 from chaos.nemesis.journal import Journal, JournalEntry, read_entry
@@ -100,7 +100,7 @@ def lift(directory: Path) -> list[Lifted]:
             done.append(Lifted(me, cluster, "unknown", path.stem, str(error)))
     for entry in sorted(entries, key=lambda entry: entry.created_wall_s, reverse=True):
         try:
-            why = heal_entry(attach(cluster), journal, entry).error
+            why = heal_entry(registry.attach(cluster), journal, entry).error
         except Exception as error:
             why = str(error)
         # Its controller has seen the lock too, and may have been quicker.
@@ -113,7 +113,7 @@ def other_homes(proc: Path = Path("/proc")) -> list[Path]:
     found = {Path(user.pw_dir, ".local/state/blackstart") for user in pwd.getpwall()}
     for process in proc.glob("[0-9]*"):
         with contextlib.suppress(OSError, IndexError):
-            if reaper.__name__.encode() in (process / "cmdline").read_bytes().split(b"\0"):
+            if set(reaper.PROGRAMS) & set((process / "cmdline").read_text(errors="replace").split("\0")):
                 found.add((process / "fd" / "1").readlink().parents[2])
     there = [home for home in found if home.name == state.home().name and os.path.isdir(home)]
     return sorted(home for home in there if home.resolve() != state.home().resolve())

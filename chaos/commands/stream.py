@@ -11,8 +11,8 @@ from typing import Annotated
 
 import typer
 
+from blackstart.errors import InputError, PlatformError
 from chaos.commands.whose import ClusterOption, chosen
-from chaos.errors import InputError, PlatformError
 from loadgen.streams.consumer import Call, CallRefused, Consumer, Json, ask
 
 app = typer.Typer(add_completion=False, no_args_is_help=True)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

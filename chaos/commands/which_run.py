@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 
 if TYPE_CHECKING:
     from reports.rundir import RunDir

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster

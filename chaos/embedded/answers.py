@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from chaos.errors import InputError, PlatformError
+from blackstart.errors import InputError, PlatformError
 from cluster.api.accounts import account_of
 from cluster.api.tables import ACCOUNT
 from cluster.node.rpc import RpcError

@@ -10,8 +10,8 @@ from urllib.parse import unquote
 
 import msgspec
 
+from blackstart.errors import BlackstartError, InputError
 from chaos.embedded.answers import UnknownAnswer, WantedAnswer
-from chaos.errors import BlackstartError, InputError
 from cluster.embedded.web import Text
 from cluster.wire.prometheus import CONTENT_TYPE
 

@@ -8,17 +8,15 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
+from blackstart.errors import InputError, PlatformError
+from blackstart.nodes import CLIENT, NodeRef
+from chaos.engine.ad_hoc import LEDGER, inject_ad_hoc, plan_ad_hoc, unrecorded
 from chaos.engine.corruption import CorruptionLedger
-from chaos.engine.method import ActiveFault, Method
-from chaos.engine.stop import StopRequest
-from chaos.engine.system import Targets
+from chaos.engine.method import ActiveFault
 from chaos.engine.watch import WATCHED
-from chaos.errors import InputError, PlatformError
-from chaos.nemesis.one_fault import found_by_hand, one_action_playbook
-from chaos.planning.plan import make_plan
-from chaos.planning.targets import CLIENT, NodeRef
-from chaos.simulated.clock import VirtualTime
-from chaos.simulated.system import SimulatedFaults
+from chaos.machines.simulated import SimulatedMachine
+from chaos.nemesis.nemesis import Nemesis
+from chaos.nemesis.one_fault import one_action_playbook
 from chaos.simulated.watch import SimulatedWatch
 from cluster.node.config import Peer
 
@@ -26,7 +24,6 @@ if TYPE_CHECKING:
     import asyncio
 
     from chaos.embedded.condition import Condition
-    from chaos.planning.guard import Disturbance
     from cluster.node.process import Node
     from cluster.sim.simulation import Simulation
 
@@ -64,7 +61,6 @@ class ManualEntry(NamedTuple):
 
     fault: InForce
     ends_s: float
-    method: Method
     standing: ActiveFault
 
 
@@ -83,14 +79,13 @@ class FaultsByHand:
         self._condition = condition
         azs = sorted({node.az for node in nodes if node.az})
         self._nodes = nodes + [NodeRef(f"client-{az}", CLIENT, az, "", "") for az in azs]
-        self._ledger = CorruptionLedger(directory / "corruption.jsonl", 0.0, _ignore, lambda: sim.now)
+        self._ledger = CorruptionLedger(directory / LEDGER, 0.0, unrecorded, lambda: sim.now)
         roles = {node.name: node.role for node in nodes if node.role in WATCHED}
-        self._watch = SimulatedWatch(sim, roles, len(azs), _ignore, self._ledger)
-        self._faults = SimulatedFaults(sim, nodes, running, canaries=False)
-        self._clock = VirtualTime(sim, StopRequest())
+        self._watch = SimulatedWatch(sim, roles, len(azs), unrecorded, self._ledger)
+        self._machine = SimulatedMachine(sim, nodes, running, canaries=False)
+        self._nemesis = Nemesis(self._machine)
         self._poller: asyncio.Task[None] | None = None
         self._standing: dict[str, ManualEntry] = {}
-        self._last = 0
         self._ended = False
         """Whether a fault ended since the last one came in."""
 
@@ -99,36 +94,30 @@ class FaultsByHand:
         regions = {node.rack: node.region for node in self._nodes}
         nodes = [NodeRef(peer.name, peer.role, peer.az, peer.rack, peer.address, regions[peer.rack]) for peer in added]
         self._nodes += nodes
-        self._faults.include(nodes)
+        self._machine.include(nodes)
         for node in nodes:
             self._watch.include(node)
 
     def inject(self, wanted: FaultRequest) -> InForce:
         """Hold a fault against what the cluster can bear, bring it in, and see its effect. What earlier ones did is
         made good first: else two zones that are dark one after the other would do what two at once do. Raises
-        :class:`~chaos.errors.InputError`."""
+        :class:`~blackstart.errors.InputError`."""
         options = msgspec.json.encode(wanted.options).decode()  # which is YAML as well
         playbook = one_action_playbook(
             wanted.action, wanted.select, wanted.mode, wanted.lasting, options, unsafe=wanted.unsafe
         )
-        with found_by_hand(playbook, self._nodes):
-            plan = make_plan(playbook, self._nodes, wanted.seed)
+        plan = plan_ad_hoc(playbook, self._nodes, wanted.seed)
         if self._ended:
             self._condition.wait_until_whole(SETTLE_S, self._away())
             self._ended = False
         self._look()
-        targets = Targets(self._nodes, self._watch, self._faults, active_harm=self._active_harm)
-        method = Method(playbook, plan, targets, self._ledger, self._clock, _ignore, StopRequest(), explain=False)
-        method.preflight()
-        self._last += 1
-        fault_id = f"f{self._last}"
-        with found_by_hand(playbook, self._nodes):
-            standing = method.inject(plan.actions[0], fault_id)
-        effect = method.verify(standing)
+        fault_id, standing, effect = inject_ad_hoc(playbook, plan, self._nemesis, self._watch, self._ledger)
         action, lasting_s = standing.action, playbook.safety.lease
         found = InForce(fault_id, action.kind, list(action.targets), effect.state, effect.detail, lasting_s)
-        if not standing.fault.damage:  # which is the database's to mend
-            self._standing[fault_id] = ManualEntry(found, self._sim.now + lasting_s, method, standing)
+        if standing.fault.damage:  # the database has to repair it
+            standing.fault.heal()
+        else:
+            self._standing[fault_id] = ManualEntry(found, self._sim.now + lasting_s, standing)
         return found
 
     def heal(self, fault_id: str) -> InForce:
@@ -155,12 +144,8 @@ class FaultsByHand:
     def _end(self, fault_id: str) -> InForce:
         entry = self._standing.pop(fault_id)
         self._ended = True
-        if problems := entry.method.heal_rest():
-            raise PlatformError("; ".join(problems))
+        entry.standing.fault.heal()
         return entry.fault
-
-    def _active_harm(self) -> list[Disturbance]:
-        return [entry.standing.harm for entry in self._standing.values()]
 
     def _away(self) -> set[str]:
         """Nodes of which nothing can be expected: a fault has them."""
@@ -188,7 +173,3 @@ class FaultsByHand:
             self._poller = self._sim.loop.create_task(self._watch.poll_forever(), context=self._sim.loop.harness.copy())
             if not self._watch.wait_for(lambda view: bool(view.answering), FIRST_VIEW_S):
                 raise PlatformError("no node of the cluster answers")
-
-
-def _ignore(event: str, **fields: object) -> None:
-    """Nobody keeps a timeline of what is done by hand."""

@@ -12,7 +12,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 from cluster.runtime import embedded, state
 from cluster.runtime.state import ClusterState
 from cluster.topology import Topology

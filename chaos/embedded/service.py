@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
+from blackstart.errors import InputError, PlatformError
 from chaos.embedded.answers import BadRequests
 from chaos.embedded.api import respond
 from chaos.embedded.condition import LOOK_S as GLANCE_S
 from chaos.embedded.condition import Condition
 from chaos.embedded.witness import Witness
-from chaos.errors import InputError, PlatformError
 from chaos.simulated.scrub import SimReader
 from cluster.api.accounts import account_of
 from cluster.embedded.door import Door
@@ -119,8 +119,9 @@ class Service:
     def faults(self) -> FaultsByHand:
         """Its faults. What they need is loaded for the first one: most clusters in tests never have any."""
         if self._faults is None:
+            from blackstart.nodes import NodeRef
             from chaos.embedded.by_hand import FaultsByHand
-            from chaos.planning.targets import NodeRef, in_regions
+            from chaos.planning.targets import in_regions
 
             nodes = [NodeRef(n.name, n.role, n.az, n.rack, n.address) for n in self.record.nodes.values()]
             nodes = in_regions(nodes, self.record.topology)

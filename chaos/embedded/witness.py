@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
-from chaos.errors import PlatformError
+from blackstart.errors import PlatformError
 from cluster.api.accounts import account_of
 from cluster.api.tables import own_name, owner_of
 from cluster.core.commands import Command

@@ -12,7 +12,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING
 
-from chaos.errors import PlatformError
+from blackstart.errors import PlatformError
 from chaos.playbook.model import TABLE
 from reports.rundir.clock import boot_s
 

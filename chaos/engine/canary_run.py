@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
 
+from blackstart.errors import InputError
 from canaries.series import copy_database
-from chaos.errors import InputError
 from chaos.nemesis.journal import host_boot_id
 from chaos.releases.watchers import announce
 from cluster.runtime.state import clusters

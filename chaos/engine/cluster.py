@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 import msgspec
 
+from blackstart.errors import PlatformError
 from chaos.engine.backups.drill import Clocks
 from chaos.engine.backups.restores import ApiAccess, in_thread
 from chaos.engine.canary import RealCanaries, canaries_of
@@ -24,12 +25,12 @@ from chaos.engine.stop import Stopped, StopRequest
 from chaos.engine.system import About, Emit, Parts, Targets
 from chaos.engine.traffic import Traffic
 from chaos.engine.watch import Watcher
-from chaos.errors import PlatformError
-from chaos.faults.base import node_refs
+from chaos.machines.registry import machine_of
 from chaos.nemesis import reaper
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect, set_apart
-from chaos.nemesis.nemesis import LeasedFaults
+from chaos.nemesis.nemesis import Nemesis
+from chaos.planning.targets import node_refs
 from chaos.playbook.surges import surges_of
 from chaos.releases.build import build
 from chaos.releases.real import RealFleet
@@ -139,7 +140,7 @@ class ClusterSystem:
         self.stop.check()
         self._await_redundancy(watcher)
         self.reaper = reaper.start(cluster.id, cluster.state_dir)
-        faults = self._open(LeasedFaults(cluster, self.playbook.safety.lease))
+        faults = self._open(Nemesis(machine_of(cluster), self.playbook.safety.lease))
         faults.hold(lambda text: emit("note", text=text))
         inspector = ClusterInspector(cluster, control, watcher, events, self.stop, run.start_boot_s)
 

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from blackstart.errors import PlatformError
 from chaos.engine.faults_there import InFault, faults_there
 from chaos.engine.watch import Watcher
-from chaos.errors import PlatformError
 from cluster.runtime.state import load
 from reports.phrases import distinct
 from reports.rundir import UNSEEN

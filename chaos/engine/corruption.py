@@ -15,9 +15,10 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from chaos.faults.damage import Damage, fingerprint
-from chaos.faults.node.bit_rot import MountedFiles
-from chaos.planning.guard import ALL, NOTHING, Disturbance, Hurt
+from blackstart.capabilities import Damage
+from blackstart.nodes import ALL, NOTHING, Disturbance, Hurt
+from chaos.faults.damage import fingerprint, read_range
+from chaos.machines.cluster import ClusterMachine
 from reports.rundir import append_damage, read_ledger
 from reports.rundir.clock import boot_s
 from reports.rundir.ledger import DamageEntry
@@ -312,7 +313,6 @@ def reader(cluster: Cluster) -> ReadBack:
     """Reads an entry's range through the mount of its node."""
 
     def read_back(entry: DamageEntry) -> bytes | None:
-        files = MountedFiles(cluster, entry.node)
-        return files.read(entry.file, entry.offset, entry.length) if entry.file in files.list() else None
+        return read_range(ClusterMachine(cluster).files(entry.node), entry.file, entry.offset, entry.length)
 
     return read_back

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from blackstart.errors import BlackstartError, InputError
 from canaries.config import Endpoint
 from canaries.plan import Key, Round
-from chaos.errors import BlackstartError, InputError
 from loadgen.aws_credentials import KeyChain, NoCredentials
 from loadgen.profiles import OpName
 from loadgen.table import Admin, TableFailed, ensure_table

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Final
 
 from pydantic import model_validator
 
+from blackstart.errors import InputError
 from canaries.config import ENDPOINT_NAME, Endpoint
 from canaries.plan import STEPS
 from chaos.engine.watched import Watched
-from chaos.errors import InputError
 from chaos.playbook.model import CanarySpec
 from loadgen.address import Address, on_aws, region_of
 from reports.rundir import Plan

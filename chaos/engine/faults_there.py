@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from chaos.errors import PlatformError
+from blackstart.errors import PlatformError
 from chaos.nemesis.journal import Journal
 from cluster.runtime.base import RuntimeFailed
 from cluster.runtime.embedded import EmbeddedCluster

@@ -13,6 +13,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
+from blackstart.errors import BlackstartError, Deviation, InputError, PlatformError
 from chaos.engine import records
 from chaos.engine.backups.restores import WithRestores
 from chaos.engine.capacity.actions import WithCapacity
@@ -24,7 +25,6 @@ from chaos.engine.steady import Monitor
 from chaos.engine.stop import Stopped, StopRequest, aborts
 from chaos.engine.system import OnHost, RunRecords, Transparent
 from chaos.engine.verify import verify
-from chaos.errors import BlackstartError, Deviation, InputError, PlatformError
 from chaos.nemesis.lockout import LockedOut, why_locked
 from chaos.planning.playable import ONE_PROCESS
 from chaos.plants import module_of

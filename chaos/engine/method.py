@@ -13,36 +13,35 @@ from collections.abc import Mapping, Sequence
 from functools import reduce
 from typing import TYPE_CHECKING, NamedTuple
 
+from blackstart.change import Effect
+from blackstart.errors import InputError, PlatformError, TargetChanged
+from blackstart.fault import Spec
+from blackstart.nodes import ALL, NOTHING, Disturbance
 from chaos.engine.operating.pause import MethodPause
-from chaos.errors import InputError, PlatformError
-from chaos.faults.base import Changed, Effect, Spec
-from chaos.faults.network.cuts import Pair
-from chaos.faults.node.bit_rot import hurt
 from chaos.planning.growth import with_added
-from chaos.planning.guard import ALL, NOTHING, BeyondBudget, Disturbance, assess, enforce
+from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.planning.plan import (
     Planned,
     RunPlan,
     disturbance,
-    dropped_pairs,
+    pairs_of,
     patience_of,
-    peer_pairs,
     resolve_late,
     to_guard,
 )
-from chaos.playbook.actions import DeployAction, KindAction, PartitionAction
+from chaos.playbook.actions import DeployAction
 from chaos.playbook.model import Playbook
 from reports.phrases import named
 
 if TYPE_CHECKING:
     from typing import Any
 
+    from blackstart.capabilities import Damage
+    from blackstart.nodes import GroupView, NodeRef
     from chaos.engine.corruption import CorruptionLedger
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import Ask, Clock, Emit, Injection, Scheduler, Targets, Work
     from chaos.engine.watch import View
-    from chaos.faults.damage import Damage
-    from chaos.planning.targets import GroupView, NodeRef
     from chaos.releases.actions import Deployments
 
 BUDGET_POLL_S = 0.4
@@ -220,7 +219,7 @@ class Method:
             self._event(action, "injecting")
             try:
                 detail = fault.inject()
-            except Changed:
+            except TargetChanged:
                 # Nothing was done: its place was rewritten after it had been chosen.
                 del self.active[action.number]
                 self.ledger.abandoned(fault.damage)
@@ -250,12 +249,7 @@ class Method:
         return effect
 
     def _spec(self, action: Planned, attempt: int, harm: Disturbance) -> Spec:
-        written = self.playbook.method[action.number]
-        pairs = frozenset[Pair]()
-        if isinstance(written, PartitionAction):
-            pairs = dropped_pairs(action, written, self.nodes, self.plan.seed)
-        if isinstance(written, KindAction):
-            pairs = peer_pairs(action, written, self.nodes)
+        pairs = pairs_of(action, self.playbook, self.nodes, self.plan.seed)
         groups = tuple(self.watch.view.group_views())
         seed = f"{self.plan.seed}/{action.kind}/{action.number}/{attempt}"
         avoid = hurt_groups(self.ledger, groups)
@@ -270,9 +264,11 @@ class Method:
         overridden = enforce(f"'{action.name}'", impact, safety.budget, unsafe=safety.unsafe)
         if not self.explain:
             return
-        lost = f"{len(impact.quorum_lost)} of {len(view.groups)} groups lose their write quorum"
+        lost = f"; {len(impact.quorum_lost)} of {len(view.groups)} groups lose their write quorum" * bool(view.groups)
         zones = named("zone", impact.zones) if impact.zones else "no zone"
-        self.emit("note", text=f"'{action.name}' disturbs {zones}; {lost}")
+        if impact.zones and set(impact.zones) <= by_name.keys():  # a node without a declared zone is its own
+            zones = ", ".join(impact.zones)
+        self.emit("note", text=f"'{action.name}' disturbs {zones}{lost}")
         for reason in overridden:
             self.emit("note", text=f"'{action.name}': budget overridden by safety.unsafe: {reason}")
 

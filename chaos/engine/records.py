@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from chaos.faults.node.bit_rot import KIND as BIT_ROT
-from chaos.faults.registry import kinds
+from chaos.faults.registry import faults as all_faults
 from chaos.planning.prepare import Foreign
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.units import format_duration
@@ -97,7 +96,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
         not_tested=not_tested({fault.kind for fault in faults}),
         plant=options.plant,
         extra={
-            "verbs": {fault.kind: kinds()[fault.kind].verb for fault in faults if fault.kind in kinds()},
+            "verbs": {fault.kind: all_faults()[fault.kind].verb for fault in faults if fault.kind in all_faults()},
             "partitions": load.partitions,
             "provisioned": {name: [*it.units, it.partitions] for name, it in load.tables.items() if it.units},
             "neighbours": list(load.neighbours),
@@ -149,7 +148,7 @@ def required_checks(prepared: Prepared, about: About, options: RunOptions) -> li
         without.add("restores")
     if options.keep:
         without.add("leftovers")
-    if not any(action.kind == BIT_ROT for action in prepared.plan.actions):
+    if not any(action.kind == "bit-rot" for action in prepared.plan.actions):
         without.add("corruption")
     return [check for check in CHECKS if check not in without]
 

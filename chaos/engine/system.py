@@ -7,8 +7,8 @@ it has no evidence for.
 
 Other people's systems are :class:`chaos.targets.system.ForeignSystem`.
 Ours are :class:`chaos.engine.cluster.ClusterSystem` (docker and local, on the machine's clock) and
-:class:`chaos.simulated.system.SimulatedSystem` (virtual time). ``tests/helpers/smallest_system.py`` is the smallest
-one that plays a whole game day. A system on the machine's clock can use :mod:`chaos.engine.realtime` as it is.
+:class:`chaos.simulated.system.SimulatedSystem` (virtual time). ``tests/helpers/platform/smallest_system.py`` is the
+smallest one that plays a whole game day. A system on the real clock can use :mod:`chaos.engine.realtime`.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
 
 if TYPE_CHECKING:
+    from blackstart.capabilities import Damage
+    from blackstart.change import Effect
+    from blackstart.fault import Spec
+    from blackstart.nodes import Disturbance, NodeRef
     from chaos.engine.backups.restores import ApiAccess
     from chaos.engine.corruption import CorruptionLedger
     from chaos.engine.host_sampler import Unmarked
     from chaos.engine.probes.asking import Respondent
     from chaos.engine.watch import View
-    from chaos.faults.base import Effect, Spec
-    from chaos.faults.damage import Damage
-    from chaos.planning.guard import Disturbance
-    from chaos.planning.targets import NodeRef
     from chaos.releases.fleet import DeployableFleet
     from reports.rundir import CheckResult, DamageEntry, RunDir, Scrub
 
@@ -182,8 +182,8 @@ class Injection(Protocol):
         ...
 
     def inject(self) -> str:
-        """Bring it in; what was done, in a sentence. Raises :class:`~chaos.faults.base.Changed` where the target is
-        not as it was when the fault was prepared; nothing has happened then."""
+        """Inject it, and return a description. Raises :class:`~blackstart.errors.TargetChanged`, with nothing done,
+        if a target has changed since the fault was prepared."""
         ...
 
     def verify(self) -> Effect:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from chaos.errors import PlatformError
+from blackstart.errors import PlatformError
 from chaos.playbook.model import TABLE
 from reports.rundir.clock import boot_s
 

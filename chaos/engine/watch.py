@@ -17,7 +17,7 @@ from itertools import count
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Protocol
 
-from chaos.planning.targets import GroupView
+from blackstart.nodes import GroupView
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster, DeployedNode

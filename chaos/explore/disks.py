@@ -12,13 +12,13 @@ import random
 from collections.abc import Callable
 from typing import Any
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
+from blackstart.nodes import GroupView
 from chaos.explore.cluster import ExploredCluster
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.scenario import Action, Skipped
 from chaos.faults.damage import DamageRequest, choose
-from chaos.planning.targets import GroupView
-from chaos.simulated.rot import SimFiles
+from chaos.machines.simulated import SimFiles
 from cluster.sim.disk import DiskProfile
 
 SCRUB_LIMIT_S = 5.0

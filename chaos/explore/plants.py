@@ -11,8 +11,8 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from blackstart.errors import InputError, PlatformError
 from chaos import plants
-from chaos.errors import InputError, PlatformError
 from chaos.explore import features
 from chaos.explore.drawing import generate
 from chaos.explore.play import PROPERTIES

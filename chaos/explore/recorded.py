@@ -13,8 +13,8 @@ from typing import Any, Final
 import msgspec
 import yaml
 
+from blackstart.errors import InputError
 from chaos.engine import records
-from chaos.errors import InputError
 from chaos.explore import features
 from chaos.explore.cluster import ExploredCluster
 from chaos.explore.database import ITEM_BYTES

@@ -11,7 +11,7 @@ from typing import Any, Final, Literal
 import msgspec
 import yaml
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 
 NODES_MAX: Final = 8
 ZONES: Final = ("a", "b", "c")

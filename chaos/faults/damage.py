@@ -11,62 +11,20 @@ import base64
 import hashlib
 import random
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass
-from typing import Any, Literal, Protocol
+from dataclasses import dataclass
+from typing import Any, Literal
 
-from chaos.errors import InputError
-from chaos.planning.targets import GroupView
+from blackstart.capabilities import Damage, DataFiles
+from blackstart.errors import InputError
+from blackstart.nodes import GroupView
+from chaos.machines.database import LOG, OBJECTS, PAGES
 
 Place = Literal["btree", "log", "archive"]
 Mode = Literal["bit-flip", "chunk-copy", "old-chunk", "truncate", "helix"]
 
 SECTOR_BYTES = 512
-READ_BYTES_MAX = 16 << 20
-"""Of a file, its beginning is looked at: enough for a game day, and bounded on a disk that is full."""
 
 HASH_BYTES = 16
-PAGES, LOG, OBJECTS = "pages/", "log/", "objects/"
-
-
-class DataFiles(Protocol):
-    """The files of one node's data directory, by their path below it."""
-
-    def list(self) -> Mapping[str, int]:
-        """Name to size."""
-        ...
-
-    def read(self, name: str, offset: int = 0, length: int = READ_BYTES_MAX) -> bytes: ...
-
-
-@dataclass(frozen=True, slots=True)
-class Damage:
-    """One change of bytes, decided and not yet made. ``old`` and ``new`` are fingerprints of the range."""
-
-    id: str
-    node: str
-    file: str
-    mode: str
-    place: str
-    offset: int
-    length: int
-    old: str
-    new: str
-    data: str
-    """What to write there, in base64; for a truncation nothing, the file then ends at ``offset``."""
-    live: bool
-    what: str
-    groups: tuple[str, ...]
-    extent: tuple[int, int]
-    """The page or batch that the range lies in: offset and length."""
-
-    def to_json(self) -> dict[str, Any]:
-        """For the journal."""
-        return {**asdict(self), "groups": list(self.groups), "extent": list(self.extent)}
-
-
-def damage_of(value: Mapping[str, Any]) -> Damage:
-    """A damage as the journal has it."""
-    return Damage(**{**value, "groups": tuple(value["groups"]), "extent": tuple(value["extent"])})
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +43,11 @@ class DamageRequest:
 def fingerprint(data: bytes) -> str:
     """By which ranges are compared (``hostops.damage`` has a copy: that file stands alone)."""
     return hashlib.blake2b(data, digest_size=HASH_BYTES).hexdigest()
+
+
+def read_range(files: DataFiles, name: str, offset: int, length: int) -> bytes | None:
+    """None if the file is gone."""
+    return files.read(name, offset, length) if name in files.list() else None
 
 
 def choose(

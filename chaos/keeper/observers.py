@@ -14,10 +14,10 @@ from typing import Any, Final, NamedTuple
 
 import yaml
 
+from blackstart.errors import InputError, PlatformError
 from canaries.alarms import ZONE
 from canaries.metrics.export import built_in, exported
 from canaries.metrics.grafana import dashboard
-from chaos.errors import InputError, PlatformError
 from chaos.keeper.process import LOG, directory_of, start_keeper
 from chaos.playbook.model import CanarySpec
 from cluster.node.metrics import METRICS_PORT

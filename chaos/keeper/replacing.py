@@ -10,7 +10,7 @@ import contextlib
 import time
 from typing import Final
 
-from chaos.errors import PlatformError
+from blackstart.errors import PlatformError
 from chaos.nemesis.journal import Journal
 from cluster import runtime
 from cluster.node.control.failed_nodes import ASK_TIMEOUT_S, LOOKS

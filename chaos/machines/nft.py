@@ -13,7 +13,9 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
+
+from chaos.machines.mechanism import Mechanism
 
 _NAME = re.compile(r"^bs[0-9a-f]{6}_[a-z0-9]{1,16}$")
 PRIORITY = -150
@@ -138,3 +140,43 @@ def packets_dropped(listing: str) -> int:
             if isinstance(statement, dict) and isinstance(statement.get("counter"), dict):
                 total += int(statement["counter"]["packets"])
     return total
+
+
+HOOKS = {"input": 150, "output": -150, "postrouting": 150}
+"""With priorities at which addresses and ports are the program's own, not what NAT makes of them."""
+
+
+def node_filter(
+    table: str,
+    rules: Mapping[str, Sequence[str]],
+    addresses: Sequence[str] | None,
+    spared: tuple[str, int] | None,
+    *,
+    loopback: bool = False,
+) -> str:
+    """A table (``FAMILY NAME``) for a node's own network, whose ``rules`` apply only while its lease is renewed.
+
+    They see the traffic with ``addresses``, or all traffic if that is None, but never the SSH connection ``spared``.
+    """
+    lines = [f"table {table} {{", "set lease { typeof meta l4proto; flags timeout; }"]
+    lines += ["counter seen { }", "counter hit { }"]
+    for hook, chain in rules.items():
+        interface, far, near = ("iif", "saddr", "dport") if hook == "input" else ("oif", "daddr", "sport")
+        lines += [f"chain {hook}_fault {{", *chain, "}"]
+        lines += [f"chain {hook}_gate {{", f"type filter hook {hook} priority {HOOKS[hook]}; policy accept;"]
+        if not loopback:
+            lines.append(f'{interface} "lo" accept')
+        if spared is not None and (table.startswith("inet ") or ":" not in spared[0]):
+            address, port = spared
+            lines.append(f"{'ip6' if ':' in address else 'ip'} {far} {address} tcp {near} {port} accept")
+        whom = "" if addresses is None else f"ip {far} {{ {', '.join(addresses)} }} "
+        lines += [f"{whom}meta l4proto @lease jump {hook}_fault", "}"]
+    return "\n".join([*lines, "}", ""])
+
+
+def nftables(rule: str, what: str) -> Mechanism:
+    text = f"table ip trial {{\nchain trial {{\ntype filter hook output priority 0\n{rule}\n}}\n}}\n"
+    return Mechanism(f"nftables {what} (package nftables)", ("nft", "-f", "-"), text)
+
+
+REJECT = nftables("meta l4proto tcp reject with tcp reset", "that can reject")

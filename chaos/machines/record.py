@@ -8,34 +8,14 @@ from __future__ import annotations
 import os
 import shutil
 from pathlib import Path
-from typing import Any
 
 import msgspec
 
+from blackstart.machine import MachineNode
 from cluster.runtime import state
 
 KIND = "targets"
 RECORD = "targets.json"
-
-
-class ForeignNode(msgspec.Struct, frozen=True, kw_only=True):
-    """One container or host."""
-
-    name: str
-    role: str
-    az: str
-    rack: str = ""
-    address: str = ""
-    port: int = 0
-    """A TCP port that it listens on, for the proof of a cut; 0 if none is known."""
-    data: str = ""
-    """The data directory, as the node sees it."""
-    device: str = ""
-    """The block device under ``data``; empty unless that file system is the node's alone."""
-    container: str = ""
-    ssh: str = ""
-    settings: dict[str, Any] = {}
-    """The node's other fields in the target file, those of its role included."""
 
 
 class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -44,8 +24,10 @@ class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
     schema: int = 1
     id: str
     source: str
-    members: tuple[ForeignNode, ...]
+    members: tuple[MachineNode, ...]
     engine: str = ""
+    machine: str = ""
+    """The name of the plug-in that has the nodes, if any."""
     digest: str = ""
     """Of what the file said: with other variables it names other nodes."""
 
@@ -57,14 +39,14 @@ class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
     def on_hosts(self) -> bool:
         return any(member.ssh for member in self.members)
 
+    def identity(self, node: MachineNode) -> str:
+        """What is the same for one node in different target files."""
+        return node.container or node.ssh or f"{self.machine} {node.name} {node.address}"
+
     def save(self) -> None:
         """Write it durably."""
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         state.write_private(self.directory / RECORD, msgspec.json.encode(self))
-
-    def remove(self) -> None:
-        """Forget it, with its journal."""
-        shutil.rmtree(self.directory, ignore_errors=True)
 
 
 def home() -> Path:
@@ -91,3 +73,8 @@ def load(record_id: str) -> TargetRecord | None:
         return None
     except (OSError, msgspec.DecodeError) as error:
         raise state.StateError(f"{path} cannot be read: {error}") from error
+
+
+def remove(record_id: str) -> None:
+    """Delete a record and its journal."""
+    shutil.rmtree(home() / record_id, ignore_errors=True)

@@ -7,49 +7,25 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
 
-from chaos.errors import InputError
-from chaos.faults.registry import kinds
-from chaos.faults.stepwise import lacking_mechanism, occupied_by
+from blackstart.capabilities import Network, Power
+from blackstart.errors import InputError
+from chaos.faults.per_node import PerNode
+from chaos.faults.registry import AnyFault, faults
+from chaos.nemesis.healing import occupied_by
 from chaos.planning.plan import Planned
+from chaos.playbook.actions import SERIES
 from cluster.runtime.host import DirectHost
+from cluster.runtime.processes import freezer_root
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
-
-
-class ListedAction(NamedTuple):
-    """One action of playbooks for people: what it does, and what it needs of the machine."""
-
-    about: str
-    needs: tuple[str, ...]
 
 
 def as_phrase(about: str) -> str:
     first = about.replace("``", "'").partition(". ")[0].removesuffix(".")
     return first if first[:2].isupper() else first[0].lower() + first[1:]
-
-
-KINDS = {
-    "api-fault": ListedAction("routers answer as DynamoDB does on a bad day: throttled, lost, late, stale", ()),
-    "bit-rot": ListedAction("bytes on a disk change at rest: in a B-tree, the log, or an archived object", ("disks",)),
-    "drain": ListedAction("leaders and replicas leave nodes, so that these can be stopped", ()),
-    "disk-full": ListedAction("something else takes the room on a node's disk", ("disks",)),
-    **{
-        name: ListedAction(as_phrase(kind.about()), ("disks",) if kind.needs_disk else ())
-        for name, kind in kinds().items()
-    },
-    "restart-loop": ListedAction("nodes crash and start again, over and over", ()),
-    "partition": ListedAction("packets between nodes are dropped in silence, in both directions or in one", ("nft",)),
-    "power-off": ListedAction(
-        "machines go dark at once, and what they had not synced is gone", ("nft", "disks", "freezer")
-    ),
-    "restart": ListedAction("nodes are stopped as for maintenance and boot again", ()),
-    "random-power-off": ListedAction("a job that cuts the power of random nodes, by seed", ("nft", "disks", "freezer")),
-    "rolling-restart": ListedAction("nodes are restarted one after the other, zone by zone", ()),
-}
 
 
 def which(tool: str) -> str | None:
@@ -68,24 +44,30 @@ def disks() -> str | None:
 
 
 def freezer() -> str | None:
-    from cluster.runtime.processes import freezer_root
 
     return None if freezer_root() is not None else "no cgroup freezer: mount the cgroup file system"
 
 
-MECHANISMS: dict[str, Callable[[], str | None]] = {"nft": nft, "disks": disks, "freezer": freezer}
+def listed() -> dict[str, tuple[str, type[AnyFault]]]:
+    """Every action that injects faults: a description, and the fault."""
+    single = {name: (as_phrase(fault.about()), fault) for name, fault in faults().items()}
+    series = {name: (as_phrase(action.__doc__ or ""), faults()[fault]) for name, (action, fault) in SERIES.items()}
+    return dict(sorted((single | series).items()))
 
 
-def missing(kind: str) -> str | None:
-    """What this machine lacks for a kind of fault, and what to do about it; None where nothing is missing.
+def missing(fault: type[AnyFault]) -> str | None:
+    """What this host lacks for a fault, and how to get it.
 
-    Users who are not root have the mechanisms in the helper container, which brings its own programs.
+    Users other than root have the mechanisms in the helper container, which brings its own programs.
     """
     if os.geteuid() != 0:
         return None
-    if kind in kinds() and (lack := lacking_mechanism(kinds()[kind], DirectHost())):
-        return lack
-    return next((why for need in KINDS[kind].needs if (why := MECHANISMS[need]()) is not None), None)
+    for mechanism in fault.kind.needs if issubclass(fault, PerNode) else ():
+        if why := mechanism.missing_on(DirectHost()):
+            return why
+    power = Power in fault.requires
+    needed = {nft: power or Network in fault.requires, disks: power or fault.needs_disk, freezer: power}
+    return next((why for check in needed if needed[check] and (why := check())), None)
 
 
 def refuse_on_machines(actions: Sequence[Planned], *, here: bool = True) -> None:
@@ -93,10 +75,8 @@ def refuse_on_machines(actions: Sequence[Planned], *, here: bool = True) -> None
     found = []
     for number, action in enumerate(actions):
         why = clash(action, actions[:number])
-        if why is None and action.kind in kinds():
-            why = kinds()[action.kind](action.options).refusal(simulated=False) or (
-                missing(action.kind) if here else None
-            )
+        if why is None and (fault := faults().get(action.kind)):
+            why = fault(action.options).refusal(simulated=False) or (missing(fault) if here else None)
         if why is not None:
             found.append(f"'{action.name}': {why}")
     if found:

@@ -1,55 +1,60 @@
-"""Undoing what the journal says is in: the one way in which engine, reaper and ``blackstart fault heal`` do it."""
+"""Reverts faults from their journal entries alone, for the nemesis, the reaper and ``blackstart fault heal``."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from chaos.faults.base import Effect
-from chaos.machines import nft
-from chaos.nemesis.forms import fault_of
+from blackstart.change import Effect, Lease
+from blackstart.machine import Machine
+from chaos.faults.registry import faults
 from chaos.nemesis.journal import Journal, JournalEntry
-from cluster.runtime.foreign.base import ForeignCluster
+from chaos.nemesis.legacy import legacy_steps
 from reports.rundir.clock import boot_s
 
 if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster
+    pass
 
 
 class Healed(NamedTuple):
-    """What became of one entry: ``error`` says why it could not be undone, and is None where it was."""
+    """The outcome of reverting one fault. ``error`` is None if that succeeded."""
 
     entry: JournalEntry
     effect: Effect | None
     error: str | None
 
 
-def heal_entry(cluster: Cluster, journal: Journal, entry: JournalEntry) -> Healed:
+def heal_entry(machine: Machine, journal: Journal, entry: JournalEntry) -> Healed:
     """Undo one fault and remove its entry. A fault without an entry has been undone by another process."""
     with journal.lock(entry.id):
         if not journal.path(entry.id).exists():
             return Healed(entry, None, None)
         try:
-            effect = fault_of(entry.kind, cluster).heal(cluster, entry)
+            faults()  # their modules define some undo operations
+            steps = entry.undo["steps"] if "steps" in entry.undo else legacy_steps(entry)
+            effect = machine.revert(Lease(entry.id, entry.lease_s), steps, holders(journal, "process", but=entry.id))
         except Exception as error:
             return Healed(entry, None, f"{type(error).__name__}: {error}")
         journal.remove(entry.id)
         return Healed(entry, effect, None)
 
 
-def heal_all(cluster: Cluster, journal: Journal, *, expired_only: bool = False) -> list[Healed]:
-    """Undo everything in the journal, last in, first out; what cannot be undone is said and stays in the journal."""
+def heal_all(machine: Machine, journal: Journal, *, expired_only: bool = False) -> list[Healed]:
+    """Revert all faults, the newest first. Those that cannot be reverted stay in the journal."""
     now = boot_s()
     entries = [entry for entry in journal.entries() if not expired_only or entry.expired(now)]
-    return [heal_entry(cluster, journal, entry) for entry in reversed(entries)]
+    return [heal_entry(machine, journal, entry) for entry in reversed(entries)]
 
 
-def drop_tables(cluster: Cluster) -> list[str]:
-    """Delete every nft table that bears the cluster's name, journal or no journal; their names."""
-    if isinstance(cluster, ForeignCluster) and cluster.record.on_hosts:
-        return []
-    listing = "".join(cluster.on_bridges("run", argv=["nft", "list", "tables", "bridge"]))
-    names = [line.split()[-1] for line in listing.splitlines() if line.startswith("table bridge ")]
-    ours = [name for name in dict.fromkeys(names) if name.startswith(f"{cluster.id}_")]
-    for name in ours:
-        cluster.on_bridges("nft", text=nft.delete_table(name))
-    return ours
+def holders(journal: Journal, occupied: str, but: str = "") -> dict[str, str]:
+    """The nodes on which an active fault occupies something, each with the name of that fault."""
+    return {
+        node: entry.name
+        for entry in journal.entries(skip_unreadable=True)
+        if entry.id != but and entry.undo.get("occupies", occupied_by(entry.kind)) == occupied
+        for node in entry.targets
+    }
+
+
+def occupied_by(kind: str) -> str:
+    """Empty for a fault that may overlap with any other, and for other actions."""
+    return faults()[kind].occupies if kind in faults() else ""

@@ -1,8 +1,8 @@
 """The journal of faults: how to undo each, written durably before it is injected.
 
-One file per fault that is in, in the cluster's state directory, so that whoever comes later (the reaper, ``blackstart
+One file per active fault, in the cluster's state directory, so that whoever comes later (the reaper, ``blackstart
 fault heal``, the next controller) can lift what a dead controller left. An entry says everything that its undo needs;
-undoing is idempotent. The entry goes when the undo has succeeded, so an empty directory means that nothing is in.
+undoing is idempotent. The entry goes when the undo has succeeded, so an empty directory means that none is active.
 """
 
 from __future__ import annotations
@@ -12,18 +12,18 @@ import json
 import os
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from chaos.errors import PlatformError
+from blackstart.errors import PlatformError
 
 DIRECTORY = "journal"
 
 
 @dataclass(frozen=True, slots=True)
 class JournalEntry:
-    """One fault that is, or is about to be, in."""
+    """A fault that is active, or about to be injected."""
 
     id: str
     """Unique within the cluster; part of the names of what the fault makes on the host."""
@@ -84,28 +84,25 @@ class Journal:
         aside.rename(self.path(entry.id))
         self.sync()
 
-    def renew(self, entry: JournalEntry, now_boot_s: float) -> JournalEntry:
-        """The entry with a lease that begins now. Not written back once the entry is gone: a healed fault stays so."""
-        renewed = replace(entry, expires_boot_s=now_boot_s + entry.lease_s)
-        if self.path(entry.id).exists():
-            self.write(renewed)
-        return renewed
-
     def remove(self, entry_id: str) -> None:
         """The fault is undone. Idempotent."""
         self.path(entry_id).unlink(missing_ok=True)
         if self.directory.is_dir():
             self.sync()
 
-    def entries(self) -> list[JournalEntry]:
-        """What is in, oldest first. Raises :class:`PlatformError` for an entry that cannot be read."""
-        if not self.directory.is_dir():
-            return []
-        found = [entry for path in self.directory.glob("*.json") if (entry := read_entry(path)) is not None]
+    def entries(self, *, skip_unreadable: bool = False) -> list[JournalEntry]:
+        """The active faults, oldest first. Raises :class:`PlatformError` for an entry that cannot be read."""
+        found: list[JournalEntry] = []
+        for path in self.directory.glob("*.json") if self.directory.is_dir() else ():
+            try:
+                found += filter(None, [read_entry(path)])
+            except (PlatformError, OSError):
+                if not skip_unreadable:
+                    raise
         return sorted(found, key=lambda entry: (entry.created_wall_s, entry.id))
 
     def free_id(self, also: Iterable[str] = ()) -> str:
-        """An id that no entry has and none of ``also``, for a fault that is injected by hand."""
+        """An id that no entry has and none of ``also``, for a fault that is injected ad hoc."""
         taken = {*also, *(entry.id for entry in self.entries())}
         return next(name for n in range(len(taken) + 1) if (name := f"h{n}") not in taken)
 

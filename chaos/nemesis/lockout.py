@@ -10,7 +10,7 @@ import os
 import time
 from pathlib import Path
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 from cluster.runtime import claims, state
 
 EVERYONE = Path("/run/blackstart.stopped")

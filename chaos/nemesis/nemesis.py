@@ -1,132 +1,261 @@
-"""Faults on a real cluster: journalled before injection, and lifted when their lease is not renewed."""
+"""The nemesis: injects any fault into any machine that has the capabilities for it.
+
+The undo is durable in the journal before a fault is injected. Its lease is renewed while the controller lives; once
+the lease ends, the reaper reverts the fault. Nodes inside this process need neither, because they end with it.
+"""
 
 from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from itertools import count
+from typing import Protocol
 
 import msgspec
 
-from chaos.errors import PlatformError
-from chaos.faults.base import Changed, Effect, Spec
-from chaos.faults.damage import damage_of
-from chaos.nemesis.forms import fault_of
-from chaos.nemesis.healing import heal_entry
+from blackstart.capabilities import Disk
+from blackstart.change import Effect, Lease, least_confirmed
+from blackstart.errors import FaultRefused, PlatformError, TargetChanged
+from blackstart.fault import Spec
+from blackstart.machine import Machine
+from blackstart.nodes import NOTHING, Disturbance
+from chaos.faults.registry import AnyFault, faults
+from chaos.machines.simulated import SimulatedMachine
+from chaos.nemesis import reaper
+from chaos.nemesis.healing import heal_entry, holders
 from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
 from chaos.nemesis.lockout import LockedOut, refuse_if_locked, why_locked
-from chaos.planning.guard import NOTHING, Disturbance
+from chaos.planning.guard import BeyondBudget
 from reports.rundir.clock import boot_s
 
-if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster
+DAY_S = 86_400.0
+REVERT_WAIT_S = 5.0
+"""A fault that begins when a conflicting one ends waits this long for it to be reverted."""
 
 
-class LeasedFaults:
-    """The faults that one controller has brought into a cluster. Every one has a lease of ``lease_s``."""
+class FaultListener(Protocol):
+    """Is told what faults do to nodes, to distinguish that from what happens to them otherwise."""
 
-    def __init__(self, cluster: Cluster, lease_s: float) -> None:
-        self.cluster = cluster
+    def ending(self, names: Iterable[str]) -> None: ...
+
+    def corrupted(self, names: Iterable[str]) -> None: ...
+
+    def reverted(self) -> None: ...
+
+    def booted(self, names: Iterable[str]) -> None: ...
+
+
+class Nemesis:
+    """The faults that one controller injects into one machine."""
+
+    def __init__(self, machine: Machine, lease_s: float = DAY_S, listener: FaultListener | None = None) -> None:
+        self.machine = machine
         self.lease_s = lease_s
-        self.journal = Journal(cluster.state_dir)
-        self.held: dict[str, JournalEntry] = {}
-        """Entries whose leases are renewed, by id."""
+        self.listener = listener
+        self.journal = None if machine.state_dir is None else Journal(machine.state_dir)
+        self.active: dict[str, PreparedFault] = {}
         self._closing = threading.Event()
+        self._numbers = count(1)
 
     def preflight(self, kind: str, spec: Spec) -> None:
-        """Ask the kernel and the runtime whether the mechanism is there."""
-        fault_of(kind, self.cluster).preflight(self.cluster, spec)
+        """Raise :class:`FaultRefused` unless the fault can be injected into these targets without affecting others."""
+        try:
+            self._guarded(kind, spec).check(self.machine, spec)
+        except FaultRefused as error:
+            raise FaultRefused(f"'{spec.name}' is refused: {error.message}", hint=error.hint) from None
 
-    def prepare(self, kind: str, fault_id: str, spec: Spec) -> LeasedFault:
-        """Compute what undoing the fault will need; touches nothing."""
-        return LeasedFault(self, kind, fault_id, spec)
+    def prepare(self, kind: str, fault_id: str, spec: Spec) -> PreparedFault:
+        """Decide everything about a fault without changing anything."""
+        self._await_room(self._type(kind), spec)
+        return PreparedFault(self, self._guarded(kind, spec), spec, Lease(fault_id, self.lease_s))
+
+    def _type(self, kind: str) -> type[AnyFault]:
+        if kind not in faults():
+            raise FaultRefused(f"there is no fault '{kind}'")
+        return faults()[kind]
+
+    def _guarded(self, kind: str, spec: Spec) -> AnyFault:
+        """These checks are repeated at the injection: containers and mounts come and go during a game day."""
+        machine, fault = self.machine, self._type(kind)(spec.options)
+        simulated = isinstance(machine, SimulatedMachine)
+        if why := fault.refusal(simulated=simulated):
+            raise (
+                FaultRefused(f"not in one process: {why}", hint="Play it on docker or local.")
+                if simulated
+                else FaultRefused(why)
+            )
+        if missing := fault.missing(type(machine)):
+            raise FaultRefused(
+                f"{kind} needs the capability {' and '.join(missing)}, which the machine '{machine.name}' lacks",
+                hint="'blackstart fault list' shows which faults work on which machines.",
+            )
+        if fault.needs_disk and isinstance(machine, Disk):
+            machine.require_own_disks(kind, spec.targets)
+        machine.check(kind, spec.targets, fault.resources())
+        return fault
+
+    def _await_room(self, fault: type[AnyFault], spec: Spec) -> None:
+        """A second fault would mistake the state that the first one caused for the state to restore."""
+        if self.journal is None or not fault.occupies or (fault.overrides and not self.machine.external):
+            return
+        deadline = time.monotonic() + REVERT_WAIT_S
+        while taken := [it for it in holders(self.journal, fault.occupies).items() if it[0] in spec.targets]:
+            if time.monotonic() > deadline:
+                node, other = taken[0]
+                raise BeyondBudget(f"{node} cannot have {fault.name} while '{other}' is active")
+            time.sleep(0.1)
 
     def active_harm(self) -> list[Disturbance]:
-        """What each fault in the journal disturbs. Damage is left to the corruption ledger, which knows of repairs."""
-        return [self._harm_of(entry) for entry in self.journal.entries() if "damage" not in entry.undo]
+        """What each active fault disturbs, whoever injected it. The corruption ledger accounts for damage."""
+        if self.journal is None:
+            return [it.spec.harm or NOTHING for it in self.active.values() if not it.damage]
+        return [self._harm_of(entry) for entry in self.journal.entries() if not entry.undo.get("damage")]
 
     def _harm_of(self, entry: JournalEntry) -> Disturbance:
         if (recorded := entry.undo.get("harm")) is not None:
             return msgspec.convert(recorded, Disturbance)
         # An older release wrote the entry: assume the worst.
-        zones = frozenset(node.az for name, node in self.cluster.nodes.items() if name in entry.targets and node.az)
+        zones = frozenset(node.az for name, node in self.machine.nodes.items() if name in entry.targets and node.az)
         return NOTHING._replace(down=frozenset(entry.targets), zones=zones)
+
+    @contextmanager
+    def ad_hoc(self, used: Iterable[str]) -> Iterator[str]:
+        """Yields the id for a fault that is to outlast this process. Other such injections wait meanwhile."""
+        if self.journal is None:
+            yield f"f{next(self._numbers)}"
+            return
+        reaper.start(self.machine.id, self.journal.directory.parent)
+        with self.journal.lock("by-hand"):
+            yield self.journal.free_id(used)
+        self.machine.detach()
 
     def hold(self, note: Callable[[str], object]) -> None:
         """Renew leases until :meth:`close`, as long as this process lives. ``note`` receives failures."""
         threading.Thread(target=self._renew_leases, args=(note,), name="leases", daemon=True).start()
 
     def close(self) -> None:
-        """Renew no lease any more. Idempotent."""
+        """Stop renewing leases. Idempotent."""
         self._closing.set()
 
     def _renew_leases(self, note: Callable[[str], object]) -> None:
         while not self._closing.wait(self.lease_s / 3):
-            for entry in list(self.held.values()):
+            for fault in list(self.active.values()):
                 try:
-                    with self.journal.lock(entry.id):
-                        if self.journal.path(entry.id).exists() and entry.id in self.held:
-                            renewed = self.journal.renew(entry, boot_s())
-                            fault_of(entry.kind, self.cluster).renew(self.cluster, renewed)
+                    fault.renew()
                 except Exception as error:
-                    note(f"the lease of '{entry.name}' could not be renewed: {error}")
+                    note(f"the lease of '{fault.spec.name}' could not be renewed: {error}")
 
 
-class LeasedFault:
-    """One fault: in the journal from just before it is in until it is undone."""
+class PreparedFault:
+    """One fault on certain targets. Implements :class:`chaos.engine.system.Injection`."""
 
-    def __init__(self, faults: LeasedFaults, kind: str, fault_id: str, spec: Spec) -> None:
-        self._fault = fault_of(kind, faults.cluster)
-        undo = self._fault.undo_record(faults.cluster, fault_id, spec)
-        self.damage = [damage_of(value) for value in undo.get("damage", [])]
-        self.no_path = tuple(undo.get("canaries", ()))
-        self._faults = faults
-        self._spec = spec
-        self.entry = JournalEntry(
-            id=fault_id,
-            cluster=faults.cluster.id,
-            runtime=faults.cluster.kind,
-            kind=kind,
-            name=spec.name,
-            targets=spec.targets,
-            # Not a field of the entry: the reaper of an older release could not read that.
-            undo=undo | {"harm": msgspec.to_builtins(spec.harm)},
-            lease_s=faults.lease_s,
-            expires_boot_s=boot_s() + faults.lease_s,
+    def __init__(self, nemesis: Nemesis, fault: AnyFault, spec: Spec, lease: Lease) -> None:
+        self.spec = spec
+        self._nemesis, self._machine, self._journal = nemesis, nemesis.machine, nemesis.journal
+        self._fault, self._lease = fault, lease
+        self._processes = {node: self._machine.process(node) for node in spec.targets if node in self._machine.nodes}
+        self._ends: Sequence[str] = spec.targets if fault.ends_process else ()
+        self._change = fault.prepare(self._machine, spec, lease)
+        if self._ends:
+            self._change = self._machine.keep_down(self._ends, remount=fault.breaks_disk).then(self._change)
+        self._applied = False
+        self._created_wall_s = time.time()
+        self.damage, self.no_path = fault.damage, fault.isolated_canaries
+
+    def entry(self) -> JournalEntry:
+        """Its journal entry, with a lease that begins now."""
+        # These are no fields of the entry, because the reaper of an older release would refuse the whole journal.
+        undo = {"steps": self._change.undo, "occupies": self._fault.occupies, "harm": self.spec.harm}
+        return JournalEntry(
+            id=self._lease.id,
+            cluster=self._machine.id,
+            runtime=self._machine.name,
+            kind=self._fault.name,
+            name=self.spec.name,
+            targets=self.spec.targets,
+            undo=msgspec.to_builtins(undo | ({"damage": self.damage} if self.damage else {})),
+            lease_s=self._lease.seconds,
+            expires_boot_s=boot_s() + self._lease.seconds,
             boot_id=host_boot_id(),
-            created_wall_s=time.time(),
+            created_wall_s=self._created_wall_s,
         )
 
     def inject(self) -> str:
-        """Make the undo record durable, then bring the fault in."""
-        faults, entry = self._faults, self.entry
+        """Make the undo durable, then apply the change. Returns a description of it."""
+        if (journal := self._journal) is None:
+            return self._apply()
         refuse_if_locked()
-        faults.journal.write(entry)
-        faults.held[entry.id] = entry
+        journal.write(self.entry())
         try:
-            done = self._fault.inject(faults.cluster, entry, self._spec)
-        except Changed:
-            del faults.held[entry.id]
-            faults.journal.remove(entry.id)
+            done = self._apply()
+        except TargetChanged:
+            self.heal()
             raise
         finally:
-            if locked := why_locked():  # the stop may have undone it before it was done
-                with faults.journal.lock(entry.id):
-                    faults.journal.write(entry)
+            if locked := why_locked():  # 'blackstart stop' may have run the undo before the change was complete
+                with journal.lock(self._lease.id):
+                    journal.write(self.entry())
                 self.heal()
         if locked:
             raise LockedOut(locked)
         return done
 
+    def _apply(self) -> str:
+        if listener := self._nemesis.listener:
+            listener.ending(self._ends)
+        with self._machine.holding(self._lease, self._change.undo):
+            self._nemesis.active[self._lease.id] = self
+            done = self._change.apply()
+        self._applied = True
+        if listener:
+            listener.corrupted(one.node for one in self.damage)
+        return done if isinstance(done, str) and done else f"{self._fault.name} on {', '.join(self.spec.targets)}"
+
     def verify(self) -> Effect:
-        """Read the effect back."""
-        return self._fault.verify(self._faults.cluster, self.entry, self._spec)
+        """Observe the effect."""
+        if self._fault.needs_process and all(process is None for process in self._processes.values()):
+            return Effect("not-confirmed", "none of its targets was running when it was injected")
+        return self._fault.verify(self._machine, self.spec, self._lease)
+
+    def renew(self) -> None:
+        """Restart the lease, unless the fault has been reverted."""
+        assert self._journal is not None
+        with self._journal.lock(self._lease.id):
+            if self._journal.path(self._lease.id).exists() and self._lease.id in self._nemesis.active:
+                self._journal.write(self.entry())
+                try:
+                    self._machine.renew(self._lease, self._change.undo)
+                finally:  # one lost host must not end the fault on the others
+                    if self._applied:
+                        self._change.renew()
 
     def heal(self) -> Effect | None:
-        """Undo the fault, unless the reaper has. What cannot be undone stays in the journal."""
-        self._faults.held.pop(self.entry.id, None)
-        healed = heal_entry(self._faults.cluster, self._faults.journal, self.entry)
-        if healed.error is not None:
-            raise PlatformError(healed.error)
-        return healed.effect
+        """Revert the fault, unless another process has. If that fails, it stays in the journal."""
+        lasted = self._verify_end()
+        self._applied = False
+        self._nemesis.active.pop(self._lease.id, None)
+        if self._journal is None:
+            effect = self._machine.revert(self._lease, self._change.undo)
+        else:
+            _, effect, error = heal_entry(self._machine, self._journal, self.entry())
+            if error is not None:
+                raise PlatformError(error)
+        if listener := self._nemesis.listener:
+            listener.reverted()
+            listener.booted(self._ends)
+        return least_confirmed([effect, lasted])
+
+    def _verify_end(self) -> Effect | None:
+        if not self._applied:
+            return None
+        if self._journal is not None and not self._journal.path(self._lease.id).exists():
+            early = Effect("not-confirmed", "another process reverted it early: the reaper, or 'blackstart fault heal'")
+            return None if self._fault.permanent or why_locked() else early
+        try:
+            before = self._processes if self._machine.external else {}
+            restarted = [node for node, process in before.items() if self._machine.process(node) not in (None, process)]
+            return self._fault.verify_end(self._machine, self.spec, self._lease, restarted)
+        except Exception as error:  # nothing may prevent the undo
+            return Effect("not-confirmed", f"it could not be read back at its end: {error}")

@@ -5,16 +5,19 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from chaos.errors import InputError
-from chaos.faults.registry import kinds
+from pydantic import ValidationError
 
-if TYPE_CHECKING:
-    from pydantic import BaseModel
-
-    from chaos.planning.targets import NodeRef
-    from chaos.playbook import Playbook
+from blackstart.errors import InputError
+from blackstart.nodes import CLIENT, NodeRef, select
+from chaos.faults.registry import faults
+from chaos.playbook import Playbook
+from chaos.playbook.actions import SERIES
+from chaos.playbook.load import KIND
+from cluster.documents.problems import DocumentError, suggest
+from cluster.documents.schema import Schema
+from cluster.documents.tree import Document, read_tree
 
 API_FAULT = "api-fault"
 WHO = "who"
@@ -26,24 +29,16 @@ def one_action_playbook(
 ) -> Playbook:
     """The same checks, and the same words, as for a playbook. Raises :class:`InputError`. Only an API fault needs no
     ``select``: it is all routers' then."""
-    from pydantic import ValidationError
 
-    from chaos.nemesis.availability import KINDS
-    from chaos.nemesis.forms import FAULTS
-    from chaos.playbook import Playbook
-    from chaos.playbook.load import KIND
-    from cluster.documents.problems import suggest
-    from cluster.documents.tree import Document
-
-    single = [*FAULTS, *kinds()]
-    if kind in KINDS and kind not in single:
+    single = list(faults())
+    if kind in SERIES:
         raise InputError(f"'{kind}' is a series of faults, for playbooks", hint=f"By hand: {', '.join(single)}.")
     if kind not in single:
         raise InputError(f"there is no fault '{kind}'{suggest(kind, single)}")
     if not select and kind != API_FAULT:
         raise InputError("--select is missing: who is to be hit?", hint="Such as az=b.")
     action: dict[str, Any] = {"action": kind, "targets": WHO}
-    if kind != "bit-rot":  # damage to disks is never undone
+    if not faults()[kind].permanent:
         action["for"] = lasting
     if (given := options_in(options, kind)) or kind == API_FAULT:  # which cannot do without
         action["with"] = given
@@ -63,25 +58,12 @@ def one_action_playbook(
 
 def options_in(text: str, kind: str) -> dict[str, Any]:
     """The options of a kind of fault, written as YAML. Raises :class:`InputError`."""
-    from chaos.playbook.actions import BitRotOptions, DiskFullOptions, PartitionOptions, PowerOffOptions
-    from chaos.playbook.api_fault import ApiFaultOptions
-    from cluster.documents.problems import DocumentError
-    from cluster.documents.schema import Schema
-    from cluster.documents.tree import read_tree
 
     if text.strip() in ("", "{}"):
         return {}
-    models: dict[str, type[BaseModel]] = {
-        "power-off": PowerOffOptions,
-        "partition": PartitionOptions,
-        "bit-rot": BitRotOptions,
-        "disk-full": DiskFullOptions,
-        **{name: it.takes for name, it in kinds().items() if it.takes.model_fields},
-        API_FAULT: ApiFaultOptions,
-    }
-    if kind not in models:
+    if not faults()[kind].takes.model_fields:
         raise InputError(f"--with: a {kind} has no options")
-    schema = Schema(models[kind].model_json_schema(by_alias=True))
+    schema = Schema(faults()[kind].takes.model_json_schema(by_alias=True))
     try:
         document = read_tree(text, "--with", schema)
     except DocumentError as error:
@@ -153,8 +135,6 @@ def found_by_hand(playbook: Playbook, nodes: Sequence[NodeRef]) -> Iterator[None
 
 def nobody(selectors: Sequence[str], mode: str, nodes: Sequence[NodeRef]) -> str:
     """Why nobody was selected: the first name that does not exist, and what was probably meant."""
-    from chaos.planning.targets import CLIENT, select
-    from cluster.documents.problems import suggest
 
     there = [node for node in nodes if node.role != CLIENT]
     if found := select(selectors, there):

@@ -16,14 +16,19 @@ import time
 from contextlib import closing
 from pathlib import Path
 
-from chaos.nemesis.healing import drop_tables, heal_all
+from blackstart.machine import Machine
+from chaos.machines.bridge import Bridged
+from chaos.machines.registry import attach, release
+from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
-from cluster.runtime import Cluster, claims, state
-from cluster.runtime.foreign.base import ForeignCluster
+from cluster.runtime import claims, state
+from cluster.runtime.processes import start_time
 from reports.rundir.clock import boot_s
 
 POLL_S = 0.5
 RETRY_S = 3.0
+PROGRAMS = ("chaos.nemesis.reaper", "chaos.faults.reaper")
+"""The name of this module, and its name in earlier releases, whose reapers may still run."""
 LOG = "reaper.log"
 READY_TIMEOUT_S = 60.0
 """A machine that has just booted a cluster may be busy for a while."""
@@ -32,14 +37,13 @@ READY = "reaper.ready"
 
 def start(cluster: str, state_dir: Path) -> subprocess.Popen[bytes]:
     """Start a cluster's reaper and return once it watches. Raises TimeoutError where it does not come up."""
-    from cluster.runtime.processes import start_time
 
     me = os.getpid()
     ready = state_dir / READY
     ready.unlink(missing_ok=True)
     with (state_dir / LOG).open("ab") as log:
         process = subprocess.Popen(
-            [sys.executable, "-P", "-m", "chaos.nemesis.reaper", cluster, str(me), str(start_time(me))],
+            [sys.executable, "-P", "-m", PROGRAMS[0], cluster, str(me), str(start_time(me))],
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=log,
@@ -58,12 +62,11 @@ def start(cluster: str, state_dir: Path) -> subprocess.Popen[bytes]:
 
 def watch(cluster_id: str, controller: tuple[int, int]) -> None:
     """Heal expired faults until there is nothing left to watch."""
-    from cluster.runtime import attach
-    from cluster.runtime.processes import start_time
 
-    cluster = attach(cluster_id)
-    journal = Journal(cluster.state_dir)
-    (cluster.state_dir / READY).write_text(str(os.getpid()))
+    machine = attach(cluster_id)
+    assert machine.state_dir is not None
+    journal = Journal(machine.state_dir)
+    (machine.state_dir / READY).write_text(str(os.getpid()))
     say(f"watching the journal of {cluster_id} for controller {controller[0]}")
     not_before = 0.0
     while journal.exists():
@@ -71,13 +74,13 @@ def watch(cluster_id: str, controller: tuple[int, int]) -> None:
         controller_lives = start_time(controller[0]) == controller[1]
         if not entries and not controller_lives:
             say("the controller is gone and no fault is in: done")
-            forget_targets(cluster)
+            forget_targets(machine)
             return
         now = boot_s()
         if any(entry.expired(now) for entry in entries) and now >= not_before:
             # Attach again: nodes may have restarted since.
             again = attach(cluster_id)
-            with closing(again.host):
+            with closing(again):
                 done = heal_all(again, journal, expired_only=True)
             for healed in done:
                 say(f"lifted {healed.entry.kind} '{healed.entry.name}'" + (f": {healed.error}" if healed.error else ""))
@@ -85,16 +88,16 @@ def watch(cluster_id: str, controller: tuple[int, int]) -> None:
                     not_before = boot_s() + RETRY_S
         time.sleep(POLL_S)
     say("the cluster is gone: done")
-    for name in drop_tables(cluster):
+    for name in machine.drop_tables() if isinstance(machine, Bridged) else ():
         say(f"dropped table {name}")
 
 
-def forget_targets(cluster: Cluster) -> None:
-    """The record of other people's nodes is kept only while somebody uses it or a fault is in."""
-    if isinstance(cluster, ForeignCluster):
+def forget_targets(machine: Machine) -> None:
+    """Delete the record of a target file's nodes, unless it is in use or a fault is active."""
+    if machine.external and machine.state_dir is not None:
         with state.lock():
-            if not claims.uses(cluster.state_dir) and not Journal(cluster.state_dir).entries():
-                cluster.down()
+            if not claims.uses(machine.state_dir) and not Journal(machine.state_dir).entries():
+                release(machine)
 
 
 def say(text: str) -> None:

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from chaos.errors import InputError
-from chaos.planning.targets import NodeRef
+from blackstart.errors import InputError
+from blackstart.nodes import NodeRef
 from chaos.playbook.actions import GrowAction
 from cluster.growth import Added, plan_growth
 

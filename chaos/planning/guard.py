@@ -10,46 +10,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from chaos.errors import InputError
-from chaos.faults.network.cuts import Pair
-from chaos.planning.targets import GroupView, NodeRef
+from blackstart.capabilities import Damage
+from blackstart.errors import InputError
+from blackstart.nodes import ALL, Disturbance, GroupView, Hurt, NodeRef
 from chaos.playbook.model import Budget
-
-
-class Hurt(NamedTuple):
-    """A replica whose disk was damaged and which the database has not mended yet."""
-
-    node: str
-    group: str
-    """:data:`ALL` where the damage may concern every replica of the node."""
-    place: str
-    """``log``: it may not vote again; ``btree``: it votes and holds the log, but cannot serve."""
-
-
-ALL = "*"
-
-
-class Disturbance(NamedTuple):
-    """Nodes without power, ordered pairs of nodes whose packets are dropped, and damaged replicas, at one moment."""
-
-    down: frozenset[str]
-    dropped: frozenset[Pair]
-    zones: frozenset[str]
-    hurt: frozenset[Hurt] = frozenset()
-    healable: frozenset[str] = frozenset()
-    """Groups that can be mended although every replica is hurt: no two in the same place, and a log that has it all."""
-
-    def and_also(self, other: Disturbance) -> Disturbance:
-        return Disturbance(
-            self.down | other.down,
-            self.dropped | other.dropped,
-            self.zones | other.zones,
-            self.hurt | other.hurt,
-            self.healable | other.healable,
-        )
-
-
-NOTHING = Disturbance(frozenset(), frozenset(), frozenset())
 
 
 class Impact(NamedTuple):
@@ -131,3 +95,15 @@ def enforce(what: str, impact: Impact, budget: Budget, *, unsafe: bool) -> list[
             hint="Choose fewer targets, raise safety.budget, or say 'safety: {unsafe: true}' in the playbook.",
         )
     return reasons
+
+
+def hurt(found: Sequence[Damage], *, healable: bool) -> Disturbance:
+    """What the damage means for the guard: free space and archived copies hurt no replica."""
+    replicas = [
+        Hurt(one.node, group, one.place)
+        for one in found
+        if one.live and one.place != "archive"
+        for group in ((ALL,) if one.place == "log" else one.groups)
+    ]
+    groups = frozenset(group for one in found for group in one.groups) if healable else frozenset()
+    return Disturbance(frozenset(), frozenset(), frozenset(), frozenset(replicas), groups)

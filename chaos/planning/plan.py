@@ -10,24 +10,16 @@ import random
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from chaos.errors import InputError
-from chaos.faults.network import cuts
+from blackstart.errors import InputError
+from blackstart.nodes import ALL, CLIENT, NOTHING, Disturbance, GroupView, Hurt, NodeRef, Pair
+from chaos.machines.database import Database
 from chaos.planning import growth
-from chaos.planning.guard import ALL, NOTHING, Disturbance, Hurt
-from chaos.planning.targets import CLIENT, GroupView, NodeRef, needs_live_cluster, resolve, select
+from chaos.planning.targets import needs_live_cluster, resolve
 from chaos.playbook.actions import (
-    ApiFaultAction,
-    BitRotAction,
     DeployAction,
-    DiskFullAction,
-    DrainAction,
     FaultAction,
     GrowAction,
     HumanAction,
-    KindAction,
-    PartitionAction,
-    PowerOffAction,
-    RestartAction,
     RestoreAction,
     SeriesAction,
     SurgeAction,
@@ -130,60 +122,33 @@ def plan_action(index: int, playbook: Playbook, nodes: Sequence[NodeRef], seed: 
     if late:
         broad = spec.model_copy(update={"mode": "all"})
         resolve(action.targets, broad, nodes, seed)
-    # A zone's clients sit in the zone: a cut of it reaches them. Its power-off ends none of them, so that they keep
-    # record; of its canaries it takes the path, which is the fault's own affair (chaos/faults/node/power_off.py).
-    clients = isinstance(action, PartitionAction) and spec.mode == "all"
+    fault = action.fault if isinstance(action, FaultAction) else None
+    clients = fault is not None and fault.includes_clients and spec.mode == "all"
     chosen = [] if late else resolve(action.targets, spec, nodes, seed, clients_allowed=clients)
-    if isinstance(action, ApiFaultAction):
-        chosen = [node for node in chosen if node.role == "router"]
+    # Leaders are storage nodes.
+    if (
+        fault
+        and fault.roles
+        and (are_ours(nodes) or Database in fault.requires)
+        and not (late and "storage" in fault.roles)
+    ):
+        chosen = [node for node in chosen if node.role in fault.roles]
         if not chosen and spec.on_empty == "fail":
-            raise InputError(
-                f"'{name}': there is no router among '{action.targets}'", hint="Routers answer: select role=router."
-            )
-    if isinstance(action, KindAction) and action.kind.needs_disk and not late and are_ours(nodes):
-        chosen = [node for node in chosen if node.role in ("storage", "autoadmin")]
-        if not chosen and spec.on_empty == "fail":
-            raise InputError(f"'{name}': no disk holds a log among '{action.targets}'", hint="Select role=storage.")
+            absent = "no disk holds a log" if fault.needs_disk else f"there is no {fault.roles[0]}"
+            raise InputError(f"'{name}': {absent} among '{action.targets}'", hint=f"Select role={fault.roles[0]}.")
+    length_s = getattr(action, "for_", 0.0)  # damage and deployments have none
     return Planned(
         number=index,
         name=name,
         kind=action.action,
         start_s=action.at,
-        end_s=planned_end(action, end_s),
+        end_s=end_s if length_s is None else action.at + length_s,
         target_set=action.targets,
         targets=tuple(node.name for node in chosen),
         late=late,
-        options={} if isinstance(action, RestartAction | DrainAction) else action.with_.model_dump(by_alias=True),
-        undo=undo_text(action),
+        options=action.with_.model_dump(by_alias=True),
+        undo=fault.undone if fault else "nothing: a release stays unless its alarms or limits take it back",
     )
-
-
-def planned_end(action: DeployAction | FaultAction, end_s: float) -> float:
-    """When an action is undone; damage is done at once and never undone."""
-    if isinstance(action, BitRotAction | DeployAction):
-        return action.at
-    return end_s if action.for_ is None else action.at + action.for_
-
-
-def undo_text(action: DeployAction | FaultAction) -> str:
-    """What undoing the action means, as the journal will carry it out."""
-    if isinstance(action, PowerOffAction):
-        return "boot the nodes again, replaying their journals; let the network hear them again"
-    if isinstance(action, RestartAction):
-        return "boot the nodes again"
-    if isinstance(action, DeployAction):
-        return "nothing: a release stays unless its alarms or limits take it back"
-    if isinstance(action, DrainAction):
-        return "take the nodes back: leaders and replicas return by themselves"
-    if isinstance(action, ApiFaultAction):
-        return "tell the routers to answer as they should (each does so by itself when the lease is over)"
-    if isinstance(action, DiskFullAction):
-        return "remove the file that takes the room"
-    if isinstance(action, KindAction):
-        return action.kind.undone
-    if isinstance(action, BitRotAction):
-        return "nothing: the database has to find and mend it (corruption.jsonl)"
-    return "delete the cut's nft table on the host's bridge (its pairs expire by themselves, too)"
 
 
 def refuse_double_power_off(actions: Sequence[Planned]) -> None:
@@ -210,32 +175,16 @@ def resolve_late(
     return planned._replace(targets=tuple(node.name for node in chosen))
 
 
-def dropped_pairs(
-    planned: Planned, action: PartitionAction, nodes: Sequence[NodeRef], seed: int
-) -> frozenset[cuts.Pair]:
-    """Whose packets to whom a partition drops, by node name. Raises :class:`InputError` where that is nothing."""
-    by_name = {node.name: node for node in nodes}
-    targets = [by_name[name] for name in planned.targets]
-    options = action.with_
-    others = list(nodes) if options.from_ is None else select(options.from_, nodes)
-    rng = random.Random(f"{seed}/cut/{planned.number}")
-    pairs = cuts.cut(options.cut, targets, others, options.direction, rng)
-    if not pairs and targets:
-        raise InputError(
-            f"'{planned.name}' cuts nothing: {len(targets)} targets, cut '{options.cut}'",
-            hint="The two sides of a cut must differ: check 'targets' and 'from'.",
-        )
-    return pairs
-
-
-def peer_pairs(planned: Planned, action: KindAction, nodes: Sequence[NodeRef]) -> frozenset[cuts.Pair]:
-    """Each target with each of its peers. Raises :class:`InputError` where peers are named, and a target has none."""
-    selectors = action.kind.peers()
-    peers = {node.name for node in (nodes if selectors is None else select(selectors, nodes))}
-    if selectors is not None and (not peers or any(peers == {name} for name in planned.targets)):
-        roles = ", ".join(sorted({node.role for node in nodes}))
-        raise InputError(f"'{planned.name}': no other node is {' or '.join(selectors)}", hint=f"The roles are {roles}.")
-    return frozenset((name, peer) for name in planned.targets for peer in peers if peer != name)
+def pairs_of(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> frozenset[Pair]:
+    """The links that an action disturbs. Raises :class:`InputError` if it needs some and has none."""
+    action, by_name = playbook.method[planned.number], {node.name: node for node in nodes}
+    if not isinstance(action, FaultAction):
+        return frozenset()
+    try:
+        rng = random.Random(f"{seed}/cut/{planned.number}")
+        return action.fault.pairs([by_name[name] for name in planned.targets], nodes, rng)
+    except InputError as error:
+        raise InputError(f"'{planned.name}': {error.message}", hint=error.hint) from None
 
 
 def are_ours(nodes: Sequence[NodeRef]) -> bool:
@@ -246,26 +195,16 @@ def are_ours(nodes: Sequence[NodeRef]) -> bool:
 def disturbance(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> Disturbance:
     """What an action does to the cluster while it lasts, for the guard."""
     action = playbook.method[planned.number]
-    if isinstance(action, DeployAction):
-        return NOTHING  # it looks after quorums itself, and no fault is injected while it has a node stopped
-    if isinstance(action, HumanAction | SurgeAction | RestoreAction | GrowAction | DrainAction | ApiFaultAction):
-        return NOTHING
-    by_name = {node.name: node for node in nodes}
-    chosen = [by_name[name] for name in planned.targets]
-    touched = frozenset(node.az for node in chosen if node.az and node.role != CLIENT)
-    if isinstance(action, PowerOffAction | RestartAction | DiskFullAction):
-        return Disturbance(frozenset(planned.targets), frozenset(), touched)
-    if isinstance(action, KindAction):
-        pairs, harm = peer_pairs(planned, action, nodes), action.kind.harm()
-        if harm == "cut":
-            return Disturbance(frozenset(), pairs, touched)
-        return Disturbance(frozenset(planned.targets), frozenset(), touched) if harm == "down" else NOTHING
-    if isinstance(action, BitRotAction):
-        # Of a B-tree, which group's is decided from the files; a log is every replica's of its node.
-        logs = planned.targets if action.with_.place == "log" else ()
-        return NOTHING._replace(hurt=frozenset(Hurt(name, ALL, "log") for name in logs))
-    assert isinstance(action, PartitionAction)
-    return Disturbance(frozenset(), dropped_pairs(planned, action, nodes, seed), touched)
+    if not isinstance(action, FaultAction):
+        return NOTHING  # a deployment protects quorums itself, and no fault is injected while it has a node stopped
+    pairs, targets = pairs_of(planned, playbook, nodes, seed), frozenset(planned.targets)
+    zones = frozenset(node.az for node in nodes if node.name in targets and node.az and node.role != CLIENT)
+    return {
+        "none": NOTHING,
+        "cut": Disturbance(frozenset(), pairs, zones),
+        "down": Disturbance(targets, frozenset(), zones),
+        "log-damaged": NOTHING._replace(hurt=frozenset(Hurt(name, ALL, "log") for name in targets)),
+    }[action.fault.harm()]
 
 
 def at_once(plan: RunPlan, playbook: Playbook, nodes: Sequence[NodeRef]) -> list[tuple[Planned, Disturbance]]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from chaos.errors import InputError
-from chaos.faults.registry import kinds
+from blackstart.errors import InputError
+from chaos.faults.registry import faults
 from chaos.planning.plan import Planned
 from chaos.playbook import Playbook
 
@@ -23,10 +23,7 @@ def check_runtime(name: str | None) -> None:
 
 def lacking(kind: str, options: Mapping[str, Any]) -> str | None:
     """What the simulator's machines and network cannot do of a fault; None if they can do it all."""
-    if kind in kinds():
-        return kinds()[kind](options).refusal(simulated=True)
-    how = options.get("how", "drop")
-    return f"its partitions drop packets, they do not '{how}'" if kind == "partition" and how != "drop" else None
+    return faults()[kind](options).refusal(simulated=True) if kind in faults() else None
 
 
 def refuse_unprobeable(playbook: Playbook, runtime: str | None) -> None:

@@ -10,12 +10,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from chaos.errors import InputError
-from chaos.planning.guard import NOTHING, assess, enforce, over_budget
+from blackstart.errors import InputError
+from blackstart.nodes import CLIENT, NOTHING, NodeRef
+from chaos.planning.guard import assess, enforce, over_budget
 from chaos.planning.plan import Planned, RunPlan, disturbance, make_plan, patience_of, to_guard
 from chaos.planning.regions import check_regions
 from chaos.planning.series import unroll
-from chaos.planning.targets import CLIENT, NodeRef, in_regions
+from chaos.planning.targets import in_regions
 from chaos.planning.unmet import unmet
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook, load
@@ -166,7 +167,7 @@ def topology_nodes(topology: Topology) -> list[NodeRef]:
 def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> list[str]:
     """What the guard can already say without a cluster: the number of zones. Groups are judged against live membership.
 
-    Raises :class:`chaos.errors.InputError` when the plan is beyond the playbook's budget of zones.
+    Raises :class:`blackstart.errors.InputError` when the plan is beyond the playbook's budget of zones.
     """
     by_name = {node.name: node for node in nodes}
     budget, unsafe = playbook.safety.budget, playbook.safety.unsafe
@@ -184,7 +185,7 @@ def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> 
 def waiting(action: Planned, plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> list[str]:
     """What becomes of an action with patience, as far as the plan tells; empty where it need not wait.
 
-    Raises :class:`chaos.errors.InputError` where it would wait in vain, and the run be aborted.
+    Raises :class:`blackstart.errors.InputError` where it would wait in vain, and the run be aborted.
     """
     by_name = {node.name: node for node in nodes}
     own = disturbance(action, playbook, nodes, plan.seed)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 from chaos.playbook.model import Playbook
 from cluster.topology import Topology
 from loadgen.profiles import profile_named

@@ -8,17 +8,16 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from chaos.errors import InputError
-from chaos.planning.targets import NodeRef, needs_live_cluster, resolve
+from blackstart.errors import InputError
+from blackstart.nodes import NodeRef
+from chaos.planning.targets import needs_live_cluster, resolve
 from chaos.playbook.actions import (
-    KIND_ACTIONS,
+    FAULT_ACTIONS,
     Action,
-    PowerOffAction,
     RandomPowerOffAction,
     RandomPowerOffOptions,
-    RestartAction,
     RestartLoopAction,
     RollingRestartAction,
     SeriesAction,
@@ -124,7 +123,7 @@ def rolling(action: RollingRestartAction, members: Sequence[NodeRef], number: in
     """One restart after the other."""
     options, name = action.with_, action.name or f"rolling restart {number + 1}"
     return [
-        RestartAction(
+        _action(
             name=f"{name}: {node.name}",
             action="restart",
             at=round(action.at + place * options.every, 3),
@@ -151,7 +150,7 @@ def random_power(
             hint="Let it last longer, or cut more often ('every').",
         )
     return [
-        PowerOffAction(
+        _action(
             name=f"{name}, {place}: {outage.node}",
             action="power-off",
             at=round(action.at + outage.at_s, 3),
@@ -173,4 +172,8 @@ def crashes(action: RestartLoopAction, number: int) -> list[Action]:
         )
     crash = {"action": "crash", "targets": action.targets, "for": options.down, "patience": START_PATIENCE_S}
     turns = [{"name": f"{name}, {turn + 1}", "at": round(action.at + turn * options.every, 3)} for turn in range(count)]
-    return [KIND_ACTIONS["crash"].model_validate(crash | turn) for turn in turns]
+    return [_action(**crash, **turn) for turn in turns]
+
+
+def _action(**fields: Any) -> Action:
+    return FAULT_ACTIONS[fields["action"]].model_validate(fields)

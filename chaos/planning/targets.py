@@ -8,67 +8,21 @@ from __future__ import annotations
 
 import math
 import random
-from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
+from blackstart.nodes import CLIENT, GroupView, NodeRef, select
 from chaos.playbook.model import TargetSpec, parse_mode
 
 if TYPE_CHECKING:
+    from cluster.runtime.base import Cluster
     from cluster.topology import Topology
-
-CLIENT = "client"
-
-
-class NodeRef(NamedTuple):
-    """A node as selectors see it. ``client`` is the role of a zone's load drivers, no part of the cluster."""
-
-    name: str
-    role: str
-    az: str
-    rack: str
-    address: str = ""
-    region: str = ""
-    """Empty for clients, which may turn to any region, and for the archive, which serves all."""
-
-
-class GroupView(NamedTuple):
-    """A replication group as its members report it."""
-
-    group: str
-    table: str
-    voters: tuple[str, ...]
-    leader: str | None
 
 
 def in_regions(nodes: Iterable[NodeRef], topology: Topology) -> list[NodeRef]:
     """A cluster's nodes, each with its region."""
     return [node._replace(region=topology.region_of(node.az)) if node.az else node for node in nodes]
-
-
-def select(selectors: Sequence[str], nodes: Iterable[NodeRef]) -> list[NodeRef]:
-    """The nodes that any of ``selectors`` means; within one selector every term must hold."""
-    found = [node for node in nodes if any(matches(selector, node) for selector in selectors)]
-    return sorted(found, key=lambda node: node.name)
-
-
-def matches(selector: str, node: NodeRef) -> bool:
-    """Whether one selector (``az=b,role=storage``, or ``all`` for every node of the cluster) means ``node``."""
-    if selector == "all":
-        return node.role != CLIENT
-    wanted: dict[str, set[str]] = {}
-    for term in selector.split(","):
-        key, _, value = term.partition("=")
-        wanted.setdefault(key, set()).add(value)
-    have = {"region": node.region, "az": node.az, "rack": node.rack, "role": node.role, "node": node.name}
-    return all(have[key] in values for key, values in wanted.items())
-
-
-def zones_within(zones: Mapping[str, str], names: Iterable[str]) -> tuple[str, ...]:
-    """The zones of which ``names`` leave out no node, in order. ``zones`` is every node's zone; of no zone: empty."""
-    dark = set(names)
-    kept = {az for name, az in zones.items() if name not in dark}
-    return tuple(sorted({az for az in zones.values() if az} - kept))
 
 
 def needs_live_cluster(spec: TargetSpec) -> bool:
@@ -128,3 +82,10 @@ def leading(chosen: Sequence[NodeRef], what: str, groups: Sequence[GroupView]) -
 def known(nodes: Iterable[NodeRef], attribute: str) -> str:
     """The values of an attribute that exist, for an error message."""
     return ", ".join(sorted({str(getattr(node, attribute)) for node in nodes if getattr(node, attribute)})) or "none"
+
+
+def node_refs(cluster: Cluster) -> list[NodeRef]:
+    """The nodes of a running cluster and its zones' clients, as selectors see them."""
+    nodes = [NodeRef(n.name, n.role, n.az, n.rack, n.address) for n in cluster.nodes.values()]
+    zones = sorted({node.az for node in nodes if node.az})
+    return in_regions(nodes, cluster.topology) + [NodeRef(f"client-{az}", CLIENT, az, "", "") for az in zones]

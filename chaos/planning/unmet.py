@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from chaos.planning.plan import Planned
-from chaos.playbook.actions import ApiFaultAction
+from chaos.playbook.actions import FaultAction
 from chaos.playbook.model import TABLE, Playbook
 from cluster.core.api_faults import KINDS
 from loadgen.profiles import profile_named
@@ -13,9 +13,9 @@ from loadgen.translate import API
 def unmet(action: Planned, playbook: Playbook) -> list[str]:
     """A warning for an action whose tables or operations are none of the load's."""
     fault = playbook.method[action.number]
-    if not isinstance(fault, ApiFaultAction):
+    if not isinstance(fault, FaultAction) or action.kind != "api-fault":
         return []
-    about, begin = fault.with_, f"'{action.name}' can hit no request of the load"
+    about, begin = fault.fault.options, f"'{action.name}' can hit no request of the load"
     if about.tables and TABLE not in about.tables:
         return [f"{begin}: it is about the table {', '.join(about.tables)}, and the load uses the table {TABLE}"]
     sent = {API[name] for name in profile_named(playbook.load.profile).weights}

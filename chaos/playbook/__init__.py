@@ -6,7 +6,7 @@ editors use. Nothing here touches a cluster.
 
 from __future__ import annotations
 
-from chaos.playbook.actions import Action, HumanAction, PartitionAction, PowerOffAction
+from chaos.playbook.actions import Action, HumanAction
 from chaos.playbook.load import find, load, parse
 from chaos.playbook.model import Playbook, TargetSpec
 from chaos.playbook.schema import json_schema
@@ -14,9 +14,7 @@ from chaos.playbook.schema import json_schema
 __all__ = [
     "Action",
     "HumanAction",
-    "PartitionAction",
     "Playbook",
-    "PowerOffAction",
     "TargetSpec",
     "find",
     "json_schema",

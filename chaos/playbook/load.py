@@ -4,17 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from chaos.errors import FileProblems, InputError
+from blackstart.errors import InputError
+from chaos.errors import FileProblems
 from chaos.playbook.actions import (
     ACTIONS,
-    ApiFaultAction,
     DeployAction,
-    DiskFullAction,
-    DrainAction,
-    KindAction,
-    PartitionAction,
-    PowerOffAction,
-    RestartAction,
+    LastingAction,
 )
 from chaos.playbook.deploy import mistakes
 from chaos.playbook.model import Playbook, method_end, parse_mode
@@ -28,8 +23,6 @@ from cluster.documents.units import format_duration
 from cluster.documents.variables import Variables
 
 PLAYBOOKS = Path(__file__).resolve().parents[2] / "playbooks"
-LASTING = PowerOffAction | PartitionAction | DiskFullAction | RestartAction | DrainAction | ApiFaultAction | KindAction
-"""Actions that are undone after their 'for'."""
 HINT = "'blackstart schema --fields' lists every field, 'blackstart schema --example' prints a playbook."
 SELECTOR = "is not understood: write az=b, rack=b1, role=storage, node=storage-a1, terms joined by commas, or all"
 ALARM = "is no alarm: the alarms are cfa-availability and one for each zone, cfa-zone-a"
@@ -129,7 +122,7 @@ def cross_checks(playbook: Playbook, document: Document) -> list[str]:
         if action.at >= end:
             where = document.where(("method", index, "at"))
             problems.append(f"{where}: is beyond safety.max-duration ({format_duration(end)})")
-        elif isinstance(action, LASTING) and action.for_ is None and action.at >= method_end(playbook.method):
+        elif isinstance(action, LastingAction) and action.for_ is None and action.at >= method_end(playbook.method):
             where = document.where(("method", index))
             problems.append(f"{where}: would last no time at all: give it a 'for' (the method ends with it)")
     if method_end(playbook.method) > end:

@@ -18,7 +18,7 @@ import zlib
 from pathlib import Path, PurePosixPath
 from typing import IO, Any, Final
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 from chaos.playbook.deploy import INSTALLED
 from chaos.releases import flaws
 from cluster.core.formats import OLDEST

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, Final, NamedTuple
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 from chaos.playbook.deploy import RolloutPace
 from chaos.releases import decide
 from chaos.releases.fleet import DeployableFleet

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
-from chaos.planning.targets import NodeRef
+from blackstart.nodes import NodeRef
 from chaos.releases.health import Health
 from cluster.runtime.releases import Release
 
@@ -21,7 +21,7 @@ class DeployableFleet(Protocol):
     def pause(self, seconds: float) -> None: ...
 
     def build(self, source: str, name: str = "", flaw: str | None = None) -> Release:
-        """Make a release ready to run. Raises :class:`~chaos.errors.InputError`."""
+        """Make a release ready to run. Raises :class:`~blackstart.errors.InputError`."""
         ...
 
     def assigned(self, node: str) -> Release:

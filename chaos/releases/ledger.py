@@ -15,7 +15,7 @@ from typing import Final, cast
 
 import msgspec
 
-from chaos.errors import PlatformError
+from blackstart.errors import PlatformError
 from chaos.releases.plan import Deployment, Order
 from cluster.runtime.state import write_private
 

@@ -8,7 +8,7 @@ from typing import Literal
 
 import msgspec
 
-from chaos.planning.targets import NodeRef
+from blackstart.nodes import NodeRef
 from cluster.runtime.releases import Release
 
 State = Literal["rolling", "paused", "rolling-back", "done", "rolled-back", "superseded", "stuck"]

@@ -8,9 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final
 
-from chaos.errors import InputError
-from chaos.faults.base import node_refs
-from chaos.planning.targets import CLIENT, NodeRef
+from blackstart.errors import InputError
+from blackstart.nodes import CLIENT, NodeRef
+from chaos.planning.targets import node_refs
 from chaos.releases import build
 from chaos.releases.health import Health
 from cluster.core.formats import OLDEST

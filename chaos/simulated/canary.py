@@ -13,9 +13,9 @@ from canaries.alarms import ZONE
 from canaries.availability import OVERDUE, RECORD_S, overdue_after
 from canaries.plan import STEPS, Judged, Round, Rounds
 from canaries.watchdog import Watchdog
+from chaos.machines.simulated import canary_of
 from chaos.playbook.model import TABLE, CanarySpec
 from chaos.simulated.clock import HostClock
-from chaos.simulated.faults import canary_of
 from cluster.sim.client import NoAnswer, NoConnection, SimClient
 from cluster.sim.simulation import Simulation
 from loadgen.plan import PlannedOperation

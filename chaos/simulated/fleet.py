@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from chaos.errors import InputError
-from chaos.faults.base import Spec
-from chaos.planning.targets import CLIENT, NodeRef
+from blackstart.errors import InputError
+from blackstart.nodes import CLIENT, NodeRef
+from chaos.machines.simulated import SimulatedMachine
 from chaos.playbook.deploy import INSTALLED
 from chaos.releases.flaws import FLAWS
 from chaos.releases.health import Health
-from chaos.simulated.faults import restart
 from cluster.core.formats import NEWEST
 from cluster.node.process import Node
 from cluster.node.rpc import RpcError
@@ -88,10 +87,7 @@ class SimulatedFleet:
         self._sim.streams.diverted = dict(routers)
 
     def stop(self, nodes: Sequence[str]) -> None:
-        restart(self._sim, Spec("", tuple(name for name in nodes if name in self._lives), {}), self._lives)
-        for name in self.running():
-            if name in nodes:  # the simulated archive, which is no process of ours
-                self._sim.crash(name, lose_unsynced=False)
+        SimulatedMachine(self._sim, (), self._lives).stop(nodes)
 
     def start(self, releases: Mapping[str, Release]) -> None:
         sim, waiting = self._sim, list(releases)

@@ -2,42 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from blackstart.errors import PlatformError
+from blackstart.nodes import NodeRef
 from chaos.engine.backups.drill import Clocks
 from chaos.engine.backups.restores import ApiAccess
 from chaos.engine.regions.table import GlobalTable
 from chaos.engine.scrub import DAMAGE_TOLD, PlacedGroup, ScrubTarget, partitions, read_disks, scrub_one, through_splits
 from chaos.engine.system import About, Emit, EvidenceReader, Parts, RunOptions, RunRecords, Targets
 from chaos.engine.watch import WATCHED, placement
-from chaos.errors import InputError, PlatformError
-from chaos.faults.base import Effect, Spec
-from chaos.faults.damage import Damage
-from chaos.faults.kind import FaultRefused
-from chaos.faults.node.bit_rot import KIND as BIT_ROT
-from chaos.faults.registry import kinds
+from chaos.faults.damage import read_range
+from chaos.machines.simulated import SimFiles, SimulatedMachine
+from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.growth import with_added
-from chaos.planning.playable import lacking
-from chaos.planning.targets import CLIENT, NodeRef, zones_within
 from chaos.plants import load_plant
 from chaos.playbook.surges import surges_of
 from chaos.simulated.canary import SimCanaries
 from chaos.simulated.clock import HostClock, VirtualTime
-from chaos.simulated.faults import (
-    Injected,
-    api_fault,
-    disk_full,
-    drain,
-    on_live_targets,
-    partition,
-    power_off,
-    restart,
-)
 from chaos.simulated.fleet import SimulatedFleet
-from chaos.simulated.kinds import simulate
-from chaos.simulated.rot import SimFiles, plan_rot, rot
 from chaos.simulated.scrub import SCRUB_S, SimCalls, SimReader
 from chaos.simulated.stream_reading import SimStreamReading, calls_by
 from chaos.simulated.traffic import SimTraffic
@@ -162,18 +147,18 @@ class SimulatedSystem:
         partitions = self.playbook.load.partitions
         if not watch.wait_for(lambda view: view.serves(partitions), WARM_UP_S):
             raise PlatformError(f"the simulated cluster was not redundant within {WARM_UP_S:g} s")
-        faults = SimulatedFaults(self.sim, self.nodes, self.running)
+        machine = SimulatedMachine(self.sim, self.nodes, self.running)
         inspector = SimulatedInspector(self.sim, self.about.cluster, self._all_nodes, watch)
-        targets = Targets(self.nodes, watch, faults, self.fleet, partial(self._grow, watch, faults))
+        targets = Targets(self.nodes, watch, Nemesis(machine), self.fleet, partial(self._grow, watch, machine))
         return Parts(targets, self.traffic, self.canaries, inspector, api=self._api(), readings=readings)
 
-    def _grow(self, watch: SimulatedWatch, faults: SimulatedFaults, racks: Sequence[str]) -> None:
+    def _grow(self, watch: SimulatedWatch, machine: SimulatedMachine, racks: Sequence[str]) -> None:
         self.topology = self.topology.grown(racks)
         for spec in [spec for spec in self.topology.nodes() if spec.name not in self.sim.nodes]:
             node = NodeRef(spec.name, spec.role, spec.az, spec.rack, f"198.18.0.{spec.host}")
             grow(self.sim, self._run_node, self._configs, [Peer(*node[:5], added=True)])
             watch.include(node)
-            faults.include([node])
+            machine.include([node])
 
     def _api(self) -> ApiAccess:
         sim, routers = self.sim, [node for node in self.nodes if node.role == "router"]
@@ -221,80 +206,6 @@ class SimulatedSystem:
         return [CheckResult(name="invariants", result="ok", looked_at=looked_at, why=why)]
 
 
-class SimulatedFaults:
-    """Implements :class:`chaos.engine.system.Faults`: the faults of playbooks, as simulated machines have them.
-
-    ``canaries`` says whether those stand in the simulated network, where a dark zone takes their path.
-    """
-
-    def __init__(
-        self, sim: Simulation, nodes: Sequence[NodeRef], running: Mapping[str, Node], *, canaries: bool = True
-    ) -> None:
-        self._canaries = canaries
-        self._sim = sim
-        self._nodes = nodes
-        self._zones = {node.name: node.az for node in nodes if node.role != CLIENT}
-        self._running = running
-
-    def include(self, added: Sequence[NodeRef]) -> None:
-        """The cluster has more nodes."""
-        self._nodes = [*self._nodes, *added]
-        self._zones |= {node.name: node.az for node in added}
-
-    def preflight(self, kind: str, spec: Spec) -> None:
-        if (why := lacking(kind, spec.options)) is not None:
-            raise InputError(f"not in one process: {why}", hint="Play it on docker or local.")
-
-    def prepare(self, kind: str, fault_id: str, spec: Spec) -> SimulatedFault:
-        if kind == BIT_ROT:
-            found = plan_rot(self._sim, fault_id, spec)
-            return SimulatedFault(partial(rot, self._sim, found), damage=found)
-        if kind == "drain":
-            return SimulatedFault(partial(drain, self._sim, spec, self._nodes))
-        if kind == "api-fault":
-            return SimulatedFault(partial(api_fault, self._sim, fault_id, spec))
-        if kind == "partition":
-            return SimulatedFault(partial(partition, self._sim, spec))
-        live = partial(on_live_targets, self._sim, spec)
-        if kind == "disk-full":
-            return SimulatedFault(partial(live, partial(disk_full, self._sim, spec)))
-        if kind in kinds():
-            return SimulatedFault(partial(live, partial(simulate, self._sim, kind, spec)))
-        if kind == "restart":
-            return SimulatedFault(partial(live, partial(restart, self._sim, spec, self._running)))
-        if kind == "power-off":
-            dark = zones_within(self._zones, spec.targets) if self._canaries else []
-            return SimulatedFault(partial(live, partial(power_off, self._sim, spec, dark)), no_path=dark)
-        raise FaultRefused(f"the simulator has no fault '{kind}'", hint="Play it on docker or local.")
-
-    def close(self) -> None:
-        """Nothing here has a lease."""
-
-
-class SimulatedFault:
-    """Implements :class:`chaos.engine.system.Injection`."""
-
-    def __init__(
-        self, bring_in: Callable[[], Injected], *, damage: Sequence[Damage] = (), no_path: Sequence[str] = ()
-    ) -> None:
-        self.damage = damage
-        self.no_path = no_path
-        self._bring_in = bring_in
-        self._injected: Injected | None = None
-
-    def inject(self) -> str:
-        self._injected = self._bring_in()
-        return self._injected.detail
-
-    def verify(self) -> Effect:
-        assert self._injected is not None
-        return self._injected.verify()
-
-    def heal(self) -> Effect | None:
-        injected, self._injected = self._injected, None
-        return injected.heal() if injected is not None else None
-
-
 class SimulatedInspector:
     """Implements :class:`chaos.engine.system.Inspector`."""
 
@@ -326,5 +237,4 @@ class SimulatedInspector:
         return Scrub(groups=found, archived=reader is not None, disks=disks, background=told)
 
     def read_back(self, entry: rundir.DamageEntry) -> bytes | None:
-        files = SimFiles(self._sim, entry.node)
-        return files.read(entry.file, entry.offset, entry.length) if entry.file in files.list() else None
+        return read_range(SimFiles(self._sim, entry.node), entry.file, entry.offset, entry.length)

@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from blackstart.nodes import NodeRef
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.watch import CALL_TIMEOUT_S, EMPTY, POLL_S, SILENT_WAIT_S, Memory, View, tell
-from chaos.planning.targets import NodeRef
 from chaos.simulated.clock import START_BOOT_S
 from cluster.node.rpc import RpcError
 from cluster.sim.simulation import ConditionNotMet, Simulation

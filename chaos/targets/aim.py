@@ -5,44 +5,36 @@ from __future__ import annotations
 import os
 import secrets
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import msgspec
 
-from chaos.errors import FileProblems, InputError
-from chaos.faults.base import Spec
+from blackstart.errors import InputError
+from blackstart.fault import Spec
+from blackstart.nodes import GroupView, NodeRef, select
+from chaos.errors import FileProblems
+from chaos.faults.registry import faults
+from chaos.machines.database import Database
+from chaos.machines.registry import connect, release
 from chaos.nemesis.availability import clash
+from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import assess, enforce
 from chaos.planning.plan import Planned, RunPlan, to_guard
 from chaos.planning.prepare import Foreign, Prepared, alarms_of, check_alarms, planned
-from chaos.planning.targets import GroupView, NodeRef, select
 from chaos.playbook import Playbook, load
 from chaos.playbook.model import parse_mode
 from chaos.targets import file
 from chaos.targets.discovery import discover
-from chaos.targets.faults import preflight
 from chaos.targets.health import groups_of
 from chaos.targets.load import check_load
 from cluster.documents.source import name_of
 from cluster.documents.variables import Variables, settings
-from cluster.runtime.foreign import cluster_of
 
 if TYPE_CHECKING:
+    from blackstart.machine import Machine
     from chaos.machines.record import TargetRecord
-    from cluster.runtime.foreign.base import ForeignCluster
-
-UNDO = {
-    "power-off": "start the nodes again; put their restart policies back",
-    "restart": "start the nodes again; put their restart policies back",
-    "bit-rot": "NOTHING: the files stay damaged",
-}
-UNDO_ON_HOSTS = {
-    "power-off": "delete the nft table that silenced the hosts, mount their disks again, start the services",
-    "restart": "start the services again",
-    "partition": "delete the cut's nft table on each host",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,17 +75,15 @@ def aim(
     playbook = playbook.model_copy(update={"canaries": canaries, "topology": aimed.name})
     nodes = nodes_of(aimed.record)
     prepared = planned(playbook, playbook_path, aimed, path, nodes, seed, variables)
-    cluster = cluster_of(aimed.record)
+    machine = connect(aimed.record)
     try:
-        refuse_impossible(prepared.plan, prepared.playbook, cluster, groups_of(cluster, aimed.targets.roles))
+        refuse_impossible(prepared.plan, prepared.playbook, machine, groups_of(machine, aimed.targets.roles))
     finally:
-        cluster.down()
+        release(machine)
     if aimed.targets.load is not None:
         check_load(aimed.targets.load, path.resolve().parent, playbook.load, nodes)
         check_alarms(playbook, sorted({node.az for node in select(aimed.targets.load.select, nodes)}))
-    undo = UNDO | UNDO_ON_HOSTS if aimed.record.on_hosts else UNDO
-    actions = tuple(action._replace(undo=undo.get(action.kind, action.undo)) for action in prepared.plan.actions)
-    return replace(prepared, plan=prepared.plan._replace(actions=actions))
+    return prepared
 
 
 def wants_canaries(playbook: Playbook) -> bool:
@@ -122,7 +112,7 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
             yield f"'{name}': {query} is measured by the load, and the target file has no 'load'"
 
 
-def refuse_impossible(plan: RunPlan, playbook: Playbook, cluster: ForeignCluster, groups: Sequence[GroupView]) -> None:
+def refuse_impossible(plan: RunPlan, playbook: Playbook, machine: Machine, groups: Sequence[GroupView]) -> None:
     """Hold the plan against the budget, and ask each fault whether it can be had on all that it could hit."""
     by_name, safety = {node.name: node for node in plan.nodes}, playbook.safety
     for number, action in enumerate(plan.actions):
@@ -130,9 +120,11 @@ def refuse_impossible(plan: RunPlan, playbook: Playbook, cluster: ForeignCluster
             raise InputError(f"'{action.name}' is refused: {why}")
     for action, total in to_guard(plan, playbook, plan.nodes):
         if action.kind != "human":
+            if action.kind not in faults() or Database in faults()[action.kind].requires:
+                raise InputError(f"'{action.name}' is refused: {action.kind} is a request to Blackstart's own database")
             enforce(f"'{action.name}'", assess(total, groups, by_name), safety.budget, unsafe=safety.unsafe)
             targets = _possible_leaders(action, plan, playbook, groups) if action.late else action.targets
-            preflight(cluster, action.kind, Spec(action.name, targets, action.options))
+            Nemesis(machine).preflight(action.kind, Spec(action.name, targets, action.options))
 
 
 def _possible_leaders(

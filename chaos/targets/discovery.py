@@ -8,12 +8,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from chaos.errors import InputError
-from chaos.machines.docker.machine import disk_of, networks_of
+from msgspec.structs import replace
+
+from blackstart.errors import InputError
+from blackstart.machine import MachineNode
+from chaos.machines.docker.containers import disk_of, networks_of
 from chaos.machines.docker.sharing import NAMESPACES, PROJECT, SERVICE, Inspected
-from chaos.machines.record import ForeignNode, TargetRecord
-from chaos.planning.targets import CLIENT
-from chaos.targets.file import NO_DATA, NODES_MAX, WORD_PATTERN, TargetFile, TargetNode
+from chaos.machines.record import TargetRecord
+from chaos.targets.file import NODES_MAX, WORD_PATTERN, TargetFile, TargetNode
 from cluster.documents.problems import suggest
 from cluster.runtime import engine
 
@@ -23,6 +25,10 @@ PLACES = ("az", "rack", "role")
 
 def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
     """Raises :class:`InputError` for what is not there, or may not be a target."""
+    if targets.machine:
+        nodes = tuple(targets.node(name, spec, spec.role or name) for name, spec in sorted(targets.nodes.items()))
+        targets.refuse_unused_roles(nodes)
+        return TargetRecord(id=record_id, source=str(path.resolve()), members=nodes, machine=targets.machine)
     if targets.on_hosts:
         from chaos.targets.hosts import discover_hosts
 
@@ -35,7 +41,7 @@ def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
     return TargetRecord(id=record_id, source=str(path.resolve()), members=tuple(members), engine=url)
 
 
-def containers(targets: TargetFile, api: Any) -> list[ForeignNode]:
+def containers(targets: TargetFile, api: Any) -> list[MachineNode]:
     """The containers that the file names, in the order of their names."""
     members = []
     for name, spec, found in _named(targets, api):
@@ -48,10 +54,7 @@ def containers(targets: TargetFile, api: Any) -> list[ForeignNode]:
         counts = Counter(getattr(member, field) for member in members)
         if twice := [member.name for member in members if counts[getattr(member, field)] > 1]:
             raise InputError(f"the nodes {' and '.join(twice)} have the same {field}", hint="Name each once.")
-    roles = sorted({member.role for member in members})
-    for role in targets.roles:
-        if role not in roles:
-            raise InputError(f"roles.{role}: no node has this role{suggest(role, roles)}")
+    targets.refuse_unused_roles(members)
     return sorted(members, key=lambda member: member.name)
 
 
@@ -102,7 +105,7 @@ def _means(listed: Inspected, name: str, spec: TargetNode, *, in_project: bool) 
 
 def _member(
     targets: TargetFile, name: str, service: str, spec: TargetNode, container: Inspected, api: Any
-) -> ForeignNode:
+) -> MachineNode:
     if why := _unfit(container):
         raise InputError(f"{name} cannot be a target: {why}")
     labels = container["Config"]["Labels"] or {}
@@ -111,22 +114,9 @@ def _member(
     for word in filter(None, (name, az, rack, role)):
         if not re.fullmatch(WORD_PATTERN, word):
             raise InputError(f"{name}: no selector could say {word!r}", hint="Use letters, digits, '.', '-' and '_'.")
-    if role == CLIENT:
-        raise InputError(f"{name}: selectors keep the role '{CLIENT}' for load drivers", hint="Give it another role.")
-    spec = targets.traits(spec, role)
-    data = "" if spec.data in (None, NO_DATA) else str(spec.data)
-    return ForeignNode(
-        name=name,
-        role=role,
-        az=az or name,
-        rack=rack,
-        address=next(iter(networks_of(container).values()), ""),
-        port=spec.health.port() if spec.health else 0,
-        data=data,
-        device=disk_of(api, container, data)[0],
-        container=container["Id"],
-        settings=spec.model_dump(mode="json", exclude_none=True),
-    )
+    node, address = targets.node(name, spec, role), next(iter(networks_of(container).values()), "")
+    device = disk_of(api, container, node.data)[0]
+    return replace(node, az=az or name, rack=rack, address=address, device=device, container=container["Id"])
 
 
 def _unfit(container: Inspected) -> str:

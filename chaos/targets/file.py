@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import hashlib
 import posixpath
+from collections.abc import Iterable
 from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Annotated, Literal
 
 from pydantic import Field, field_validator, model_validator
 
+from blackstart.errors import InputError
+from blackstart.machine import MachineNode
+from blackstart.nodes import CLIENT
 from blackstart.options import Strict
+from blackstart.plugins import NAME_PATTERN
 from chaos.errors import FileProblems
 from chaos.faults.fields import Selectors
 from chaos.playbook.load import SELECTOR
@@ -18,7 +23,7 @@ from chaos.playbook.questions import Question, Words
 from chaos.playbook.units import Duration
 from cluster.documents import source
 from cluster.documents.check import DocumentKind
-from cluster.documents.problems import in_order, nearest
+from cluster.documents.problems import in_order, nearest, suggest
 from cluster.documents.variables import Variables
 
 EXAMPLE = Path(__file__).with_name("example.yaml")
@@ -71,7 +76,10 @@ class TargetNode(Traits):
     container: str | None = Field(default=None, description="in its place: a container's name")
     labels: dict[str, str] = Field(default={}, description="in its place: the containers with all these labels")
     ssh: str | None = Field(default=None, pattern=r"^\w[\w@:./-]*$", description="in its place: a host, as for ssh")
-    address: IPv4Address | None = Field(default=None, description="of a host, if peers use another than SSH does")
+    address: IPv4Address | None = Field(
+        default=None, description="of a host, if peers use another than SSH does; or with 'machine'"
+    )
+    settings: dict[str, str] = Field(default={}, description="with 'machine': what its plug-in needs to know")
     az: Word | None = Field(default=None, description="its zone; else the label blackstart.az, else a zone of its own")
     rack: Word | None = Field(default=None, description="else the label blackstart.rack")
     role: Word | None = Field(default=None, description="else the label blackstart.role, else NAME")
@@ -104,6 +112,7 @@ class TargetFile(Strict):
     compose: str | None = Field(default=None, min_length=1, description="only containers of this Compose project")
     labels: dict[str, str] = Field(default={}, description="only containers with all these labels")
     ssh_config: str | None = Field(default=None, description="for hosts: a file in the place of ~/.ssh/config")
+    machine: str | None = Field(default=None, pattern=NAME_PATTERN, description="a plug-in that runs the nodes")
     roles: dict[Word, TargetRole] = Field(default={})
     nodes: dict[Word, TargetNode] = Field(default={}, max_length=NODES_MAX)
     load: OwnLoad | None = None
@@ -112,11 +121,17 @@ class TargetFile(Strict):
     def names_something(self) -> TargetFile:
         if not (self.compose or self.labels or self.nodes):
             raise ValueError("it names nothing: give 'compose', 'labels' or 'nodes'")
+        if self.machine and not self.nodes:
+            raise ValueError("'machine' needs 'nodes'")
         for name, node in self.nodes.items():
             container = self.compose or self.labels or node.service or node.container or node.labels
+            if self.machine and (container or node.ssh):
+                raise ValueError(f"nodes.{name}: with 'machine' a file names neither containers nor hosts")
+            if node.settings and not self.machine:
+                raise ValueError(f"nodes.{name}: 'settings' are for the plug-in that 'machine' names")
             if self.on_hosts and (container or not node.ssh):
                 raise ValueError(f"nodes.{name}: a file names either hosts, each with 'ssh', or containers")
-            if not node.ssh and (node.address or node.unit or node.pidfile or node.start):
+            if not (node.ssh or self.machine) and (node.address or node.unit or node.pidfile or node.start):
                 raise ValueError(f"nodes.{name}: 'address', 'unit', 'pidfile' and 'start' belong to hosts, with 'ssh'")
             if node.service and not self.compose:
                 raise ValueError(f"nodes.{name} names a service: say of which project, with 'compose'")
@@ -133,6 +148,31 @@ class TargetFile(Strict):
     def on_hosts(self) -> bool:
         return any(node.ssh for node in self.nodes.values())
 
+    def node(self, name: str, written: TargetNode, role: str) -> MachineNode:
+        """What the file says about a node. Raises :class:`InputError`."""
+        if role == CLIENT:
+            raise InputError(
+                f"{name}: selectors keep the role '{CLIENT}' for load drivers", hint="Give it another role."
+            )
+        spec = self.traits(written, role)
+        return MachineNode(
+            name=name,
+            role=role,
+            az=spec.az or name,
+            rack=spec.rack or "",
+            address=str(spec.address or ""),
+            port=spec.health.port() if spec.health else 0,
+            data="" if spec.data in (None, NO_DATA) else str(spec.data),
+            ssh=spec.ssh or "",
+            settings=spec.settings | spec.model_dump(mode="json", exclude_none=True, exclude={"settings"}),
+        )
+
+    def refuse_unused_roles(self, nodes: Iterable[MachineNode]) -> None:
+        used = sorted({node.role for node in nodes})
+        for role in self.roles:
+            if role not in used:
+                raise InputError(f"roles.{role}: no node has this role{suggest(role, used)}")
+
     def traits(self, node: TargetNode, role: str) -> TargetNode:
         """A node with what its role says, where it says nothing itself."""
         general = self.roles.get(role, TargetRole())
@@ -145,7 +185,14 @@ KIND = DocumentKind(
     name="target file",
     model=TargetFile,
     about="a target file is a mapping with 'compose', 'labels' or 'nodes'",
-    hints={"select": SELECTOR, "client": "is not FILE.py:CLASS", "az": _WORD, "rack": _WORD, "role": _WORD},
+    hints={
+        "machine": "is not of the form vendor.machine",
+        "select": SELECTOR,
+        "client": "is not FILE.py:CLASS",
+        "az": _WORD,
+        "rack": _WORD,
+        "role": _WORD,
+    },
     others={"method": "a playbook", "zones": "a topology", "services": "a Compose file"},
 )
 

@@ -4,21 +4,20 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
+from blackstart.nodes import GroupView
 from chaos.engine.probes.asking import Respondent, objection
 from chaos.engine.watch import View, WatchedGroup
-from chaos.planning.targets import GroupView
 from chaos.playbook.questions import ADDRESS, Question
 
 if TYPE_CHECKING:
+    from blackstart.machine import HealthCheck, Machine
     from chaos.engine.system import Emit
     from chaos.targets.file import TargetRole
-    from cluster.runtime.base import Process
-    from cluster.runtime.foreign.base import ForeignCluster, HealthCheck
 
 POLL_S = 0.5
 LOOK_S = 0.05
@@ -37,15 +36,15 @@ class NodesView(View):
         return self.missed
 
 
-def respondent(cluster: ForeignCluster, name: str) -> Respondent:
+def respondent(machine: Machine, name: str) -> Respondent:
     """A node as it is reached now. One that is off has no address: a stranger may have it."""
-    return Respondent(cluster.nodes[name].address if cluster.process(name) else "", partial(cluster.execute, name))
+    return Respondent("" if machine.process(name) is None else machine.address(name), partial(machine.execute, name))
 
 
-def groups_of(cluster: ForeignCluster, roles: Mapping[str, TargetRole]) -> list[GroupView]:
+def groups_of(machine: Machine, roles: Mapping[str, TargetRole]) -> list[GroupView]:
     """Each role that has a leader is one group, and ``leader-of(ROLE)`` selects by it."""
     return [
-        GroupView(role, role, tuple(it.name for it in cluster.members.values() if it.role == role), None)
+        GroupView(role, role, tuple(it.name for it in machine.nodes.values() if it.role == role), None)
         for role, spec in roles.items()
         if spec.leader is not None
     ]
@@ -54,19 +53,19 @@ def groups_of(cluster: ForeignCluster, roles: Mapping[str, TargetRole]) -> list[
 class TargetHealth:
     """Implements :class:`chaos.engine.system.Watch`, with a thread for each node."""
 
-    def __init__(self, cluster: ForeignCluster, roles: Mapping[str, TargetRole], emit: Emit) -> None:
-        self.roles = {name: member.role for name, member in cluster.members.items()}
+    def __init__(self, machine: Machine, roles: Mapping[str, TargetRole], emit: Emit) -> None:
+        self.roles = {name: member.role for name, member in machine.nodes.items()}
         self.trouble = dict.fromkeys(self.roles, UNASKED)
         """What is wrong with each node; empty where it is well."""
         self.damaged: set[str] = set()
         """Nodes whose files we have damaged. Refusing to serve is a right answer to that, so nobody waits for them."""
-        self._cluster = cluster
+        self._machine = machine
         self._emit = emit
-        self._groups = groups_of(cluster, roles)
+        self._groups = groups_of(machine, roles)
         self._leader_questions = {role: spec.leader for role, spec in roles.items()}
         self._claims: list[str] = []
         """Who says that it leads, the latest to begin last: one that is cut off may not know of its successor."""
-        self._processes: dict[str, Process | None] = dict.fromkeys(self.roles)
+        self._processes: dict[str, Hashable | None] = dict.fromkeys(self.roles)
         self._ours: set[str] = set()
         self._own_checks: dict[str, HealthCheck | None] = {}
         """Of nodes without ``health`` in the target file; None for one that has no check of its own either."""
@@ -139,6 +138,10 @@ class TargetHealth:
         with self._lock:
             self._ours.update(names)
 
+    def corrupted(self, names: Iterable[str]) -> None:
+        """A fault has damaged the files of these nodes."""
+        self.damaged.update(names)
+
     def reverted(self) -> None:
         """A fault has just ended."""
         self._reverted_wall_s = time.time()
@@ -159,13 +162,13 @@ class TargetHealth:
     def poll(self, name: str) -> None:
         """Ask one node once."""
         health, leader = (
-            self._cluster.members[name].settings.get("health"),
+            self._machine.nodes[name].settings.get("health"),
             self._leader_questions.get(self.roles[name]),
         )
         began = time.time()
         try:
-            process, who = self._cluster.process(name), respondent(self._cluster, name)
-            why = "" if process else "it is not running"
+            process, who = self._machine.process(name), respondent(self._machine, name)
+            why = "" if process is not None else "it is not running"
             if not why and health:
                 question = Question.model_validate(health)
                 if wrong := objection(question, who):
@@ -173,7 +176,7 @@ class TargetHealth:
             elif not why and (check := self._own_check(name)):
                 why, began = check.trouble, check.began_wall_s
             leads = not why and leader is not None and not objection(leader, who)
-            if self._cluster.process(name) != process:
+            if self._machine.process(name) != process:
                 return
         except Exception as error:
             process, why, leads = None, f"it cannot be asked: {error}", False
@@ -182,12 +185,12 @@ class TargetHealth:
     def _own_check(self, name: str) -> HealthCheck | None:
         if name in self.unchecked():  # a container cannot gain one
             return None
-        check = self._cluster.health_check(name)
+        check = self._machine.health_check(name)
         with self._lock:
             self._own_checks[name] = check
         return check
 
-    def _learn(self, name: str, process: Process | None, why: str, *, leads: bool, began_wall_s: float = 0.0) -> None:
+    def _learn(self, name: str, process: Hashable | None, why: str, *, leads: bool, began_wall_s: float = 0.0) -> None:
         with self._lock:
             if self._closing.is_set():
                 return

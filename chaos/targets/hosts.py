@@ -7,13 +7,12 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from chaos.errors import InputError
-from chaos.faults.stepwise import for_each
-from chaos.machines.record import ForeignNode, TargetRecord
-from chaos.machines.ssh.machine import Hosts
-from chaos.planning.targets import CLIENT
-from chaos.targets.file import NO_DATA, TargetFile, TargetNode
-from cluster.documents.problems import suggest
+from blackstart.errors import InputError
+from blackstart.machine import MachineNode
+from chaos.machines.linux import for_each
+from chaos.machines.record import TargetRecord
+from chaos.machines.ssh.machine import SshMachine
+from chaos.targets.file import TargetFile, TargetNode
 from cluster.runtime.host import HostError
 
 IS_PROGRAM = ("sh", "-c", 'test -x "$(command -v -- "$1")"', "sh")
@@ -24,41 +23,28 @@ def discover_hosts(targets: TargetFile, path: Path, record_id: str) -> TargetRec
     """Raises errors with exit code 2 for a host that cannot be reached, or whose service does not run."""
     config = str((path.parent / Path(targets.ssh_config).expanduser()).resolve()) if targets.ssh_config else ""
     written = tuple(_as_written(targets, name, spec, config) for name, spec in sorted(targets.nodes.items()))
-    roles = sorted({member.role for member in written})
-    if unused := [role for role in targets.roles if role not in roles]:
-        raise InputError(f"roles.{unused[0]}: no node has this role{suggest(unused[0], roles)}")
-    hosts = Hosts(TargetRecord(id=record_id, source=str(path.resolve()), members=written))
-    with contextlib.closing(hosts.host):
-        members = tuple(for_each(hosts.members, lambda name: _as_found(hosts, name)).values())
+    targets.refuse_unused_roles(written)
+    record = TargetRecord(id=record_id, source=str(path.resolve()), members=written)
+    with contextlib.closing(SshMachine(record)) as hosts:
+        members = tuple(for_each(hosts.nodes, lambda name: _as_found(hosts, name)).values())
     seen: dict[str, str] = {}
     for member in members:
         if (other := seen.setdefault(member.address, member.name)) != member.name:
             hint = "Faults of the network hit a whole host: name one service on each."
             raise InputError(f"{other} and {member.name} are both at {member.address}", hint=hint)
-    return replace(hosts.record, members=members)
+    return replace(record, members=members)
 
 
-def _as_written(targets: TargetFile, name: str, spec: TargetNode, config: str) -> ForeignNode:
-    if (role := spec.role or name) == CLIENT:
-        raise InputError(f"{name}: the role '{CLIENT}' is that of load drivers", hint="Give it another role.")
-    spec = targets.traits(spec, role)
+def _as_written(targets: TargetFile, name: str, spec: TargetNode, config: str) -> MachineNode:
+    node = targets.node(name, spec, spec.role or name)
+    spec = targets.traits(spec, node.role)
     if (bool(spec.unit), bool(spec.pidfile), bool(spec.start)) not in ((True, False, False), (False, True, True)):
         raise InputError(f"nodes.{name}: say what runs there: either 'unit', or 'pidfile' and 'start'")
-    return ForeignNode(
-        name=name,
-        role=role,
-        az=spec.az or name,
-        rack=spec.rack or "",
-        address=str(spec.address or ""),
-        port=spec.health.port() if spec.health else 0,
-        data="" if spec.data in (None, NO_DATA) else str(spec.data),
-        ssh=str(spec.ssh),
-        settings={**spec.model_dump(mode="json", exclude_none=True), "ssh_config": config},
-    )
+    return replace(node, settings=node.settings | {"ssh_config": config})
 
 
-def _as_found(hosts: Hosts, name: str) -> ForeignNode:
-    member, session = hosts.members[name], hosts.machines[name].session()
+def _as_found(hosts: SshMachine, name: str) -> MachineNode:
+    member, session = hosts.nodes[name], hosts.host_of(name).session()
     address = member.address or session.address
     if ":" in address or address.startswith("127."):
         raise InputError(

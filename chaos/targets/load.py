@@ -16,16 +16,15 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from blackstart import Node
+from blackstart.errors import InputError, PlatformError
+from blackstart.nodes import NodeRef, select
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
 from chaos.engine.canary import RealCanaries
 from chaos.engine.endpoints import CANARY
 from chaos.engine.probes.asking import execute_here
 from chaos.engine.traffic import within
-from chaos.errors import InputError, PlatformError
-from chaos.planning.targets import NodeRef, select
 from chaos.playbook.questions import ADDRESS
-from chaos.targets.health import respondent
 from cluster.runtime.base import RuntimeFailed, tail
 from cluster.runtime.state import write_private
 from loadgen.fleet import Credentials, Driver, on_this_host
@@ -37,11 +36,11 @@ from reports.rundir.history import read_history
 from reports.rundir.tail import Tail
 
 if TYPE_CHECKING:
+    from blackstart.machine import Machine
     from chaos.engine.system import Line, RunRecords
     from chaos.planning.prepare import Prepared
     from chaos.playbook.model import CanarySpec, LoadSpec
     from chaos.targets.file import OwnLoad
-    from cluster.runtime.foreign.base import ForeignCluster
     from reports.rundir import RunDir
 
 DRIVER = (sys.executable, "-m", "loadgen.own.driver")
@@ -82,10 +81,10 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
 class UsersLoad:
     """Implements :class:`chaos.engine.system.Load`. Without ``own`` nothing is sent, and probes alone judge."""
 
-    def __init__(self, own: OwnLoad | None, cluster: ForeignCluster, prepared: Prepared, records: RunRecords) -> None:
+    def __init__(self, own: OwnLoad | None, cluster: Machine, prepared: Prepared, records: RunRecords) -> None:
         self.started = False
         self._own, self._cluster, self._emit = own, cluster, records.emit
-        self._beside = Path(cluster.record.source).parent
+        self._beside = prepared.topology_path.resolve().parent
         self._directory = records.run.load.resolve()
         self._history = records.run.history
         self._names = [node.name for node in select(own.select, prepared.plan.nodes)] if own else []
@@ -132,7 +131,7 @@ class UsersLoad:
 
     def canaries(self, spec: CanarySpec, run: RunDir) -> RealCanaries:
         """One canary on this machine, with the load's client and at the load's nodes."""
-        endpoints = [Endpoint(self._cluster.members[name].az, name) for name in self._names]
+        endpoints = [Endpoint(self._cluster.nodes[name].az, name) for name in self._names]
         fleet = CanaryFleet(
             run.canaries, run.path, [CANARY], endpoints, Credentials("", "", ""), table=TABLE,
             interval_s=spec.interval, timeout_s=spec.timeout, window_s=spec.window, apart=True,
@@ -141,7 +140,7 @@ class UsersLoad:
         return RealCanaries(fleet, self._with_orders, spec, self._emit)
 
     def _give_orders(self) -> None:
-        members = map(self._cluster.members.__getitem__, self._names)
+        members = map(self._cluster.nodes.__getitem__, self._names)
         nodes = [Node(it.name, self._address(it.name), it.az, it.role) for it in members]
         if nodes != self._orders.nodes:
             self._orders = msgspec.structs.replace(self._orders, nodes=nodes)
@@ -149,10 +148,8 @@ class UsersLoad:
 
     def _address(self, name: str) -> str:
         """A container that is off has none: the engine may give it to one that no client of ours may write to."""
-        if not self._cluster.members[name].container:
-            return self._cluster.nodes[name].address
         try:
-            return respondent(self._cluster, name).address
+            return self._cluster.address(name)
         except (OSError, RuntimeFailed):
             return ""
 

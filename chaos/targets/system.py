@@ -7,33 +7,32 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
+from blackstart.errors import Deviation
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.system import About, Parts, Targets
-from chaos.errors import Deviation
-from chaos.machines.docker.machine import Containers
+from chaos.machines.docker.containers import Containers
 from chaos.machines.record import KIND
 from chaos.nemesis import reaper
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
+from chaos.nemesis.nemesis import Nemesis
 from chaos.targets.aim import Aimed
-from chaos.targets.faults import ForeignFaults
 from chaos.targets.health import TargetHealth, respondent
 from chaos.targets.load import UsersLoad
 from chaos.targets.tenancy import occupied, refuse_taken
 from cluster.runtime import engine
 from cluster.runtime.claims import GAME_DAY
-from cluster.runtime.host import DirectHost
 from reports.phrases import every
 from reports.rundir import CHECKS, CheckResult, Leftovers
 
 if TYPE_CHECKING:
     import subprocess
 
+    from blackstart.machine import Machine
     from chaos.engine.host_sampler import Unmarked
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import Canaries, RunRecords
     from chaos.planning.prepare import Prepared
-    from cluster.runtime.foreign.base import ForeignCluster
 
 FIRST_ANSWERS_S = 3.0
 HEALTHY_S = 30.0
@@ -77,7 +76,7 @@ class ForeignSystem:
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
         self.records: RunRecords
-        self.cluster: ForeignCluster
+        self.machine: Machine
         self._health: TargetHealth | None = None
         self._load: UsersLoad | None = None
         self._closing = contextlib.ExitStack()
@@ -86,24 +85,24 @@ class ForeignSystem:
     def deploy(self, records: RunRecords) -> None:
         """Nothing is deployed: the nodes are taken as they are."""
         self.records = records
-        self.cluster = self._closing.enter_context(occupied(self.record, GAME_DAY, records.run.path.name))
+        self.machine = self._closing.enter_context(occupied(self.record, GAME_DAY, records.run.path.name))
         self._closing.callback(self._keep_output, time.time())
 
     def warm_up(self) -> Parts:
-        cluster, emit = self.cluster, self.records.emit
-        health = TargetHealth(cluster, self.targets.roles, emit)
+        machine, emit = self.machine, self.records.emit
+        health = TargetHealth(machine, self.targets.roles, emit)
         self._closing.callback(health.close)
         health.start()
         self._await_health(health)
         self._health = health
-        self._closing.callback(self._dismiss, reaper.start(cluster.id, cluster.state_dir))
-        faults = ForeignFaults(cluster, health, self.prepared.playbook.safety.lease)
+        self._closing.callback(self._dismiss, reaper.start(machine.id, self.record.directory))
+        faults = Nemesis(machine, self.prepared.playbook.safety.lease, health)
         self._closing.callback(faults.close)
-        faults.leased.hold(lambda text: emit("note", text=text))
-        load = self._load = UsersLoad(self.targets.load, cluster, self.prepared, self.records)
+        faults.hold(lambda text: emit("note", text=text))
+        load = self._load = UsersLoad(self.targets.load, machine, self.prepared, self.records)
         self._closing.callback(load.close)
         targets = Targets(self.prepared.plan.nodes, health, faults)
-        return Parts(targets, load, self._canaries(load), respondent=partial(respondent, cluster))
+        return Parts(targets, load, self._canaries(load), respondent=partial(respondent, machine))
 
     def _await_health(self, health: TargetHealth) -> None:
         def well_within(limit_s: float, *, patient: bool) -> bool:
@@ -138,8 +137,8 @@ class ForeignSystem:
             process.wait(10.0)
 
     def _keep_output(self, since_wall_s: float) -> None:
-        for name in self.cluster.nodes:
-            if output := self.cluster.output(name, since_wall_s):
+        for name in self.machine.nodes:
+            if output := self.machine.output(name, since_wall_s):
                 (self.records.run.nodes / f"{name}.err").write_bytes(output)
 
     def seen_inside(self) -> list[CheckResult]:
@@ -163,6 +162,6 @@ class ForeignSystem:
     def _look(self) -> tuple[Snapshot, list[str]]:
         snapshot, errors = collect(OwnerMarks(self.record.id))
         with engine.connect(self.record.engine) as api:
-            it = Containers(self.record, api, DirectHost())
+            it = Containers(self.record, api)
             snapshot["restart policies"] = [f"{name}: {it.restart_policy(name)}" for name in it.nodes]
         return snapshot, errors

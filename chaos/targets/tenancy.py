@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 from chaos.machines.record import TargetRecord, known_ids, load
+from chaos.machines.registry import connect, release
 from chaos.nemesis.journal import Journal
 from cluster.runtime import claims, state
-from cluster.runtime.foreign import cluster_of
 
 if TYPE_CHECKING:
-    from cluster.runtime.foreign.base import ForeignCluster
+    from blackstart.machine import Machine
 
 
 def records(source: Path | None = None) -> list[TargetRecord]:
@@ -25,9 +25,9 @@ def records(source: Path | None = None) -> list[TargetRecord]:
 
 def refuse_taken(wanted: TargetRecord) -> None:
     """Raise :class:`InputError` where somebody else plays on one of the nodes, or has left a fault in."""
-    mine = {member.container or member.ssh for member in wanted.members}
+    mine = {wanted.identity(member) for member in wanted.members}
     for other in records():
-        if both := ", ".join(it.name for it in other.members if (it.container or it.ssh) in mine):
+        if both := ", ".join(it.name for it in other.members if other.identity(it) in mine):
             if users := claims.uses(other.directory):
                 raise InputError(f"{users[0]} is working on {both}", hint="Wait until it has ended.")
             if other.id != wanted.id and Journal(other.directory).entries():
@@ -36,16 +36,16 @@ def refuse_taken(wanted: TargetRecord) -> None:
 
 
 @contextlib.contextmanager
-def occupied(record: TargetRecord, what: str, run: str = "") -> Iterator[ForeignCluster]:
+def occupied(record: TargetRecord, what: str, run: str = "") -> Iterator[Machine]:
     """The nodes are ours meanwhile. The record outlives the block only if a fault does: the reaper needs it then."""
     with state.lock():
         refuse_taken(record)
         record.save()
         use = claims.Use(record.directory, what, run)
     with use:
-        cluster = cluster_of(record)
+        machine = connect(record)
         try:
-            yield cluster
+            yield machine
         finally:
             if not Journal(record.directory).entries():
-                cluster.down()
+                release(machine)

@@ -130,11 +130,8 @@ def list_clusters() -> dict[str, str]:
 
 def attach(cluster_id: str) -> Cluster:
     """A cluster that another process started, of whichever kind. Raises :class:`NoSuchCluster`."""
-    from chaos.machines.record import load
-    from cluster.runtime import foreign, state
+    from cluster.runtime import state
 
-    if (targets := load(cluster_id)) is not None:
-        return foreign.cluster_of(targets)
     record = state.load(cluster_id) if state.is_id(cluster_id) else None
     if record is None:
         known = ", ".join(state.known_ids()) or "none"

@@ -1,8 +1,7 @@
 """What a runtime is to everyone above it: clusters of nodes that can be started, stopped, killed and looked into.
 
 The ``docker`` and ``local`` runtimes reduce to one notion of a node: a process id, a cgroup, a network namespace, an
-address and a data volume. Faults are written once against that notion, with :class:`~cluster.runtime.host.Host` for
-what needs privilege. Capabilities are small protocols, so that a runtime which lacks one simply does not have it.
+address and a data volume. :class:`~cluster.runtime.host.Host` does what needs privileges.
 """
 
 from __future__ import annotations
@@ -71,30 +70,6 @@ class NoSuchCluster(RuntimeFailed):
 
 class NodeFailed(RuntimeFailed):
     """A node ended, or did not become ready in time; the text has the end of its stderr."""
-
-
-class Boot(Protocol):
-    """Turn nodes on."""
-
-    def boot(self, names: Sequence[str], *, timeout_s: float = READY_TIMEOUT_S) -> None:
-        """Start the nodes at once and return when each has said that it is ready. Running ones are left alone."""
-        ...
-
-
-class Kill(Protocol):
-    """End node processes, keeping what the kernel had already been given (no power-off: see chaos/faults)."""
-
-    def kill(self, names: Sequence[str]) -> None:
-        """SIGKILL the nodes and return when they are dead."""
-        ...
-
-
-class Stop(Protocol):
-    """Turn nodes off in an orderly way."""
-
-    def stop(self, names: Sequence[str], *, timeout_s: float = 10.0) -> None:
-        """SIGTERM the nodes and return when they have ended; SIGKILL for those that have not after the timeout."""
-        ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -272,10 +247,6 @@ class Cluster(ABC):
     def freezer_of(self, name: str, pid: int) -> str | None:
         """The cgroup that freezes a process on the machine of that node."""
         return processes.freezer_of(pid)
-
-    def addresses_of(self, name: str) -> tuple[str, ...]:
-        """Every address of a node; a cut must list them all."""
-        return (self.nodes[name].address,)
 
     def client_addresses(self, az: str) -> tuple[str, ...]:
         """Every address that belongs to the zone's clients, used or not; a cut of the zone must list them too."""

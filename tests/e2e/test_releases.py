@@ -14,6 +14,7 @@ from typing import Any
 
 import boto3
 import pytest
+from botocore.config import Config
 
 from cluster.core.formats import NEWEST
 from cluster.sim.releases.pins import RELEASES
@@ -52,6 +53,9 @@ def an_application(made: dict[str, Any]) -> Iterator[None]:
     client = boto3.client(
         "dynamodb", endpoint_url=made["endpoints"][0], region_name=made["region"],
         aws_access_key_id=made["access_key"], aws_secret_access_key=made["secret_key"],
+        # The first release's listeners drop connections while a router restarts. That outlasts the attempts of the mode
+        # 'standard', which newer releases of botocore default to.
+        config=Config(retries={"mode": "legacy"}),
     )  # fmt: skip
     client.create_table(
         TableName="orders", BillingMode="PAY_PER_REQUEST", KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}],

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 from rich.markup import escape
 
+from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.commands.progress import working
-from chaos.errors import InputError, Interrupted, PlatformError
 from cluster.api.backups import PROGRESS
 from cluster.documents.units import parse_duration
 from loadgen.table import Admin, TableFailed

@@ -9,6 +9,7 @@ from typing import Annotated, Literal
 
 import typer
 
+from blackstart.errors import InputError, PlatformError
 from chaos.commands.backups.client import (
     TIMES,
     ApiClient,
@@ -23,7 +24,6 @@ from chaos.commands.backups.client import (
 from chaos.commands.backups.places import BUCKET, ClusterBucket, UserFiles, staging, user_files
 from chaos.commands.progress import working
 from chaos.commands.whose import AsJson, ClusterOption, ForceOption, attach_to_change
-from chaos.errors import InputError, PlatformError
 from cluster.api import transfers
 from cluster.wire.item_files.found import EXTRA
 from reports.phrases import counted

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
-from chaos.errors import InputError, PlatformError
+from blackstart.errors import InputError, PlatformError
 from cluster.api.tables import ACCOUNT
 from cluster.runtime.control import Control, ControlError, RemoteError
 from cluster.world import ObjectFailed

@@ -7,6 +7,7 @@ from typing import Annotated
 
 import typer
 
+from blackstart.errors import InputError, PlatformError
 from chaos.commands.backups.client import (
     TIMES,
     ApiClient,
@@ -20,7 +21,6 @@ from chaos.commands.backups.client import (
     when,
 )
 from chaos.commands.whose import AsJson, ClusterOption, ForceOption, attach_to_change
-from chaos.errors import InputError, PlatformError
 
 OUT_OF_REACH = ("PointInTimeRecoveryUnavailableException", "InvalidRestoreTimeException")
 

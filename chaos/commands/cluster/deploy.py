@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from blackstart.errors import ExitCode, InputError, Interrupted
 from chaos.commands import whose
-from chaos.errors import ExitCode, InputError, Interrupted
 
 if TYPE_CHECKING:
     from chaos.playbook.deploy import DeployOptions

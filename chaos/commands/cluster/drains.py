@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from blackstart.errors import InputError
 from chaos.commands import whose
 from chaos.commands.whose import AsJson, ClusterId
-from chaos.errors import InputError
 
 if TYPE_CHECKING:
     from chaos.systems.dynamo.faults.drain import DrainProgress
@@ -28,18 +28,18 @@ def drain(
 ) -> None:
     """Have leaders and replicas leave nodes, so that these can be stopped. Exit code 1 while they cannot."""
     from chaos.commands.progress import working
-    from chaos.systems.dynamo.faults.drain import counted, of_cluster
-    from cluster.runtime.control import Control
+    from chaos.machines.cluster import ClusterMachine
+    from chaos.systems.dynamo.faults.drain import draining_of
+    from reports.phrases import counted
 
     made = whose.attach_to_change(whose.one_name(cluster, option), force=force)
     nodes = nodes_meant(made, what)
-    with Control(made.peers, made.key, made.id) as control, working("asking the control plane") as status:
+    with draining_of(ClusterMachine(made), nodes) as draining, working("asking the control plane") as status:
 
         def tell(now: DrainProgress) -> None:
             left = f"{counted(now.count('leads'), 'leader')} and {counted(now.count('leaving'), 'replica')}"
             status.update(f"{left} still to leave {what} (Ctrl-C: they go on leaving)")
 
-        draining = of_cluster(made, control.call, nodes)
         said = draining.drain(nodes, tell)
         now = draining.ask(of=nodes)
     if as_json:
@@ -75,13 +75,13 @@ def undrain(
 ) -> None:
     """Take drained nodes back: leaders and replicas return by themselves."""
     from chaos.commands.show import results
-    from chaos.systems.dynamo.faults.drain import of_cluster
-    from cluster.runtime.control import Control
+    from chaos.machines.cluster import ClusterMachine
+    from chaos.systems.dynamo.faults.drain import draining_of
 
     made = whose.attach_to_change(whose.one_name(cluster, option), force=force)
     nodes = nodes_meant(made, what)
-    with Control(made.peers, made.key, made.id) as control:
-        of_cluster(made, control.call, nodes).ask(nodes=nodes, undo=True)
+    with draining_of(ClusterMachine(made), nodes) as draining:
+        draining.ask(nodes=nodes, undo=True)
     if as_json:
         print(json.dumps({"schema": 1, "cluster": made.id, "undrained": nodes}))
     else:
@@ -91,9 +91,9 @@ def undrain(
 def nodes_meant(made: Cluster, what: str) -> list[str]:
     """The nodes that a name or a selector means, of those that leaders or replicas can leave. Raises
     :class:`InputError`."""
-    from chaos.faults.base import node_refs
+    from blackstart.nodes import select
     from chaos.faults.fields import SELECT_PATTERN, as_selectors
-    from chaos.planning.targets import known, select
+    from chaos.planning.targets import known, node_refs
     from chaos.systems.dynamo.faults.drain import HOLD_REPLICAS
 
     nodes = [node for node in node_refs(made) if node.name in made.nodes]

@@ -8,10 +8,10 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from blackstart.errors import InputError, PlatformError
 from chaos.commands import whose
 from chaos.commands.cluster.deploy import refuse_while_unfinished
 from chaos.commands.whose import AsJson, ClusterId
-from chaos.errors import InputError, PlatformError
 
 if TYPE_CHECKING:
     from cluster.runtime.control import Control

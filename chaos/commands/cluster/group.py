@@ -7,10 +7,10 @@ from typing import Annotated
 
 import typer
 
+from blackstart.errors import InputError
 from chaos.commands import whose
 from chaos.commands.cluster import deploy, drains, formats, grow, recover, status, up
 from chaos.commands.whose import AsJson, ClusterId
-from chaos.errors import InputError
 
 app = typer.Typer(add_completion=False, no_args_is_help=True, help="Start, inspect and stop a cluster.")
 

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from blackstart.errors import InputError
 from chaos.commands import whose
 from chaos.commands.whose import AsJson, ClusterId
-from chaos.errors import InputError
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster

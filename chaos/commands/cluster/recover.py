@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
 
+from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.commands import whose
 from chaos.commands.cluster.up import wait_serving
-from chaos.errors import InputError, Interrupted, PlatformError
 from chaos.unheard import hangup_interrupts
 
 if TYPE_CHECKING:

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.commands.cluster.reach import described, show_reach
 from chaos.commands.whose import AsJson
-from chaos.errors import InputError, Interrupted, PlatformError
 from chaos.unheard import hangup_interrupts
 
 if TYPE_CHECKING:

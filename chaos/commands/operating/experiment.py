@@ -14,7 +14,7 @@ from typing import Annotated, Any
 
 import typer
 
-from chaos.errors import ExitCode, InputError
+from blackstart.errors import ExitCode, InputError
 from cluster.documents.variables import settings
 
 app = typer.Typer(add_completion=False)

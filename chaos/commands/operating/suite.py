@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from blackstart.errors import ExitCode, InputError
 from chaos.commands.operating.venue import RunningOption, TargetsOption, Venue
 from chaos.commands.run import play
 from chaos.commands.show import console, results, show_plan, show_verdict
 from chaos.commands.whose import ForceOption
 from chaos.engine.operating.hours import Hours
 from chaos.engine.system import RunOptions
-from chaos.errors import ExitCode, InputError
 from chaos.nemesis.lockout import LockedOut
 from chaos.planning.playable import ONE_PROCESS
 from chaos.playbook import find

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import typer
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 
 if TYPE_CHECKING:
     from chaos.planning.prepare import Prepared
@@ -51,7 +51,7 @@ class Venue(NamedTuple):
         runtime, running, nodes = self.runtime, None, []
         if self.cluster is not None:
             from chaos.commands.whose import existing
-            from chaos.faults.base import node_refs
+            from chaos.planning.targets import node_refs
             from cluster.runtime import attach
 
             cluster = attach(existing(self.cluster).id)

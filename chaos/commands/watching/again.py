@@ -9,11 +9,11 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from blackstart.errors import InputError
 from canaries.notify.notifier import Notifier
 from chaos.commands.show import console
 from chaos.commands.watching.notify import report
 from chaos.engine.canary_run import CanaryRun, remember, unfinished
-from chaos.errors import InputError
 from reports.rundir import RunDir
 
 if TYPE_CHECKING:

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from blackstart.errors import ExitCode, InputError
 from chaos.commands.watching.budgets import print_budgets
 from chaos.commands.watching.rules import LocatedRules
-from chaos.errors import ExitCode, InputError
 
 if TYPE_CHECKING:
     from canaries.rules.trial import CaseOutcome

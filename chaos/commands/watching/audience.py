@@ -7,13 +7,13 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from blackstart.errors import InputError
 from canaries.notify.episodes import Notice
 from canaries.notify.file import load
 from canaries.notify.notifier import Notifier, Result
 from canaries.notify.outbox import STANDS_S
 from canaries.notify.silences import NotSilenced, Silence, silence
 from chaos.commands.watching.notify import sentence
-from chaos.errors import InputError
 
 if TYPE_CHECKING:
     from rich.console import Console

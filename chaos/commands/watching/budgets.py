@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from chaos.errors import ExitCode, InputError
+from blackstart.errors import ExitCode, InputError
 
 if TYPE_CHECKING:
     from canaries.rules.budget import ErrorBudget

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
 
+from blackstart.errors import InputError, PlatformError
 from canaries.alarms import ZONE
 from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
@@ -18,7 +19,6 @@ from chaos.commands.watching.notify import NotifyOption, TestOption, receivers_o
 from chaos.commands.watching.rules import RulesOption, rules_of
 from chaos.commands.watching.watch import CanaryWatch, summary
 from chaos.commands.whose import ClusterOption, ForceOption, at_terminal, attach_to_change
-from chaos.errors import InputError, PlatformError
 from chaos.unheard import hangup_interrupts
 from reports.rundir.clock import boot_s
 

@@ -14,7 +14,7 @@ from typing import Annotated
 
 import typer
 
-from chaos.errors import InputError, PlatformError
+from blackstart.errors import InputError, PlatformError
 
 app = typer.Typer(add_completion=False)
 PORT = 8765

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from blackstart.errors import InputError
 from chaos.commands.watching.dashboard import LOOPBACK, bound
-from chaos.errors import InputError
 
 if TYPE_CHECKING:
     import socket

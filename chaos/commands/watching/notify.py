@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from blackstart.errors import ExitCode, InputError
 from canaries.notify.delivery import deliver
 from canaries.notify.episodes import Notice
 from canaries.notify.file import NotifyFile, Secrets, load
 from canaries.notify.notifier import Notifier, Result
 from chaos.commands.show import console
-from chaos.errors import ExitCode, InputError
 
 if TYPE_CHECKING:
     from chaos.engine.canary_run import CanaryRun

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import typer
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 
 if TYPE_CHECKING:
     from canaries.alarms import Rule

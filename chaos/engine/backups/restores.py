@@ -7,9 +7,10 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from blackstart.change import Effect
+from blackstart.errors import InputError
+from blackstart.fault import Spec
 from chaos.engine.backups.drill import LOOK_S, Clocks, Drill, NotRestored
-from chaos.errors import InputError
-from chaos.faults.base import Effect, Spec
 from chaos.playbook.model import TABLE
 from reports.rundir.restores import RestoredTables
 

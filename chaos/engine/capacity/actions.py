@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from blackstart.errors import InputError
 from chaos.engine.capacity.growth import Growing
 from chaos.engine.capacity.surge import KIND as SURGE
 from chaos.engine.capacity.surge import Surging
-from chaos.errors import InputError
 from chaos.planning.growth import KIND as GROW
 
 if TYPE_CHECKING:
+    from blackstart.fault import Spec
     from chaos.engine.system import Injection, Parts
-    from chaos.faults.base import Spec
     from loadgen.surges import Surge
 
 

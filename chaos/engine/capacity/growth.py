@@ -7,8 +7,9 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from chaos.errors import InputError, PlatformError
-from chaos.faults.base import Effect, Spec
+from blackstart.change import Effect
+from blackstart.errors import InputError, PlatformError
+from blackstart.fault import Spec
 from cluster.core.formats import CAPACITY, OLDEST
 from cluster.runtime.control import Control, ControlError
 from reports.phrases import counted

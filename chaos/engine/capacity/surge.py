@@ -6,7 +6,7 @@ from collections import Counter
 from math import sqrt
 from typing import TYPE_CHECKING
 
-from chaos.faults.base import Effect
+from blackstart.change import Effect
 
 if TYPE_CHECKING:
     from chaos.engine.system import Load

@@ -7,7 +7,7 @@ from datetime import datetime, time, timedelta, tzinfo
 from typing import NamedTuple
 from zoneinfo import ZoneInfo
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 from chaos.playbook.units import format_duration
 
 DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")

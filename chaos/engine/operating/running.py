@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from blackstart.errors import InputError, PlatformError
 from chaos.engine.cluster import ClusterSystem, Progress
-from chaos.errors import InputError, PlatformError
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from cluster.runtime import ON_MACHINES, claims, state

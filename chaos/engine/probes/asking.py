@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from blackstart.errors import PlatformError
 from chaos.playbook.questions import ADDRESS, TIMEOUT_S, Question
 from cluster.runtime.base import RuntimeFailed
 
@@ -61,7 +62,7 @@ def objection(question: Question, who: Respondent) -> str:
             status, body = _get(str(question.http).replace(ADDRESS, who.address), question, timeout_s)
     except TimeoutError:
         return late
-    except (OSError, RuntimeFailed) as error:
+    except (OSError, RuntimeFailed, PlatformError) as error:
         return str(getattr(error, "strerror", None) or error)
     except (http.client.HTTPException, ValueError) as error:
         return f"no HTTP exchange ({type(error).__name__})"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Coroutine, Mapping
 from typing import Any
 
-from chaos.errors import PlatformError
+from blackstart.errors import PlatformError
 from chaos.playbook.model import TABLE
 from loadgen.regions.table import LIMIT_S, make_global, read_regions
 from loadgen.streams.consumer import Call

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from chaos.faults.kind import Effect, Simulated, Victim
+from blackstart.change import Effect
+from chaos.faults.kind import Simulated
 from chaos.faults.network.links import PROBE, Between
 from chaos.faults.network.rules import Filter
+from chaos.machines.linux import Victim
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

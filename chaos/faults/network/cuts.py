@@ -11,9 +11,8 @@ from collections.abc import Iterable, Sequence
 from itertools import combinations, product
 from typing import Literal
 
-from chaos.planning.targets import NodeRef
+from blackstart.nodes import NodeRef, Pair
 
-Pair = tuple[str, str]
 Direction = Literal["both", "inbound", "outbound"]
 
 

@@ -8,11 +8,14 @@ from typing import TYPE_CHECKING, ClassVar, Literal
 
 from pydantic import Field, model_validator
 
+from blackstart.change import Effect, Step
+from blackstart.errors import FaultRefused
 from blackstart.options import Strict
 from chaos.faults.fields import NAME_PATTERN
-from chaos.faults.kind import Effect, FaultRefused, Simulated, Step, Victim
+from chaos.faults.kind import Simulated
 from chaos.faults.network.links import CLOSED_PORT
 from chaos.faults.network.rules import Filter
+from chaos.machines.linux import Victim
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

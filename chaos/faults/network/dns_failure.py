@@ -7,9 +7,11 @@ from typing import Literal
 
 from pydantic import Field
 
+from blackstart.change import Effect
+from blackstart.fault import Harm
 from blackstart.options import Strict
-from chaos.faults.kind import Effect, Harm, Victim
 from chaos.faults.network.rules import Filter
+from chaos.machines.linux import Victim
 
 
 class DnsFailureOptions(Strict):

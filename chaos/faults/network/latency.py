@@ -7,10 +7,13 @@ from typing import TYPE_CHECKING
 
 from pydantic import Field
 
+from blackstart.change import Effect
+from blackstart.fault import Harm
 from chaos.faults.fields import Duration
-from chaos.faults.kind import Effect, Harm, Simulated, Victim
+from chaos.faults.kind import Simulated
 from chaos.faults.network.links import PROBE, UNWITNESSED, Between, worsen
 from chaos.faults.network.queued import Queued
+from chaos.machines.linux import Victim
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

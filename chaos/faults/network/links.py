@@ -7,9 +7,12 @@ from typing import TYPE_CHECKING, Any
 
 from pydantic import Field
 
+from blackstart.change import Effect
+from blackstart.fault import OptionsT
 from blackstart.options import Strict
 from chaos.faults.fields import Selectors
-from chaos.faults.kind import Effect, Kind, Options, Victim
+from chaos.faults.kind import Kind
+from chaos.machines.linux import Victim
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation
@@ -24,7 +27,7 @@ class Between(Strict):
     peers: Selectors | None = Field(default=None, description="the other side; everybody where absent")
 
 
-class LinkFault(Kind[Options]):
+class LinkFault(Kind[OptionsT]):
     """A fault between the victim and its peers."""
 
     witness: tuple[str, int] | None = None

@@ -7,9 +7,13 @@ from typing import TYPE_CHECKING
 
 from pydantic import Field
 
-from chaos.faults.kind import Effect, Harm, Simulated, Victim
+from blackstart.change import Effect
+from blackstart.fault import Harm
+from chaos.faults.kind import Simulated
 from chaos.faults.network.links import PROBE, Between, plausible, sample_size, worsen
-from chaos.faults.network.rules import Filter, by_chance, nftables
+from chaos.faults.network.rules import Filter, by_chance
+from chaos.machines.linux import Victim
+from chaos.machines.nft import nftables
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

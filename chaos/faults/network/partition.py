@@ -1,162 +1,118 @@
-"""Partition: packets between two sides are stopped, both sides staying up; in one of three ways.
+"""Partition: packets between two sides are stopped while both sides stay up.
 
-``drop`` (the default) is silence on the host's bridge: TCP stalls and resumes, no connection is reset, as with a cut
-cable. ``new`` drops, in the same place, only what begins a connection. ``reset`` answers with a TCP reset; the bridge
-cannot do that, so every node gets a table of its own in its own network namespace, which is not atomic over nodes: the
-skew is told. A node that boots meanwhile has a fresh namespace and is cut again at the next renewal.
-
-The pairs are lifted by the kernel when nobody renews them; the tables go with the heal. The proof is a probe through a
-cut pair (silence, or a refusal) and through one that is not cut (an answer), and the counter of what was stopped.
+It is verified by connections across the cut, by one that does not cross it, and by the count of stopped packets.
 """
 
 from __future__ import annotations
 
-import time
-from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any
+import random
+from collections.abc import Sequence
+from itertools import islice
+from typing import Literal
 
-from chaos.faults.base import Effect, Spec, addresses
-from chaos.faults.node.power_off import PROBES_MAX, PowerOff, probe
-from chaos.machines import nft
+from pydantic import Field, model_validator
 
-if TYPE_CHECKING:
-    from chaos.nemesis.journal import JournalEntry
-    from cluster.runtime.base import Cluster
+from blackstart.capabilities import Link, Network
+from blackstart.change import Change, Effect, Lease
+from blackstart.errors import InputError
+from blackstart.fault import Fault, Harm, Spec
+from blackstart.machine import Machine
+from blackstart.nodes import NodeRef, Pair, select
+from blackstart.options import Strict
+from chaos.faults.fields import Selectors
+from chaos.faults.network import cuts
 
-NOTHING_CUT = Effect("not-confirmed", "the cut separates no two nodes that are running")
+PROBES_MAX = 8
+
+Cut = Literal["isolate", "isolate-each", "zones", "halves", "majority-minority", "bridge", "majorities-ring"]
 
 
-class NetworkPartition:
-    """See the module's text."""
+class PartitionOptions(Strict):
+    """Which packets are stopped, and how."""
 
-    kind = "partition"
+    cut: Cut = Field(
+        default="isolate",
+        description="isolate: the targets, as one set, from the others; isolate-each: each from every other node; "
+        "zones: their zones from one another; the rest as in Jepsen, among the targets",
+    )
+    from_: Selectors | None = Field(default=None, description="the other side of isolate; everybody else where absent")
+    direction: Literal["both", "inbound", "outbound"] = Field(default="both", description="as seen from the targets")
+    how: Literal["drop", "reset", "new"] = Field(
+        default="drop",
+        description="drop: silence, as of a cut cable; reset: a TCP reset; new: old connections go on, new ones fail",
+    )
 
-    def preflight(self, cluster: Cluster, spec: Spec) -> None:
-        PowerOff().preflight(cluster, spec)
+    @model_validator(mode="after")
+    def only_isolate_has_sides(self) -> PartitionOptions:
+        if self.cut not in ("isolate", "isolate-each") and (self.from_ is not None or self.direction != "both"):
+            raise ValueError(f"'from' and 'direction' belong to the cuts isolate and isolate-each, not to '{self.cut}'")
+        return self
 
-    def undo_record(self, cluster: Cluster, entry_id: str, spec: Spec) -> dict[str, Any]:
-        how = spec.options.get("how", "drop")
-        return {
-            "table": nft.table_name(cluster.id, entry_id),
-            "how": how,
-            "pairs": [
-                [source, target]
-                for left, right in sorted(spec.pairs)
-                for source in addresses(cluster, left)
-                for target in addresses(cluster, right)
-            ],
-            "inside": inside(cluster, spec) if how == "reset" else {},
-        }
 
-    def inject(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> str:
-        pairs = [(source, target) for source, target in entry.undo["pairs"]]
-        if entry.undo["inside"]:
-            begun = time.monotonic()
-            reached = cut_inside(cluster, entry)
-            skew_ms = (time.monotonic() - begun) * 1000
-            return (
-                f"{len(spec.pairs)} ordered pairs of nodes reset, by tables in {reached} nodes within {skew_ms:.0f} ms"
-            )
-        bridges = cluster.on_bridges(
-            "nft", text=nft.cut_pairs(entry.undo["table"], pairs, entry.lease_s, new_only=new_only(entry))
-        )
-        how = "in one transaction" + (f" on each of {len(bridges)} machines" if len(bridges) > 1 else "")
-        return f"{len(spec.pairs)} ordered pairs of nodes cut {how} ({len(pairs)} pairs of addresses)"
+class Partition(Fault[PartitionOptions, Network]):
+    """Packets between two sides are dropped or answered with a reset. Both sides stay up."""
 
-    def verify(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
-        """A connection through a cut pair must hear nothing, or a refusal; one through an uncut pair an answer."""
-        off = {name for name, node in cluster.nodes.items() if node.pid() is None}
-        if all(off.intersection(pair) for pair in spec.pairs):
-            return NOTHING_CUT
-        expected = "refused" if entry.undo.get("how") == "reset" else "silent"
-        cut, whole = probes(cluster, spec)
-        with ThreadPoolExecutor(2 * PROBES_MAX) as pool:
-            heard = list(pool.map(lambda pair: hear(cluster, *pair), cut + whole))
-        wrong = [f"{a} to {b}: {answer}" for (a, b), answer in zip(cut, heard, strict=False) if answer != expected]
-        beyond = [f"{a} to {b}" for (a, b), answer in zip(whole, heard[len(cut) :], strict=True) if answer == expected]
-        stopped = sum(nft.packets_dropped(listing) for listing in listings(cluster, entry))
-        if wrong:
+    name = "partition"
+    takes = PartitionOptions
+    verb = "was cut off"
+    undone = "delete the rules of the cut (they also expire with the lease)"
+    requires = (Network,)
+    disturbs = ("network", "peers")
+    needs_process = False
+    includes_clients = True
+
+    def harm(self) -> Harm:
+        return "cut"
+
+    def refusal(self, *, simulated: bool) -> str | None:
+        how = self.options.how
+        return f"its partitions drop packets, they do not '{how}'" if simulated and how != "drop" else None
+
+    def pairs(self, targets: Sequence[NodeRef], nodes: Sequence[NodeRef], rng: random.Random) -> frozenset[Pair]:
+        options = self.options
+        others = list(nodes) if options.from_ is None else select(options.from_, nodes)
+        pairs = cuts.cut(options.cut, targets, others, options.direction, rng)
+        if targets and not pairs:
+            hint = "The two sides of a cut must differ: check 'targets' and 'from'."
+            raise InputError(f"it cuts nothing: {len(targets)} targets, cut '{options.cut}'", hint=hint)
+        return pairs
+
+    def check(self, machine: Network, spec: Spec) -> None:
+        machine.check_cut(spec.targets)
+
+    def prepare(self, machine: Network, spec: Spec, lease: Lease) -> Change:
+        return machine.cut(lease, spec.pairs, self.options.how)
+
+    def verify(self, machine: Network, spec: Spec, lease: Lease) -> Effect:
+        cut = list(islice((link for pair in sorted(spec.pairs) for link in machine.links(*pair)), PROBES_MAX))
+        # Links to load drivers cannot be probed; the counter decides about those.
+        if not cut and all(_has_down_end(machine, pair) for pair in spec.pairs):
+            return Effect("not-confirmed", "the cut separates no two nodes that are running")
+        control = _uncut_link(machine, spec.pairs) if machine.meshed else []
+        results = dict(zip(cut + control, machine.probe(cut + control), strict=True))
+        expected = "refused" if self.options.how == "reset" else "silent"
+        if wrong := [f"{_shown([link])}: {results[link]}" for link in cut if results[link] != expected]:
             return Effect("mismatch", f"expected '{expected}': {', '.join(wrong)}")
-        if beyond:
-            return Effect("mismatch", f"cut more than was asked: {', '.join(beyond)} is {expected} too")
-        if stopped == 0:
-            return Effect("not-confirmed", "no packet met the cut: nobody tried to cross it")
-        shown = ", ".join(f"{a} to {b}" for a, b in cut)
-        what = "new connections refused" if expected == "refused" else "silence"
-        return Effect("confirmed", f"{what} from {shown}; {stopped} packets stopped so far")
-
-    def renew(self, cluster: Cluster, entry: JournalEntry) -> None:
-        pairs = [(source, target) for source, target in entry.undo["pairs"]]
-        if entry.undo.get("inside"):
-            cut_inside(cluster, entry)
-        else:
-            cluster.on_bridges("nft", text=nft.renew_pairs(entry.undo["table"], pairs, entry.lease_s))
-
-    def heal(self, cluster: Cluster, entry: JournalEntry) -> Effect | None:
-        table = entry.undo["table"]
-        if not entry.undo.get("inside"):
-            cluster.on_bridges("nft", text=nft.delete_table(table))
-        for name, pid in running(cluster, entry):
-            cluster.host_of(name).call("nft", text=nft.delete_table(table, "ip"), pid=pid)
-        return None
+        if any(results[link] == expected for link in control):
+            return Effect("mismatch", f"cut more than was asked: {_shown(control)} is {expected} too")
+        stopped = machine.packets_stopped(lease, spec.pairs, self.options.how)
+        if stopped == 0 or not (stopped or cut):
+            return Effect("not-confirmed", "no packet met the cut")
+        seen = [f"{expected}: {_shown(cut)}" if cut else "", f"{stopped} packets stopped so far" if stopped else ""]
+        return Effect("confirmed", "; ".join(filter(None, seen)))
 
 
-def new_only(entry: JournalEntry) -> bool:
-    """Whether connections that are there go on."""
-    return bool(entry.undo.get("how") == "new")
+def _has_down_end(machine: Machine, pair: Pair) -> bool:
+    return any(name in machine.nodes and machine.process(name) is None for name in pair)
 
 
-def inside(cluster: Cluster, spec: Spec) -> dict[str, dict[str, list[list[str]]]]:
-    """Which pairs each node must answer with resets: those that end at it, and those from it to a client."""
-    found: dict[str, dict[str, list[list[str]]]] = {}
-    for left, right in sorted(spec.pairs):
-        where, side = (right, "arriving") if right in cluster.nodes else (left, "leaving")
-        if where in cluster.nodes:
-            table = found.setdefault(where, {"arriving": [], "leaving": []})
-            table[side] += [[s, t] for s in addresses(cluster, left) for t in addresses(cluster, right)]
-    return found
+def _uncut_link(machine: Network, pairs: frozenset[Pair]) -> list[Link]:
+    """One link from an affected node that is cut in neither direction, if there is any."""
+    affected = sorted({name for pair in pairs for name in pair})
+    uncut = ((a, b) for a in affected for b in machine.nodes if a != b and pairs.isdisjoint([(a, b), (b, a)]))
+    return list(islice((link for pair in uncut for link in machine.links(*pair)), 1))
 
 
-def running(cluster: Cluster, entry: JournalEntry) -> list[tuple[str, int]]:
-    """The nodes that have a table of their own, and are up: the others' namespaces went with them."""
-    names = [name for name in entry.undo.get("inside", {}) if name in cluster.nodes]
-    return [(name, pid) for name in names if (pid := cluster.nodes[name].pid()) is not None]
-
-
-def cut_inside(cluster: Cluster, entry: JournalEntry) -> int:
-    """Put the tables into the nodes' namespaces, or put them in again; how many."""
-    nodes = running(cluster, entry)
-    for name, pid in nodes:
-        sides = entry.undo["inside"][name]
-        arriving, leaving = ([(s, t) for s, t in sides[side]] for side in ("arriving", "leaving"))
-        text = nft.reset_inside(entry.undo["table"], arriving, leaving, entry.lease_s)
-        cluster.host_of(name).call("nft", text=text, pid=pid)
-    return len(nodes)
-
-
-def listings(cluster: Cluster, entry: JournalEntry) -> list[str]:
-    """The tables with their counters."""
-    table = entry.undo["table"]
-    if not entry.undo.get("inside"):
-        return cluster.on_bridges("run", argv=["nft", "-j", "list", "table", "bridge", table])
-    argv = ["nft", "-j", "list", "table", "ip", table]
-    return [cluster.host_of(name).call("run", argv=argv, pid=pid) for name, pid in running(cluster, entry)]
-
-
-def probes(cluster: Cluster, spec: Spec) -> tuple[list[tuple[str, str]], list[tuple[str, str]]]:
-    """Pairs of running nodes to try: some that are cut (in either direction), and one that is not."""
-    up = [name for name, node in cluster.nodes.items() if node.pid() is not None]
-    cut = [pair for pair in sorted(spec.pairs) if pair[0] in up and pair[1] in up][:PROBES_MAX]
-    hurt = sorted({name for pair in spec.pairs for name in pair if name in up})
-    whole = [
-        (left, right)
-        for left in hurt
-        for right in up
-        if left != right and (left, right) not in spec.pairs and (right, left) not in spec.pairs
-    ]
-    return cut, whole[:1]
-
-
-def hear(cluster: Cluster, source: str, target: str) -> str:
-    """What ``source`` hears when it connects to ``target``."""
-    return probe(cluster, source, cluster.nodes[target].address)
+def _shown(links: Sequence[Link]) -> str:
+    names = list(dict.fromkeys(f"{link.source} to {link.target}" for link in links))
+    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if names[3:] else "")

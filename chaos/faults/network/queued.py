@@ -6,8 +6,11 @@ import zlib
 from abc import abstractmethod
 from typing import ClassVar
 
-from chaos.faults.kind import Mechanism, Options, Step, Victim, step
+from blackstart.change import Step, step
+from blackstart.fault import OptionsT
 from chaos.faults.network.links import LinkFault
+from chaos.machines.linux import Victim
+from chaos.machines.mechanism import Mechanism
 
 NFQUEUE = Mechanism(
     "iptables with NFQUEUE (package iptables, module xt_NFQUEUE)",
@@ -15,7 +18,7 @@ NFQUEUE = Mechanism(
 )
 
 
-class Queued(LinkFault[Options]):
+class Queued(LinkFault[OptionsT]):
     """Write :meth:`link` and ``verify``."""
 
     undone = "delete its iptables chain and end the program that holds packets (without which they pass, too)"

@@ -7,27 +7,21 @@ from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
-from chaos.faults.kind import Effect, Harm, Mechanism, Options, Step, Victim, step
+from blackstart.change import Effect, Step, step
+from blackstart.fault import Harm, OptionsT
 from chaos.faults.network.links import CLOSED_PORT, LinkFault, plausible, sample_size
+from chaos.machines.linux import Victim
+from chaos.machines.mechanism import Mechanism
+from chaos.machines.nft import REJECT, node_filter
 
-HOOKS = {"input": 150, "output": -150, "postrouting": 150}
-"""With priorities at which addresses and ports are the program's own, not what NAT makes of them."""
 TRAFFIC_WAIT_S = 2.0
-
-
-def nftables(rule: str, what: str) -> Mechanism:
-    text = f"table ip trial {{\nchain trial {{\ntype filter hook output priority 0\n{rule}\n}}\n}}\n"
-    return Mechanism(f"nftables {what} (package nftables)", ("nft", "-f", "-"), text)
-
-
-REJECT = nftables("meta l4proto tcp reject with tcp reset", "that can reject")
 
 
 def by_chance(percent: float) -> str:
     return f"numgen random mod 10000 <= {round(percent * 100) - 1}"
 
 
-class Filter(LinkFault[Options]):
+class Filter(LinkFault[OptionsT]):
     """Write :meth:`rules` and ``verify``. Rules see only what is exchanged with the victim's peers, never the
     controller's SSH connection. They may use the counters ``seen`` and ``hit``."""
 
@@ -61,22 +55,9 @@ class Filter(LinkFault[Options]):
         victim.host.call("renew_table", network=victim.network, table=self.table(victim), lease_s=victim.lease_s)
 
     def text(self, victim: Victim) -> str:
-        # Not 'type': see chaos.machines.nft.
-        lines = [f"table {self.table(victim)} {{", "set lease { typeof meta l4proto; flags timeout; }"]
-        lines += ["counter seen { }", "counter hit { }"]
-        addresses = self.addresses(victim)
-        for hook, rules in self.rules().items():
-            interface, far, near = ("iif", "saddr", "dport") if hook == "input" else ("oif", "daddr", "sport")
-            lines += [f"chain {hook}_fault {{", *rules, "}"]
-            lines += [f"chain {hook}_gate {{", f"type filter hook {hook} priority {HOOKS[hook]}; policy accept;"]
-            if not self.loopback:
-                lines.append(f'{interface} "lo" accept')
-            if victim.spared is not None and (self.family == "inet" or ":" not in victim.spared[0]):
-                address, port = victim.spared
-                lines.append(f"{'ip6' if ':' in address else 'ip'} {far} {address} tcp {near} {port} accept")
-            whom = "" if addresses is None else f"ip {far} {{ {', '.join(addresses)} }} "
-            lines += [f"{whom}meta l4proto @lease jump {hook}_fault", "}"]
-        return "\n".join([*lines, "}", ""])
+        return node_filter(
+            self.table(victim), self.rules(), self.addresses(victim), victim.spared, loopback=self.loopback
+        )
 
     def counters(self, victim: Victim) -> Mapping[str, int]:
         """The counters, once something was hit or a moment has passed."""

@@ -1,162 +1,144 @@
-"""Bit rot: bytes of a node's files change at rest, through the mount, and the page cache forgets what was there.
+"""Bit rot: bytes of a node's files change at rest.
 
-Unlike every other fault it has no undo, for nothing would be proved by putting the bytes back: the database has to find
-and mend the damage itself, and the corruption ledger says whether it did. What is to be changed is decided from the
-files as they are, without touching them, and journalled with fingerprints of the old and the new bytes. The change is
-made only where the old bytes still stand there; else it is decided anew.
-
-The proof is the range read back through the mount, with the page cache dropped.
+It has no undo, because restoring the bytes would prove nothing: the system has to find and repair the damage, and the
+corruption ledger records whether it did. In Blackstart's own database the places are chosen by the files' format. In
+other systems any written sector of the files that the target file names may be chosen.
 """
 
 from __future__ import annotations
 
-import base64
 import random
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
+from fnmatch import fnmatchcase
+from typing import Literal
 
-from chaos.faults.base import Changed, Effect, FaultUnavailable, Spec
-from chaos.faults.damage import READ_BYTES_MAX, Damage, DamageRequest, choose, damage_of, fingerprint
-from chaos.planning.guard import ALL, Disturbance, Hurt
-from cluster.runtime.host import Host, HostError
+from pydantic import Field, model_validator
 
-if TYPE_CHECKING:
-    from chaos.nemesis.journal import JournalEntry
-    from cluster.runtime.base import Cluster
+from blackstart.capabilities import Damage, DataFiles, Disk
+from blackstart.change import Change, Effect, Lease
+from blackstart.errors import FaultRefused
+from blackstart.fault import Fault, Harm, Spec
+from blackstart.machine import Machine
+from blackstart.options import Strict
+from chaos.faults.damage import SECTOR_BYTES, DamageRequest, choose, fingerprint, make, read_range
+from chaos.machines.database import Database
+from cluster.runtime.host import HostError
+from cluster.store.anatomy import Extent
 
-KIND = "bit-rot"
+
+class BitRotOptions(Strict):
+    """Which bytes change."""
+
+    place: Literal["btree", "log", "archive"] = Field(
+        default="btree", description="pages of a replica's B-tree, the node's log, or the archive's objects"
+    )
+    mode: Literal["bit-flip", "chunk-copy", "old-chunk", "truncate", "helix"] = Field(
+        default="bit-flip",
+        description="chunk-copy: a sector holds what belongs elsewhere; old-chunk: what stood there before; helix: "
+        "every replica of one group, no two in the same place",
+    )
+    of: str | None = Field(default=None, max_length=128, description="a table or a group; any where absent")
+    space: Literal["live", "free"] = Field(default="live", description="free: bytes that nothing need ever read")
+    count: int = Field(default=1, ge=1, le=64, description="places on each target")
+
+    @model_validator(mode="after")
+    def what_can_be(self) -> BitRotOptions:
+        if self.place != "btree" and self.space == "free":
+            raise ValueError(f"there is no free space in the {self.place}: every byte of it is under a checksum")
+        if self.mode == "helix" and (self.place != "btree" or self.space == "free" or self.count != 1):
+            raise ValueError("a helix is one live place in the B-tree of each replica of one group")
+        return self
 
 
-class MountedFiles:
-    """The data directory of a node that is on, as :class:`chaos.faults.damage.DataFiles`."""
+class BitRot(Fault[BitRotOptions, Disk]):
+    """Bytes on the targets' disks change at rest. They are never restored: the system has to repair them."""
 
-    def __init__(self, cluster: Cluster, node: str) -> None:
-        self._host = cluster.host_of(node)
-        self.root = data_root(cluster, node)
+    name = "bit-rot"
+    takes = BitRotOptions
+    verb = "had its disk damaged"
+    undone = "NOTHING: the files stay damaged unless the system repairs them"
+    requires = (Disk,)
+    disturbs = ()
+    needs_disk = True
+    needs_process = False
+    permanent = True
 
-    def list(self) -> Mapping[str, int]:
-        found: dict[str, int] = self._host.call("list_files", directory=self.root)
+    def harm(self) -> Harm:
+        """A log belongs to all replicas of a node. Which B-tree is damaged is known only after :meth:`prepare`."""
+        return "log-damaged" if self.options.place == "log" else "none"
+
+    def check(self, machine: Disk, spec: Spec) -> None:
+        if isinstance(machine, Database):
+            return
+        if self.options.mode == "helix" or self.options.space == "free" or self.options.of:
+            raise FaultRefused("bit-rot does not know these files' format: leave out 'helix', 'space' and 'of'")
+        for node in spec.targets:
+            self._pattern(machine, node)
+
+    def _pattern(self, machine: Machine, node: str) -> str:
+        patterns, place = machine.nodes[node].settings.get("files", {"btree": "*"}), self.options.place
+        if place not in patterns:
+            hint = f"Say so in the target file: files: {{{place}: 'PATTERN'}}"
+            raise FaultRefused(f"bit-rot: which files are the {place} of {node}?", hint=hint)
+        return str(patterns[place])
+
+    def prepare(self, machine: Disk, spec: Spec, lease: Lease) -> Change:
+        options, rng = self.options, random.Random(spec.seed)
+        request = DamageRequest(options.place, options.mode, options.of or "", options.space, options.count)
+        if isinstance(machine, Database):
+            disks = {node: machine.files(node) for node in spec.targets}
+            self.damage = choose(lease.id, request, disks, spec.groups, spec.avoid, rng)
+        else:
+            self.damage = self._any_sectors(machine, spec, lease, request, rng)
+        return machine.corrupt(self.damage).then(Change(lambda: describe(self.damage)))
+
+    def _any_sectors(
+        self, machine: Disk, spec: Spec, lease: Lease, request: DamageRequest, rng: random.Random
+    ) -> list[Damage]:
+        found: list[Damage] = []
+        for node in spec.targets:
+            files, pattern = machine.files(node), self._pattern(machine, node)
+            groups = tuple(group.group for group in spec.groups if node in group.voters)
+            sectors = [sector._replace(groups=groups) for sector in written_sectors(files, pattern, rng)]
+            if not sectors:
+                there = ", ".join(sorted(files.list())[:10]) or "none"
+                raise FaultRefused(f"bit-rot: {node} has no data in files like '{pattern}'; its files: {there}")
+            for sector in rng.sample(sectors, 1 if request.mode == "truncate" else min(request.count, len(sectors))):
+                found.append(make(f"{lease.id}.{len(found)}", node, request, sector, files, sectors, rng))
         return found
 
-    def read(self, name: str, offset: int = 0, length: int = READ_BYTES_MAX) -> bytes:
-        answer = self._host.call("read_file", path=f"{self.root}/{name}", offset=offset, length=length)
-        return base64.b64decode(str(answer))
-
-
-def data_root(cluster: Cluster, node: str) -> str:
-    """The node's data directory as a host path. Raises :class:`FaultUnavailable` for a node without one."""
-    it = cluster.nodes[node]
-    mount = it.data_mount()
-    if it.disk is None:
-        raise FaultUnavailable(f"bit-rot: {node} keeps nothing on a disk", hint="Choose nodes of the role storage.")
-    if mount is None:
-        raise FaultUnavailable(
-            f"bit-rot: {node} is off, and its disk is mounted only while it runs",
-            hint="Damage the disk first, then cut the power: the damage is found at the next start.",
-        )
-    return mount
-
-
-class BitRot:
-    """See the module's text."""
-
-    kind = KIND
-
-    def preflight(self, cluster: Cluster, spec: Spec) -> None:
-        for node in spec.targets:
-            if node in cluster.nodes:
-                MountedFiles(cluster, node).list()
-
-    def undo_record(self, cluster: Cluster, entry_id: str, spec: Spec) -> dict[str, Any]:
-        """What will be changed, from the files as they are: there is nothing else to write down beforehand."""
-        disks = {node: MountedFiles(cluster, node) for node in spec.targets}
-        rng = random.Random(spec.seed)
-        found = choose(entry_id, wanted(spec.options), disks, spec.groups, spec.avoid, rng)
-        return {"damage": [damage.to_json() for damage in found]}
-
-    def inject(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> str:
-        found = damages(entry)
-        for number, (host, nodes) in enumerate(cluster.by_host(one.node for one in found).items()):
+    def verify(self, machine: Disk, spec: Spec, lease: Lease) -> Effect:
+        for one in self.damage:
             try:
-                self._damage(cluster, host, [one for one in found if one.node in nodes])
-            except HostError as error:
-                if "changed:" in str(error) and not number:  # later, another machine has its damage already
-                    raise Changed(str(error)) from error
-                raise
-        return describe(found)
+                now = read_range(machine.files(one.node), one.file, one.offset, one.length)
+            except FaultRefused as error:  # the damage may have ended the node
+                return Effect("confirmed", f"read back when it was written; now {error}")
+            if now is not None and fingerprint(now) == one.old:
+                return Effect("mismatch", f"{one.node}: {one.file} at {one.offset} reads as before")
+        return Effect.of(bool(self.damage), f"read back: {len(self.damage)} of {len(self.damage)} ranges differ")
 
-    def _damage(self, cluster: Cluster, host: Host, found: list[Damage]) -> None:
-        places = [
-            {"path": f"{data_root(cluster, one.node)}/{one.file}", "offset": one.offset, "length": one.length,
-             "old": one.old, "data": one.data}
-            for one in found
-        ]  # fmt: skip
-        seen = host.call("damage", places=places)
-        wrong = [one.file for one, now in zip(found, seen, strict=True) if now != one.new]
-        if wrong:
-            raise RuntimeError(f"what was read back is not what was written: {', '.join(wrong)}")
+    def verify_end(self, machine: Disk, spec: Spec, lease: Lease, restarted: Sequence[str]) -> None:
+        """Damage outlasts a restart."""
 
-    def verify(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
-        """The bytes, read through the mount, are not what the database wrote."""
-        found = damages(entry)
+
+def written_sectors(files: DataFiles, pattern: str, rng: random.Random) -> list[Extent]:
+    """The sectors of one matching file that are not all zeros: logs are often allocated long before they are used."""
+    names = sorted(name for name, size in files.list().items() if size and fnmatchcase(name, pattern))
+    for name in rng.sample(names, len(names)):
         try:
-            kept = [one for one in found if still(one.old, now_at(cluster, one))]
-        except FaultUnavailable as error:
-            return Effect("confirmed", f"read back when it was done; now {error}")
-        if kept:
-            return Effect("mismatch", f"{kept[0].node}: {kept[0].file} at {kept[0].offset} reads as before")
-        return Effect("confirmed", f"read back through the mount: {len(found)} of {len(found)} ranges differ")
-
-    def renew(self, cluster: Cluster, entry: JournalEntry) -> None:
-        return
-
-    def heal(self, cluster: Cluster, entry: JournalEntry) -> Effect | None:
-        """Nothing is put back: the ledger's entry closes when the database has mended it."""
-        return None
+            data = files.read(name)
+        except HostError:  # removed since, or a symbolic link, which is never followed
+            continue
+        sectors = ((at, data[at : at + SECTOR_BYTES]) for at in range(0, len(data), SECTOR_BYTES))
+        if found := [
+            Extent(name, at, len(sector), "a written sector", True) for at, sector in sectors if sector.strip(b"\0")
+        ]:
+            return found
+    return []
 
 
-def wanted(options: Mapping[str, Any]) -> DamageRequest:
-    """The options of an action as :mod:`chaos.faults.damage` wants them."""
-    return DamageRequest(
-        options.get("place", "btree"),
-        options.get("mode", "bit-flip"),
-        options.get("of") or "",
-        options.get("space", "live"),
-        int(options.get("count", 1)),
-    )
-
-
-def damages(entry: JournalEntry) -> list[Damage]:
-    """What an entry of the journal says will have been changed."""
-    return [damage_of(value) for value in entry.undo["damage"]]
-
-
-def describe(found: list[Damage]) -> str:
-    """For the event log and the reader."""
+def describe(found: Sequence[Damage]) -> str:
     return "; ".join(
         f"{one.node} {one.file} at {one.offset}, {one.length} bytes ({one.what}{'' if one.live else ', free space'})"
         for one in found
     )
-
-
-def hurt(found: Sequence[Damage], *, healable: bool) -> Disturbance:
-    """What the damage means for the guard: free space and archived copies hurt no replica."""
-    replicas = [
-        Hurt(one.node, group, one.place)
-        for one in found
-        if one.live and one.place != "archive"
-        for group in ((ALL,) if one.place == "log" else one.groups)
-    ]
-    groups = frozenset(group for one in found for group in one.groups) if healable else frozenset()
-    return Disturbance(frozenset(), frozenset(), frozenset(), frozenset(replicas), groups)
-
-
-def now_at(cluster: Cluster, one: Damage) -> bytes | None:
-    """What stands at the place of a damage; None where the file is gone. Raises where its node is off."""
-    files = MountedFiles(cluster, one.node)
-    return files.read(one.file, one.offset, one.length) if one.file in files.list() else None
-
-
-def still(known: str, now: bytes | None) -> bool:
-    """Whether a range reads as the fingerprint says."""
-    return now is not None and fingerprint(now) == known

@@ -6,14 +6,18 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from chaos.faults.kind import ENDED, Effect, FaultRefused, Kind, Options, Simulated, Step, Victim, step
+from blackstart.change import ENDED, Effect, Step, step
+from blackstart.errors import FaultRefused
+from blackstart.fault import OptionsT
+from chaos.faults.kind import Kind, Simulated
+from chaos.machines.linux import Victim
 from cluster.world import DiskFailed
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation
 
 
-class BrokenDisk(Kind[Options]):
+class BrokenDisk(Kind[OptionsT]):
     """Write :meth:`breakage` and :meth:`switch`."""
 
     undone = "let the disks work as before; real nodes are killed and started, to mount them again"

@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING, Literal
 
 from pydantic import Field
 
+from blackstart.change import Effect, Step, step
 from blackstart.options import Strict
-from chaos.faults.kind import Effect, Simulated, Step, Victim, step
+from chaos.faults.kind import Simulated
 from chaos.faults.node.wrong_clock import UNTOLD, WrongClock
+from chaos.machines.linux import Victim
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

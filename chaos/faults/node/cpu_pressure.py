@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING
 
 from pydantic import Field
 
+from blackstart.change import ENDED, Effect
 from blackstart.options import Strict
-from chaos.faults.kind import ENDED, Effect, Simulated, Victim
+from chaos.faults.kind import Simulated
 from chaos.faults.node.limited import Limited
 from chaos.faults.node.simulated_process import life_of
+from chaos.machines.linux import Victim
 
 if TYPE_CHECKING:
     from cluster.sim.loop import SimHandle

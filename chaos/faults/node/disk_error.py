@@ -10,9 +10,11 @@ from typing import Any, Literal
 
 from pydantic import Field
 
+from blackstart.change import Step, step
+from blackstart.errors import FaultRefused
 from blackstart.options import Strict
-from chaos.faults.kind import FaultRefused, Step, Victim, step
 from chaos.faults.node.broken_disk import BrokenDisk
+from chaos.machines.linux import Victim
 
 
 class DiskErrorOptions(Strict):

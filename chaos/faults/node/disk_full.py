@@ -1,109 +1,43 @@
-"""Disk full: a file on each node's own file system takes the room, all of it or all but a little.
-
-A node finds out by its next write, or, where a little is left, by looking how much that is; it steps aside until the
-file is gone (:mod:`cluster.node.disk_trouble`). The proof is the free space as the kernel tells it.
-
-The file lies on the node's disk, so that only that disk is full. The undo needs the disk mounted: where its node is off
-it fails, the entry stays in the journal, and the reaper tries again once the node is on.
-"""
+"""Disk full: a file takes the free space of each target's own file system."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from pydantic import Field
 
-from chaos.errors import PlatformError
-from chaos.faults.base import Effect, FaultUnavailable, Spec
-from cluster.runtime.host import HostError
+from blackstart.capabilities import Disk
+from blackstart.change import ENDED, Change, Effect, Lease
+from blackstart.fault import Fault, Spec
+from blackstart.options import Strict
 
-if TYPE_CHECKING:
-    from chaos.nemesis.journal import JournalEntry
-    from cluster.runtime.base import Cluster
-    from cluster.runtime.host import Host
-
-BLOCK_BYTES = 4096
 SLACK_BYTES = 1 << 20
-"""What a node may have let go of since, or a file system keeps for itself."""
+"""Space that a node may have freed since, or that the file system reserves."""
 
 
-class DiskFull:
-    """See the module's text."""
+class DiskFullOptions(Strict):
+    """How full."""
 
-    kind = "disk-full"
-
-    def preflight(self, cluster: Cluster, spec: Spec) -> None:
-        for name in spec.targets:
-            if name in cluster.nodes and cluster.nodes[name].disk is None:
-                raise FaultUnavailable(
-                    f"disk-full: {name} has no disk of its own", hint="Choose nodes of the role storage."
-                )
-
-    def undo_record(self, cluster: Cluster, entry_id: str, spec: Spec) -> dict[str, Any]:
-        off = [name for name in spec.targets if cluster.nodes[name].data_mount() is None]
-        if off:
-            raise FaultUnavailable(
-                f"disk-full: {', '.join(off)} is off, and its disk is mounted only while it runs",
-                hint="Fill the disk while the node is on.",
-            )
-        return {"nodes": list(spec.targets), "file": f"filler-{entry_id}"}
-
-    def inject(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> str:
-        sizes = [fill(cluster.host_of(name), path, left_bytes(spec)) for name, path in fillers(cluster, entry).items()]
-        return f"{sum(sizes) >> 20} MiB taken on {', '.join(spec.targets)}"
-
-    def verify(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
-        free = {name: free_bytes(cluster.host_of(name), path) for name, path in fillers(cluster, entry).items()}
-        room = [f"{name} has {size >> 10:,} KiB free" for name, size in sorted(free.items())]
-        if any(size > left_bytes(spec) + SLACK_BYTES for size in free.values()):
-            return Effect("mismatch", "; ".join(room))
-        return Effect("confirmed", "; ".join(room))
-
-    def renew(self, cluster: Cluster, entry: JournalEntry) -> None:
-        return
-
-    def heal(self, cluster: Cluster, entry: JournalEntry) -> Effect | None:
-        """Remove the files. Idempotent."""
-        for name, path in fillers(cluster, entry).items():
-            cluster.host_of(name).call("run", argv=["rm", "-f", path])
-        return None
+    left_mib: int = Field(
+        default=0, ge=0, le=1 << 20, description="MiB that stay free; a node steps aside when a sixteenth is left"
+    )
 
 
-def left_bytes(spec: Spec) -> int:
-    """What is to stay free."""
-    return int(spec.options.get("left-mib", 0)) << 20
+class DiskFull(Fault[DiskFullOptions, Disk]):
+    """A file fills the targets' disks. It is removed ``for`` later."""
 
+    name = "disk-full"
+    takes = DiskFullOptions
+    verb = "had its disk filled up"
+    undone = "remove the file that fills the disk"
+    requires = (Disk,)
+    needs_disk = True
+    ends_process = True
 
-def free_bytes(host: Host, path: str) -> int:
-    """How much can still be written beside a file."""
-    blocks, size = host.call("run", argv=["stat", "-f", "-c", "%a %S", path.rpartition("/")[0]]).split()
-    return int(blocks) * int(size)
+    def prepare(self, machine: Disk, spec: Spec, lease: Lease) -> Change:
+        return machine.fill(lease, spec.targets, self.options.left_mib << 20)
 
+    def verify(self, machine: Disk, spec: Spec, lease: Lease) -> Effect:
+        def effect(free: int | None) -> Effect:
+            limit = (self.options.left_mib << 20) + SLACK_BYTES
+            return ENDED if free is None else Effect.of(free <= limit, f"{free >> 10:,} KiB free")
 
-def fill(host: Host, path: str, left: int) -> int:
-    """Take the room of a file system, all but ``left`` bytes, with one file; how much that was."""
-    before = free = free_bytes(host, path)
-    offset, step = 0, free - left
-    while step >= BLOCK_BYTES:
-        wanted = step
-        try:
-            host.call("run", argv=["fallocate", "-o", str(offset), "-l", str(wanted), path])
-        except HostError:
-            # The node writes at the same time, and the file system needs room to keep account of the file. What there
-            # was is taken.
-            step //= 2
-            if step < BLOCK_BYTES and free == before:
-                raise
-        offset += wanted
-        free = free_bytes(host, path)
-        step = min(step, free - left)
-    return before - free
-
-
-def fillers(cluster: Cluster, entry: JournalEntry) -> dict[str, str]:
-    """Node to the host path of its filler. Raises :class:`PlatformError` where a disk is not mounted."""
-    found = {}
-    for name in entry.undo["nodes"]:
-        mount = cluster.nodes[name].data_mount()
-        if mount is None:
-            raise PlatformError(f"{name} is off, and its disk is mounted only while it runs")
-        found[name] = f"{mount}/{entry.undo['file']}"
-    return found
+        return Effect.worst({node: effect(machine.free_bytes(node)) for node in spec.targets})

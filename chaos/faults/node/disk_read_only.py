@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from chaos.faults.kind import NoOptions, Step, Victim, step
+from blackstart.change import Step, step
+from blackstart.fault import NoOptions
 from chaos.faults.node.broken_disk import BrokenDisk
+from chaos.machines.linux import Victim
 
 
 class DiskReadOnly(BrokenDisk[NoOptions]):

@@ -7,10 +7,13 @@ from typing import TYPE_CHECKING, Any
 
 from pydantic import Field
 
+from blackstart.change import ENDED, Effect, Step, step
+from blackstart.errors import FaultRefused
 from blackstart.options import Strict
-from chaos.faults.kind import ENDED, Effect, FaultRefused, Kind, Simulated, Step, Victim, step
+from chaos.faults.kind import Kind, Simulated
 from chaos.faults.network.links import PROBE
 from chaos.faults.node.simulated_process import life_of
+from chaos.machines.linux import Victim
 from cluster.world import DiskFailed
 
 if TYPE_CHECKING:

@@ -5,10 +5,13 @@ from __future__ import annotations
 from abc import abstractmethod
 from typing import Any, ClassVar
 
-from chaos.faults.kind import Kind, Options, Step, Victim, step
+from blackstart.change import Step, step
+from blackstart.fault import OptionsT
+from chaos.faults.kind import Kind
+from chaos.machines.linux import Victim
 
 
-class Limited(Kind[Options]):
+class Limited(Kind[OptionsT]):
     """Write :meth:`limits` and ``verify``."""
 
     undone = "take the limit off the targets' control groups"

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from pydantic import Field
 
+from blackstart.change import Effect
 from blackstart.options import Strict
-from chaos.faults.kind import Effect, Victim
 from chaos.faults.node.limited import Limited
+from chaos.machines.linux import Victim
 
 
 class MemoryPressureOptions(Strict):

@@ -5,7 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from chaos.faults.kind import Effect, FaultRefused, Kind, NoOptions, Simulated, Step, Victim, step
+from blackstart.change import Effect, Step, step
+from blackstart.errors import FaultRefused
+from blackstart.fault import NoOptions
+from chaos.faults.kind import Kind, Simulated
+from chaos.machines.linux import Victim
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

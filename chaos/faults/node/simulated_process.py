@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from chaos.faults.kind import FaultRefused
+from blackstart.errors import FaultRefused
 
 if TYPE_CHECKING:
     from cluster.sim.loop import Life

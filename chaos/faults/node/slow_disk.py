@@ -7,10 +7,14 @@ from typing import TYPE_CHECKING
 
 from pydantic import Field
 
+from blackstart.change import Effect
+from blackstart.errors import FaultRefused
+from blackstart.fault import Harm
 from blackstart.options import Strict
 from chaos.faults.fields import Duration
-from chaos.faults.kind import Effect, FaultRefused, Harm, Simulated, Victim
+from chaos.faults.kind import Simulated
 from chaos.faults.node.limited import Limited
+from chaos.machines.linux import Victim
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

@@ -5,7 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from chaos.faults.kind import Effect, FaultRefused, Harm, Kind, Options, Step, Victim, step
+from blackstart.change import Effect, Step, step
+from blackstart.errors import FaultRefused
+from blackstart.fault import Harm, OptionsT
+from chaos.faults.kind import Kind
+from chaos.machines.linux import Victim
 
 FILE = "FAKETIME_TIMESTAMP_FILE"
 PRELOAD = f"""Install libfaketime beside it, and start it with:
@@ -14,7 +18,7 @@ PRELOAD = f"""Install libfaketime beside it, and start it with:
 UNTOLD = Effect("not-confirmed", "it did not tell its time (others' programs need 'date' beside them)")
 
 
-class WrongClock(Kind[Options]):
+class WrongClock(Kind[OptionsT]):
     """Write ``inject`` and ``verify``."""
 
     undone = "set the clocks right again"

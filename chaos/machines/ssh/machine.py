@@ -1,70 +1,270 @@
-"""Services on Linux hosts, reached over SSH. Their process ids mean nothing on this machine."""
+"""Services on hosts, one on each. A host stays up through every fault, or nothing could start its service again.
+
+Each host's agent stores its part of an undo before the fault is injected, and applies it if the connection is lost or
+the lease ends. Hosts share no bridge, so each has its own nftables rules, and a cut is not atomic.
+"""
 
 from __future__ import annotations
 
-import copy
-from collections.abc import Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from typing import Any
 
+from blackstart.capabilities import CutMode, Damage, Link
+from blackstart.change import Change, Effect, Lease, Step, step
+from blackstart.errors import FaultRefused, PlatformError
+from blackstart.machine import sparing
+from blackstart.nodes import Pair
+from chaos.machines import nft
+from chaos.machines.linux import MARK, PROBE_TIMEOUT_S, Linux, Victim, for_each
 from chaos.machines.record import TargetRecord
 from chaos.machines.ssh.session import SshHost
-from cluster.runtime.base import READY_TIMEOUT_S, Process, Progress, RuntimeFailed
-from cluster.runtime.engine import at_once
-from cluster.runtime.foreign.base import ForeignCluster
-from cluster.runtime.host import HostError, Several
+from cluster.runtime.base import Process, RuntimeFailed
+from cluster.runtime.host import HostError
+from cluster.runtime.hostops import EXT4_GOING_FLAGS_NOLOGFLUSH
+
+EXPIRED = "{} lifted the fault early: the connection was lost, or silent for longer than the lease"
+DROP = "counter name hit drop"
+CUT_RULES: dict[CutMode, dict[str, list[str]]] = {
+    "drop": {"input": [DROP]},  # at the receiver, because the sender's kernel would report the drop
+    "new": {"output": [nft.NEW_ONLY + DROP]},
+    "reset": {"output": ["meta l4proto tcp counter name hit reject with tcp reset", DROP]},
+}
 
 
-class Hosts(ForeignCluster):
-    """The hosts of a record, one service on each."""
+class SshMachine(Linux):
+    name = "hosts"
+    staggers = False
 
     def __init__(self, record: TargetRecord) -> None:
-        self.machines = {it.name: SshHost(it.ssh, it.settings.get("ssh_config", "")) for it in record.members}
-        super().__init__(record, Several(self.machines))
+        super().__init__(record.id, record.members, record.directory)
+        self._hosts = {it.name: SshHost(it.ssh, it.settings.get("ssh_config", "")) for it in record.members}
+        self._last_seen: dict[str, list[int]] = {}
 
-    def host_of(self, name: str) -> SshHost:
-        return self.machines[name]
+    def host_of(self, node: str) -> SshHost:
+        return self._hosts[node]
 
-    def on(self, name: str) -> Hosts:
-        """The cluster as if this node were its only one, whose machine is ``host``."""
-        alone = copy.copy(self)
-        alone.host, alone.nodes = self.machines[name], {name: self.nodes[name]}
-        return alone
+    def close(self) -> None:
+        for host in self._hosts.values():
+            host.close()
 
-    def service(self, name: str) -> dict[str, Any]:
-        """As :mod:`cluster.runtime.victimops.services` wants it."""
-        return {key: it for key, it in self.members[name].settings.items() if key in ("unit", "pidfile", "start")}
+    def service(self, node: str) -> dict[str, Any]:
+        """The node's systemd unit, or its pidfile and start command."""
+        return {key: it for key, it in self.nodes[node].settings.items() if key in ("unit", "pidfile", "start")}
 
-    def process(self, name: str) -> Process | None:
-        found = self.machines[name].call("service_process", service=self.service(name))
-        return None if found is None else Process(*found)
+    def process(self, node: str) -> Process | None:
+        host = self.host_of(node)
+        if (found := host.call("service_process", service=self.service(node))) is not None:
+            self._last_seen[node] = found
+        # A service that has lost its pidfile has not stopped.
+        elif (found := self._last_seen.get(node)) is None or not host.call("alive", process=found):
+            return None
+        return Process(*found)
 
-    def boot(
-        self, names: Sequence[str], *, timeout_s: float = READY_TIMEOUT_S, progress: Progress | None = None
-    ) -> None:
-        at_once(lambda name: self.machines[name].call("revive", service=self.service(name)), names)
+    def start(self, nodes: Sequence[str]) -> None:
+        self.on_nodes(self._by_node([step("start", nodes=nodes)]))
 
-    def execute(self, name: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
+    def stop(self, nodes: Sequence[str]) -> None:
+        self.on_nodes({node: [step("stop_service", service=self.service(node))] for node in nodes})
+
+    def kill(self, nodes: Sequence[str]) -> None:
+        self.on_nodes({node: self._kill(node, process) for node in nodes if (process := self.identity(node))})
+
+    def _kill(self, node: str, process: Sequence[int]) -> list[Step]:
+        """The unit is stopped too, or systemd would start it at once."""
+        return [step("kill_family", process=process), step("stop_service", service=self.service(node))]
+
+    def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
         try:
-            done = self.machines[name].call("execute", argv=argv, timeout_s=timeout_s)
+            done = self.host_of(node).call("execute", argv=argv, timeout_s=timeout_s)
         except HostError as error:
             raise RuntimeFailed(error.reason) from None
         if done is None:
             raise TimeoutError(f"{argv[0]} did not end in {timeout_s:g} s")
         return done[0], done[1]
 
-    def leave_unattended(self) -> None:
-        at_once(lambda machine: machine.call("leave_unattended"), self.machines.values())
+    def _ssh_connection(self, node: str) -> tuple[str, int]:
+        session = self.host_of(node).session()
+        return session.controller, session.port
 
-    def disk(self, name: str) -> dict[str, str]:
-        """``path``, ``device`` and ``options`` of its data's file system. Raises HostError unless that is its alone."""
-        process, data = self.process(name), self.nodes[name].data
-        if process is None or not data:
+    def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
+        victim, service = super().victim(lease, node, peers, everybody=everybody), self.service(node)
+        spared = controller, ssh_port = self._ssh_connection(node)
+        # If the service's port is unknown, sshd answers, and firewalls let its port through.
+        others = [(address, port or ssh_port) for address, port in victim.others] or [(controller, 0)] * everybody
+        cgroup = victim.host.call("service_cgroup", service=service)
+        return replace(victim, network=None, cgroup=cgroup, others=others, spared=spared, service=service)
+
+    # The undo on the hosts.
+
+    def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
+        disks = {node: self.disk(node) for node in nodes if remount}
+        return Change(undo=[step("revive", nodes=list(nodes), disks=disks)])
+
+    def _by_node(self, undo: Sequence[Step]) -> dict[str, list[Step]]:
+        """An undo as the operations of each host's agent."""
+        found: dict[str, list[Step]] = {}
+        for operation, args in undo:
+            if operation == "on_nodes":
+                steps = args["steps"]
+            elif operation in ("start", "revive"):
+                disks = args.get("disks", {})
+                steps = {it: [step("revive", service=self.service(it), disk=disks.get(it))] for it in args["nodes"]}
+            else:
+                raise FaultRefused(f"a host that has lost its controller could not run the undo step '{operation}'")
+            for node, own in steps.items():
+                found.setdefault(node, []).extend(own)
+        return found
+
+    @contextmanager
+    def holding(self, lease: Lease, undo: Sequence[Step]) -> Iterator[None]:
+        parts = self._by_node(undo)
+        with ExitStack() as stack:
+            for node in parts:  # the agent of a new connection would not know the undo
+                stack.enter_context(self.host_of(node).pinned())
+            self.on_nodes(
+                {it: [step("arm", tag=self.tag(lease, it), undo=parts[it], lease_s=lease.seconds)] for it in parts}
+            )
+            yield
+
+    def _extend(self, lease: Lease, node: str) -> bool:
+        """Whether the fault is still active on the host."""
+        return bool(self.host_of(node).call("extend", tag=self.tag(lease, node), lease_s=lease.seconds))
+
+    def renew(self, lease: Lease, undo: Sequence[Step]) -> None:
+        held = for_each(self._by_node(undo), lambda node: self._extend(lease, node))
+        if expired := [node for node in held if not held[node]]:
+            raise PlatformError(EXPIRED.format(", ".join(expired)))
+
+    def revert(self, lease: Lease, undo: Sequence[Step], kept_down: Collection[str] = ()) -> Effect | None:
+        parts = self._by_node(sparing(undo, kept_down))
+
+        def revert(node: str) -> Effect | None:
+            host, steps, held = self.host_of(node), parts.get(node, []), self._extend(lease, node)
+            results = host.call("lift", undo=steps)
+            host.call("disarm", tag=self.tag(lease, node))
+            if not held:
+                return Effect("not-confirmed", EXPIRED.format("its host"))
+            for (_, args), size in zip(steps, results, strict=True):
+                if args.get("path") == self._mark(lease, node):
+                    return Effect.of(not size, f"what was not synced {'survived' if size else 'is gone'}")
+            return None
+
+        effects = {node: effect for node, effect in for_each(self._by_node(undo), revert).items() if effect}
+        return Effect.worst(effects) if effects else None
+
+    def detach(self) -> None:
+        self.on_nodes({node: [step("leave_unattended")] for node in self.nodes})
+
+    # Network.
+
+    def check_cut(self, nodes: Sequence[str]) -> None:
+        for node in nodes:
+            if why := nft.REJECT.missing_on(self.host_of(node)):
+                raise FaultRefused(f"{node}: {why}")
+
+    def _filter(
+        self,
+        lease: Lease,
+        rules: Mapping[str, Sequence[str]],
+        peers: Mapping[str, Sequence[str] | None],
+        suffix: str = "",
+    ) -> Change:
+        """Apply the rules to the traffic between each node and its peers' addresses; to all its traffic for None."""
+        load, renew, undo = {}, {}, {}
+        for node, addresses in peers.items():
+            table = f"inet {self.tag(lease, node)}{suffix}"
+            text = nft.node_filter(table, rules, addresses, self._ssh_connection(node))
+            renew[node] = [step("renew_table", network=None, table=table, lease_s=lease.seconds)]
+            load[node] = [step("run_in", network=None, argv=["nft", "-f", "-"], stdin=text), *renew[node]]
+            undo[node] = [step("delete_table", network=None, table=table)]
+        return Change(lambda: self.on_nodes(load), [step("on_nodes", steps=undo)], lambda: self.on_nodes(renew))
+
+    def _sides(self, pairs: Collection[Pair], how: CutMode) -> dict[str, list[str]]:
+        """The nodes that get rules for a cut, each with the addresses of its peers."""
+        sides: dict[str, list[str]] = {}
+        for node, peer in sorted(pair[::-1] if "input" in CUT_RULES[how] else pair for pair in pairs):
+            sides.setdefault(node, []).append(self.address(peer))
+        return sides
+
+    def cut(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> Change:
+        return self._filter(lease, CUT_RULES[how], self._sides(pairs, how))
+
+    def links(self, source: str, target: str) -> Sequence[Link]:
+        """A host has its network even while its service is down."""
+        return [Link(source, target, self.address(target))]
+
+    def probe(self, links: Sequence[Link]) -> list[str]:
+        def probe(link: Link) -> str:
+            to = {"address": link.address, "port": self.nodes[link.target].port or self._ssh_connection(link.target)[1]}
+            return str(self.host_of(link.source).call("reach", network=None, timeout_s=PROBE_TIMEOUT_S, **to)["result"])
+
+        return list(for_each(links, probe).values())
+
+    def packets_stopped(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> int:
+        def count(node: str) -> int:
+            return int(self.host_of(node).call("counters", network=None, table=f"inet {self.tag(lease, node)}")["hit"])
+
+        return sum(for_each(self._sides(pairs, how), count).values())
+
+    # Power.
+
+    def _mark(self, lease: Lease, node: str) -> str:
+        return f"{self.nodes[node].data}/{MARK}-{self.tag(lease, node)}"
+
+    def power_off(self, lease: Lease, nodes: Sequence[str], *, lose_unsynced: bool, stagger_s: float) -> Change:
+        """The host falls silent; its service is frozen, loses its unsynced writes, and is killed."""
+        cut, finish, start = {}, {}, {}
+        for node in nodes:
+            process, data, mark = self.identity(node), self.nodes[node].data, self._mark(lease, node)
+            disk = self.disk(node) if lose_unsynced and data else None
+            lose = [
+                step("signal_family", process=process, name="SIGSTOP"),
+                step("is_stopped", process=process),
+                step("leave_mark", path=mark),
+                step("shut_disk", process=process, path=data, flag=EXT4_GOING_FLAGS_NOLOGFLUSH),
+            ]
+            cut[node] = (lose if disk else []) + self._kill(node, process)
+            finish[node] = [step("kill_family", process=process)]
+            start[node] = [step("revive", service=self.service(node), disk=disk)]
+            start[node] += [step("take_file", path=mark)] if disk else []
+        silence = self._filter(lease, {"input": [DROP], "output": [DROP]}, dict.fromkeys(nodes), "p")
+        kill = Change(lambda: self.on_nodes(cut), [step("on_nodes", steps=finish)])
+        return Change(undo=[step("on_nodes", steps=start)]).then(silence).then(kill)
+
+    def probe_powered_off(self, nodes: Sequence[str]) -> Mapping[str, str]:
+        peers = {node: next((it for it in self.nodes if it != node), None) for node in nodes}
+        links = {node: Link(node, peer, self.address(peer)) for node, peer in peers.items() if peer}
+        return dict(zip(links, self.probe(list(links.values())), strict=True))
+
+    # Disk.
+
+    def disk(self, node: str) -> dict[str, str]:
+        """``path``, ``device`` and ``options`` of the data's file system. Raises HostError if others use it."""
+        process, data = self.identity(node), self.nodes[node].data
+        if not process or not data:
             raise HostError("disk", "it is not running" if data else "the target file does not say where its data is")
-        return dict(self.machines[name].call("service_disk", process=[process.pid, process.started], path=data))
+        return dict(self.host_of(node).call("service_disk", process=process, path=data))
 
-    def shared_disk(self, name: str) -> str:
+    def shared_disk(self, node: str) -> str:
         try:
-            self.disk(name)
+            self.disk(node)
         except HostError as error:
             return error.reason
         return ""
+
+    def own_disk_advice(self, node: str) -> str:
+        return "Mount an ext4 file system of its own at its 'data'."
+
+    def data_path(self, node: str) -> str:
+        return self.nodes[node].data
+
+    def remove_filler(self, nodes: Sequence[str], file: str) -> list[Step]:
+        return [step("on_nodes", steps={it: [step("take_file", path=f"{self.data_path(it)}/{file}")] for it in nodes})]
+
+    def corrupt(self, damage: Sequence[Damage]) -> Change:
+        """Damage is done in all its places or in none, which only a single host can guarantee."""
+        if (hosts := len({one.node for one in damage})) > 1:
+            raise FaultRefused(f"bit-rot damages one host at a time, not {hosts}", hint="Say 'mode: one'.")
+        return super().corrupt(damage)

@@ -7,6 +7,7 @@ import itertools
 import json
 import shlex
 import threading
+from collections.abc import Iterator
 from concurrent.futures import Future
 from typing import Any
 
@@ -97,11 +98,22 @@ class SshHost:
         self._config = config
         self._session: SshSession | None = None
         self._connecting = threading.Lock()
+        self._pinned = False
+
+    @contextlib.contextmanager
+    def pinned(self) -> Iterator[None]:
+        """Do not reconnect meanwhile."""
+        self.session()
+        self._pinned = True
+        try:
+            yield
+        finally:
+            self._pinned = False
 
     def session(self) -> SshSession:
         """Raises :class:`RuntimeUnusable`."""
         with self._connecting:
-            if self._session is None or self._session.ended:
+            if self._session is None or (self._session.ended and not self._pinned):
                 self._session = SshSession(SshSettings(self.name, self._config))
             return self._session
 

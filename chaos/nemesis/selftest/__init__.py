@@ -15,9 +15,12 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from chaos.errors import PlatformError
-from chaos.faults.registry import kinds
-from chaos.faults.stepwise import for_each
+from blackstart.errors import PlatformError
+from chaos.faults.per_node import PerNode
+from chaos.faults.registry import faults as all_faults
+from chaos.machines.database import Database
+from chaos.machines.linux import for_each
+from chaos.machines.registry import machine_of
 from chaos.nemesis import reaper
 from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
@@ -54,7 +57,11 @@ class SelftestOutcome(NamedTuple):
 
 def testable() -> list[str]:
     """The faults that change a machine and are undone. Bit rot stays; the others are requests to the database."""
-    return [*kinds(), "partition", "disk-full", "restart", "power-off"]
+    return [
+        name
+        for name, fault in sorted(all_faults().items(), key=lambda it: not issubclass(it[1], PerNode))
+        if not fault.permanent and Database not in fault.requires
+    ]
 
 
 def selftest(runtime: Runtime, wanted: Sequence[str], progress: Callable[[str], object]) -> Iterator[SelftestOutcome]:
@@ -71,7 +78,7 @@ def selftest(runtime: Runtime, wanted: Sequence[str], progress: Callable[[str], 
         for first in range(0, len(wanted), len(victims)):
             yield from play_round(cluster, dict(zip(victims, wanted[first:], strict=False)))
     finally:
-        heal_all(cluster, Journal(cluster.state_dir))
+        heal_all(machine_of(cluster), Journal(cluster.state_dir))
         if watching is not None:
             watching.terminate()
             watching.wait()

@@ -9,12 +9,16 @@ from typing import Any
 import pytest
 import yaml
 
+from blackstart.change import ENDED
 from chaos import cli
-from chaos.faults.kind import ENDED
-from chaos.faults.registry import kinds
+from chaos.faults.registry import faults as all_faults
+from chaos.targets.aim import find
+from chaos.targets.tenancy import occupied
+from cluster.documents.variables import Variables
 from cluster.runtime import engine
 from tests.e2e.systems.redis_project import DURABLE, start
 from tests.helpers.blackstart import wait_until
+from tests.helpers.platform.machines import PORTABLE, keeps_the_contract
 from tests.helpers.programs import needs
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.root, needs("redis-server"), needs("docker-compose")]
@@ -134,7 +138,7 @@ def test_the_faults_that_need_a_kernel_pass_through_the_helper_of_users_without_
     """All other kinds have a playbook that passes in the simulator."""
     start(project, PERSISTENCE=DURABLE)
     monkeypatch.setenv("BLACKSTART_HELPER", "1")
-    wanted = [name for name, kind in kinds().items() if kind(kind.example).refusal(simulated=True)]
+    wanted = [name for name, kind in all_faults().items() if kind(kind.example).refusal(simulated=True)]
     method = [{"action": kind, "targets": "redis", "for": "2s"} for kind in wanted]
     day = yaml.safe_load((project.folder / "power-cut.yaml").read_text()) | {"method": method}
     (project.folder / "day.yaml").write_text(yaml.safe_dump(day))
@@ -150,3 +154,15 @@ def test_a_crashed_container_starts_again_although_somebody_keeps_its_volume_mou
         assert project.call("fault", "inject", "crash", "--select=all", "--for=5m")[0] == 0, project.blackstart.said()
         assert project.call("fault", "heal")[0] == 0, project.blackstart.said()
     assert standing(project) == ("running", "always")
+
+
+def test_containers_keep_the_contract(project: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(project.blackstart.home / "state"))
+    start(project)
+    path = project.folder / "targets.yaml"
+    path.write_text(f"compose: {project.folder.name}\nnodes:\n redis: {{data: /data}}\n bystander: {{}}")
+    before = standing(project)
+    with occupied(find(path, Variables({})).record, "a test") as machine:
+        for kind in PORTABLE:
+            keeps_the_contract(machine, kind, "redis", "bystander")
+    assert standing(project) == before

@@ -9,10 +9,10 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+from blackstart.nodes import NodeRef
 from chaos.commands.scrub import judge
 from chaos.engine.scrub import ScrubTarget, partitions, scrub_one
 from chaos.engine.watch import placement
-from chaos.planning.targets import NodeRef
 from chaos.releases.decide import Observation
 from chaos.releases.deployer import Deployer, Surroundings
 from chaos.releases.health import Health

@@ -1,37 +1,40 @@
 """What the confirmation of every fault says without evidence.
 
-A name is ``PLACE/KIND``. The situations: ``empty``, no targets; ``unanswered``, no machine or node answers the
+A name is ``MACHINE/FAULT``. The situations: ``empty``, no targets; ``unanswered``, no machine or node answers the
 read-back; ``crash``, the read-back raises an unexpected error; ``late``, the target is dead by then.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import MagicMock, patch
 
+from blackstart.change import Change, Effect, Lease
+from blackstart.errors import FaultRefused
+from blackstart.fault import Spec
+from blackstart.machine import MachineNode
+from blackstart.nodes import NOTHING
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.method import ActiveFault, Method, NoTargets
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Targets
 from chaos.engine.watch import EMPTY
-from chaos.faults.base import Effect, FaultUnavailable, Spec
-from chaos.faults.containers import ON_CONTAINERS
-from chaos.faults.hosts import OWN_FORMS, on_hosts
-from chaos.faults.kind import Victim
-from chaos.faults.registry import built_in, kinds
-from chaos.faults.stepwise import Stepwise
-from chaos.nemesis.forms import FAULTS
-from chaos.nemesis.journal import JournalEntry
-from chaos.planning.guard import NOTHING
+from chaos.faults.node.outage import Outage
+from chaos.faults.per_node import PerNode, _Target
+from chaos.faults.registry import faults
+from chaos.machines.linux import Victim
+from chaos.machines.registry import machine_types
+from chaos.nemesis.nemesis import Nemesis, PreparedFault
 from chaos.planning.plan import Planned
-from chaos.planning.targets import NodeRef
-from chaos.simulated.system import SimulatedFaults
+from cluster.runtime.base import Process
 from cluster.runtime.host import HostError
 from cluster.sim.simulation import Simulation
+from tests.helpers.platform.machines import simulate
 
 SIMULATED_KINDS = (
     "bandwidth", "clock-drift", "clock-skew", "connection-refused", "connection-reset", "cpu-pressure", "crash",
@@ -39,6 +42,7 @@ SIMULATED_KINDS = (
     "pause", "slow-disk",
 )  # fmt: skip
 OF_MACHINES = ("disk-full", "partition", "power-off", "restart")
+REAL = ("cluster", "engines", "containers", "hosts")
 PAIRS = frozenset({("a", "b")})
 DAMAGE = SimpleNamespace(node="a", file="f", offset=0, length=1, old="")
 DEAD = {"alive": False, "descriptors": [], "try_disk": "ended", "is_frozen": True}
@@ -46,15 +50,10 @@ DEAD = {"alive": False, "descriptors": [], "try_disk": "ended", "is_frozen": Tru
 
 
 def registered() -> set[str]:
-    ours = list(built_in())
-    simulated = [kind.name for kind in ours if not kind(kind.example).refusal(simulated=True)]
-    places = {
-        "nodes": [*FAULTS, *(kind.name for kind in ours)],
-        "containers": ON_CONTAINERS,
-        "hosts": OWN_FORMS,
-        "simulated": [*FAULTS, *simulated],
+    machines = machine_types().items()
+    return {
+        f"{place}/{kind}" for place, machine in machines for kind, it in faults().items() if not it.missing(machine)
     }
-    return {f"{place}/{kind}" for place, names in places.items() for kind in names}
 
 
 def method_in(directory: Path) -> Method:
@@ -74,8 +73,8 @@ def read_back(directory: Path, kind: str, verify: Callable[[], Effect]) -> Effec
 
 
 def spec_of(kind: str) -> Spec:
-    options = {"what": "throttled", "share": 1.0, "lag": None} if kind == "api-fault" else {}
-    return Spec(kind, ("a",), dict(kinds()[kind].example) if kind in kinds() else options, PAIRS)
+    fault = faults()[kind]
+    return Spec(kind, ("a",), fault(fault.example).options.model_dump(by_alias=True), PAIRS)
 
 
 def without_targets(kind: str, directory: Path) -> str:
@@ -94,32 +93,29 @@ def on_paper(place: str, kind: str, answer: Callable[[str], Any], directory: Pat
         asked.append(operation)
         return answer(operation)
 
-    host, cluster, spec = SimpleNamespace(call=ask), MagicMock(), spec_of(kind)
-    cluster.nodes = {name: MagicMock(role="autoadmin") for name in "ab"}
-    for name, node in cluster.nodes.items():
-        node.name = name
-    cluster.configure_mock(host=host, host_of=lambda _: host, on_bridges=ask, restart_policy=ask)
-    cluster.process = cluster.nodes["a"].process = lambda *_: None if dead else ask("process")
-    cluster.networks = lambda name: {} if dead and name == "a" else {"net": "192.0.2.1"}
-    if dead:
-        cluster.nodes["a"].pid = cluster.nodes["a"].data_mount = lambda: None
-    undo = {"nodes": ["a"], "processes": {} if dead else {"a": [1, 1]}, "file": "f", "table": "t", "how": "drop"}
-    undo |= {"routers": ["a"], "fault": {"id": "f0", "share": 1.0}}
-    entry = JournalEntry("f0", "bs000001", "local", kind, kind, spec.targets, undo, 1.0, 1.0, "", 0.0)
-    fault = {"containers": ON_CONTAINERS.get, "hosts": on_hosts, "nodes": FAULTS.get}[place](kind) or Stepwise(kind)
-    if isinstance(fault, Stepwise):
-        definition = fault.definition(spec.options)
+    def process(node: str) -> Process | None:
+        if prepared and isinstance(fault, Outage) and not dead:
+            ask("process")
+        # An outage lacks evidence if its target was dead before it, any other fault if it is dead afterwards.
+        return None if dead and node == "a" and (prepared or isinstance(fault, Outage)) else Process(1, 1)
+
+    host, spec, prepared = MagicMock(call=ask), spec_of(kind), None
+    machine, fault = object.__new__(machine_types()[place]), faults()[kind](spec.options)
+    nodes = {name: MachineNode(name=name, role="autoadmin", az=name) for name in "ab"}
+    vars(machine).update(
+        id="bs000001", state_dir=None, _nodes=nodes, cluster=MagicMock(nodes=nodes), host_of=lambda _: host,
+        on_bridges=ask, process=process, control=lambda: nullcontext(ask), sleep=lambda _: None,
+        networks=lambda node: {"net": "192.0.2.1"} if process(node) else {}, keep_down=lambda *_, **__: Change(),
+    )  # fmt: skip
+    vars(fault).update(prepare=lambda *_: Change(), damage=[DAMAGE], _rule={"id": "f0", "share": 1.0})
+    if isinstance(fault, PerNode):
+        definition = fault.kind(spec.options)
         definition.witness = ("192.0.2.2", 1)
         where = {"process": [1, 1], "network": [1, 1], "cgroup": "a", "clock_file": "clock"}
-        fault._aimed["a"] = definition, Victim(host=host, name="a", tag="t", **where)
-    with (
-        patch("cluster.runtime.control.Control") as control,
-        patch("time.sleep"),
-        patch("chaos.faults.node.bit_rot.damages", return_value=[DAMAGE]),
-    ):
-        control.return_value.__enter__.return_value.call = ask
-        control.return_value.__exit__.return_value = False
-        effect = read_back(directory, kind, partial(fault.verify, cluster, entry, spec))
+        fault._targets["a"] = _Target(definition, Victim(host=host, name="a", tag="t", **where), [])
+    prepared = PreparedFault(Nemesis(machine), fault, spec, Lease("f0", 1.0))
+    with patch("time.sleep"), patch("chaos.machines.linux.DYING_S", 0.0):
+        effect = read_back(directory, kind, prepared.verify)
     # Any error makes a fault unconfirmed, so a mistake in this function must not pass for one of the situation.
     assert asked or (dead and "Error" not in effect.detail.replace("PlatformError", "")), effect
     return effect.state
@@ -147,16 +143,16 @@ def simulated_off(kind: str, directory: Path) -> str:
         for name in "ab":
             sim.add_node(name, main)
         sim.crash("a")
-        faults = SimulatedFaults(sim, [NodeRef(name, "storage", name, "") for name in "ab"], {})
-        fault = faults.prepare(kind, "f0", spec_of(kind))
         try:
-            fault.inject()
-        except FaultUnavailable:
+            fault = simulate(sim, kind, spec_of(kind))
+        except FaultRefused:
             return "refused"
         return fault.verify().state
 
 
-def real(place: str, names: Sequence[str], *, dead: bool = True) -> dict[str, dict[str, Callable[[Path], str]]]:
+def real(
+    places: Sequence[str], names: Sequence[str], *, dead: bool = True
+) -> dict[str, dict[str, Callable[[Path], str]]]:
     return {
         f"{place}/{kind}": {
             "empty": partial(without_targets, kind),
@@ -164,21 +160,19 @@ def real(place: str, names: Sequence[str], *, dead: bool = True) -> dict[str, di
             "crash": partial(on_paper, place, kind, garbage),
             **({"late": partial(on_paper, place, kind, about_the_dead, dead=True)} if dead else {}),
         }
+        for place in places
         for kind in names
     }
 
 
 CASES: dict[str, dict[str, Callable[[Path], str]]] = {
-    **real("nodes", [*SIMULATED_KINDS, "dns-failure", "memory-pressure", *OF_MACHINES]),
-    **real("containers", OF_MACHINES),
-    **real("hosts", ["disk-full", "partition"]),
-    # A dead target is no lack of evidence for these: it is the effect, or does not matter to it.
-    **real("nodes", ["crash", "api-fault", "bit-rot", "drain"], dead=False),
-    **real("containers", ["bit-rot", "restart-policy"], dead=False),
-    **real("hosts", ["crash", "power-off", "restart"], dead=False),
+    **real(REAL, [*SIMULATED_KINDS, "dns-failure", "memory-pressure", *OF_MACHINES]),
+    # Whether their target is dead does not matter to these.
+    **real(REAL, ["bit-rot"], dead=False),
+    **real(("cluster", "engines"), ["api-fault", "drain"], dead=False),
     **{
-        f"simulated/{kind}": {"empty": partial(without_targets, kind), "late": partial(simulated_off, kind)}
+        f"simulator/{kind}": {"empty": partial(without_targets, kind), "late": partial(simulated_off, kind)}
         for kind in (*SIMULATED_KINDS, *OF_MACHINES)
     },
-    **{f"simulated/{kind}": {"empty": partial(without_targets, kind)} for kind in ("api-fault", "bit-rot", "drain")},
+    **{f"simulator/{kind}": {"empty": partial(without_targets, kind)} for kind in ("api-fault", "bit-rot", "drain")},
 }

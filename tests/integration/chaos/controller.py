@@ -9,16 +9,15 @@ from __future__ import annotations
 import os
 import signal
 import sys
-import time
 from typing import Any
 
-from chaos.faults.base import Spec, node_refs
+from blackstart.fault import Spec
 from chaos.faults.network import cuts
+from chaos.machines.cluster import ClusterMachine
 from chaos.nemesis import reaper
-from chaos.nemesis.forms import fault_of
-from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
+from chaos.nemesis.nemesis import Nemesis
+from chaos.planning.targets import node_refs
 from cluster.runtime import attach, hostops
-from reports.rundir.clock import boot_s
 
 
 def die(*_: Any, **__: Any) -> Any:
@@ -43,19 +42,15 @@ def main(cluster_id: str, kind: str, moment: str, lease_s: float) -> None:
     storage = [ref for ref in refs.values() if ref.role == "storage"]
     target = refs["storage-b1"]
     pairs = cuts.between([target], storage) if kind == "partition" else frozenset()
-    options = {"place": "log", "count": 2} if kind == "bit-rot" else {"unsynced": "lose"}
+    options = {"place": "log", "count": 2} if kind == "bit-rot" else {}
     targets = (target.name,) if kind in ("bit-rot", "disk-full") else (target.name, "router-b")
     spec = Spec("doomed", targets, options, pairs, seed="1")
-    fault = fault_of(kind)
-    fault.preflight(cluster, spec)
+    nemesis = Nemesis(ClusterMachine(cluster), lease_s)
+    nemesis.preflight(kind, spec)
     reaper.start(cluster.id, cluster.state_dir)
-    entry = JournalEntry(
-        "f0", cluster.id, cluster.kind, kind, spec.name, spec.targets, fault.undo_record(cluster, "f0", spec), lease_s,
-        boot_s() + lease_s, host_boot_id(), time.time(),
-    )  # fmt: skip
-    Journal(cluster.state_dir).write(entry)
+    fault = nemesis.prepare(kind, "f0", spec)
     if moment == "journalled":
-        die()
+        nemesis.machine.holding = die
     if moment == "frozen":
         hostops.shutdown_fs = die
     if moment == "shut":
@@ -64,8 +59,8 @@ def main(cluster_id: str, kind: str, moment: str, lease_s: float) -> None:
         die_at_second_write()
     if moment == "stopped":
         type(cluster).wait_dead = die
-    fault.inject(cluster, entry, spec)
-    effect = fault.verify(cluster, entry, spec)
+    fault.inject()
+    effect = fault.verify()
     print(effect.state, effect.detail, flush=True)
     die()
 

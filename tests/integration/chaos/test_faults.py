@@ -8,24 +8,26 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import asdict
 from pathlib import Path
 
 import pytest
 
-from chaos.faults.base import Changed, Effect, FaultUnavailable, Spec, node_refs
+from blackstart.change import Effect, Lease
+from blackstart.errors import FaultRefused, TargetChanged
+from blackstart.fault import Spec
 from chaos.faults.damage import fingerprint
 from chaos.faults.network import cuts
-from chaos.faults.node.bit_rot import damages
-from chaos.nemesis.forms import fault_of
-from chaos.nemesis.healing import drop_tables, heal_all, heal_entry
-from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
+from chaos.machines.cluster import ClusterMachine
+from chaos.nemesis.healing import heal_all
+from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, collect, difference
+from chaos.nemesis.nemesis import Nemesis, PreparedFault
+from chaos.planning.targets import node_refs
 from cluster.runtime import Cluster
 from cluster.store.files import RealLogDirectory
 from cluster.store.wal import Wal
-from reports.rundir.clock import boot_s
 from tests.helpers.places import ROOT
+from tests.helpers.platform.machines import PORTABLE, inject, keeps_the_contract
 from tests.helpers.programs import slow_except
 
 pytestmark = [pytest.mark.root, pytest.mark.timeout(120)]
@@ -34,27 +36,20 @@ LEASE_S = 3.0
 Say = Callable[[str, str], str]
 
 
-def put_in(cluster: Cluster, kind: str, spec: Spec, lease_s: float = 30.0) -> tuple[JournalEntry, Effect]:
+def put_in(cluster: Cluster, kind: str, spec: Spec, lease_s: float = 30.0) -> tuple[PreparedFault, Effect]:
     """Journal, inject and verify."""
-    fault = fault_of(kind)
-    fault.preflight(cluster, spec)
-    expires = boot_s() + lease_s
-    entry = JournalEntry(
-        "f0",
-        cluster.id,
-        cluster.kind,
-        kind,
-        spec.name,
-        spec.targets,
-        fault.undo_record(cluster, "f0", spec),
-        lease_s,
-        expires,
-        host_boot_id(),
-        time.time(),
-    )
-    Journal(cluster.state_dir).write(entry)
-    fault.inject(cluster, entry, spec)
-    return entry, fault.verify(cluster, entry, spec)
+    fault = inject(ClusterMachine(cluster), kind, spec, lease_s)
+    return fault, fault.verify()
+
+
+def prepared(cluster: Cluster, kind: str, spec: Spec) -> PreparedFault:
+    return Nemesis(ClusterMachine(cluster), 30.0).prepare(kind, "f0", spec)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", PORTABLE)
+def test_a_cluster_keeps_the_contract(cluster: Cluster, kind: str) -> None:
+    keeps_the_contract(ClusterMachine(cluster), kind, "storage-b1", "storage-a1")
 
 
 def storage_cut(cluster: Cluster, direction: cuts.Direction = "both") -> Spec:
@@ -74,10 +69,10 @@ def test_power_off_loses_what_was_not_synced_and_nothing_else(cluster: Cluster, 
     say("storage-b1", "sync kept")
     say("storage-b1", "write lost")
     assert say("storage-b1", "read") == "kept,lost,"
-    entry, effect = put_in(cluster, "power-off", Spec("dark", ("storage-b1", "router-b"), {"unsynced": "lose"}))
+    _, effect = put_in(cluster, "power-off", Spec("dark", ("storage-b1", "router-b"), {"unsynced": "lose"}))
     assert effect.state == "confirmed", effect.detail
     assert say("storage-a1", f"reach {cluster.nodes['storage-b1'].address}") == "TimeoutError", "silence, not a reset"
-    healed = heal_entry(cluster, Journal(cluster.state_dir), entry)
+    healed = heal_all(ClusterMachine(cluster), Journal(cluster.state_dir))[0]
     assert healed.error is None
     assert healed.effect is not None
     assert healed.effect.state == "confirmed", healed.effect.detail
@@ -119,11 +114,11 @@ def watcher(cluster: Cluster, directory: Path, *, canary: bool) -> Callable[[], 
 def test_a_dark_zone_takes_its_canarys_path_away_and_leaves_its_loads(cluster: Cluster, tmp_path: Path) -> None:
     canary, load = (watcher(cluster, tmp_path, canary=which) for which in (True, False))
     assert (canary(), load()) == ("reached", "reached")
-    entry, effect = put_in(cluster, "power-off", Spec("dark", ZONE_B, {"unsynced": "lose"}))
+    _, effect = put_in(cluster, "power-off", Spec("dark", ZONE_B, {"unsynced": "lose"}))
     assert effect.state == "confirmed", effect.detail
     assert "silence from them and the canaries of zone b" in effect.detail
     assert (canary(), load()) == ("lost", "reached")
-    assert heal_entry(cluster, Journal(cluster.state_dir), entry).error is None
+    assert heal_all(ClusterMachine(cluster), Journal(cluster.state_dir))[0].error is None
     wait_until(lambda: canary() == "reached", 10.0)
 
 
@@ -132,7 +127,7 @@ def test_a_canary_keeps_its_path_while_any_node_of_its_zone_is_up(cluster: Clust
     _, effect = put_in(cluster, "power-off", Spec("dark", ("storage-b1",), {"unsynced": "lose"}))
     assert (effect.state, canary()) == ("confirmed", "reached")
     assert "canaries" not in effect.detail
-    heal_all(cluster, Journal(cluster.state_dir))
+    heal_all(ClusterMachine(cluster), Journal(cluster.state_dir))
 
 
 def test_a_canary_of_a_dark_zone_with_a_path_is_a_mismatch(cluster: Cluster, tmp_path: Path) -> None:
@@ -141,14 +136,14 @@ def test_a_canary_of_a_dark_zone_with_a_path_is_a_mismatch(cluster: Cluster, tmp
 
     canary = watcher(cluster, tmp_path, canary=True)
     spec = Spec("dark", ZONE_B, {"unsynced": "lose"})
-    entry, _ = put_in(cluster, "power-off", spec)
+    fault, _ = put_in(cluster, "power-off", spec)
     nodes = [cluster.nodes[name].address for name in ZONE_B]
-    cluster.host.call("nft", text=nft.renew_silence(entry.undo["table"], nodes, 30))
+    cluster.host.call("nft", text=nft.renew_silence(f"{cluster.id}_f0p", nodes, 30))
     wait_until(lambda: canary() == "reached", 10.0)
-    effect = fault_of("power-off").verify(cluster, entry, spec)
+    effect = fault.verify()
     assert effect.state == "mismatch"
     assert "zone b's canary at" in effect.detail
-    heal_all(cluster, Journal(cluster.state_dir))
+    heal_all(ClusterMachine(cluster), Journal(cluster.state_dir))
 
 
 @pytest.mark.slow
@@ -168,13 +163,11 @@ def test_a_canary_has_its_path_back_when_the_controller_is_killed(cluster: Clust
 
 def test_a_power_off_that_keeps_unsynced_data_is_not_taken_for_a_real_one(cluster: Cluster, say: Say) -> None:
     """The proof can fail: with the file system left alone, the unsynced mark survives, and that is a mismatch."""
-    from chaos.faults.node.power_off import check_marks, write_marks
 
     say("storage-b1", "write survives a mere kill")
-    write_marks(cluster, [cluster.nodes["storage-b1"]])
+    ClusterMachine(cluster).write_marks(["storage-b1"])
     cluster.kill(["storage-b1"])
-    cluster.boot(["storage-b1"])
-    effect = check_marks(cluster, ["storage-b1"])
+    effect = ClusterMachine(cluster).power_on(["storage-b1"], 0.0, marked=True)
     assert effect is not None
     assert effect.state == "mismatch"
     assert "storage-b1" in effect.detail
@@ -183,34 +176,21 @@ def test_a_power_off_that_keeps_unsynced_data_is_not_taken_for_a_real_one(cluste
 
 def test_a_power_off_that_did_not_happen_is_a_mismatch(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """The proof can fail: nothing was injected, and the nodes run on."""
-    monkeypatch.setattr("chaos.faults.node.power_off.DEATH_TIMEOUT_S", 0.2)
+    monkeypatch.setattr("chaos.faults.node.outage.DEATH_TIMEOUT_S", 0.2)
     spec = Spec("dark", ("storage-b1",), {"unsynced": "lose"})
-    fault = fault_of("power-off")
-    entry = JournalEntry(
-        "f0",
-        cluster.id,
-        cluster.kind,
-        "power-off",
-        "dark",
-        spec.targets,
-        fault.undo_record(cluster, "f0", spec),
-        30.0,
-        boot_s() + 30,
-        host_boot_id(),
-        time.time(),
-    )
-    effect = fault.verify(cluster, entry, spec)
+    fault = prepared(cluster, "power-off", spec)
+    effect = fault.verify()
     assert effect.state == "mismatch"
     assert "storage-b1" in effect.detail
 
 
 @pytest.mark.parametrize("direction", slow_except(["both", "outbound", "inbound"], "both"))
 def test_partition_cuts_what_it_says_and_no_more(cluster: Cluster, say: Say, direction: cuts.Direction) -> None:
-    entry, effect = put_in(cluster, "partition", storage_cut(cluster, direction))
+    _, effect = put_in(cluster, "partition", storage_cut(cluster, direction))
     assert effect.state == "confirmed", effect.detail
     assert say("storage-a1", f"reach {cluster.nodes['storage-b1'].address}") == "TimeoutError"
     assert say("router-a", f"reach {cluster.nodes['storage-b1'].address}") == "reached", "not cut from routers"
-    assert heal_entry(cluster, Journal(cluster.state_dir), entry).error is None
+    assert heal_all(ClusterMachine(cluster), Journal(cluster.state_dir))[0].error is None
     assert say("storage-a1", f"reach {cluster.nodes['storage-b1'].address}") == "reached"
 
 
@@ -219,25 +199,25 @@ def test_a_partition_that_does_not_hold_is_a_mismatch(cluster: Cluster) -> None:
     from chaos.machines import nft
 
     spec = storage_cut(cluster)
-    entry, _ = put_in(cluster, "partition", spec)
-    cluster.host.call("nft", text=nft.renew_pairs(entry.undo["table"], [("10.9.9.9", "10.9.9.8")], 30))
-    effect = fault_of("partition").verify(cluster, entry, spec)
+    fault, _ = put_in(cluster, "partition", spec)
+    cluster.host.call("nft", text=nft.renew_pairs(f"{cluster.id}_f0", [("10.9.9.9", "10.9.9.8")], 30))
+    effect = fault.verify()
     assert effect.state == "mismatch", effect.detail
-    heal_all(cluster, Journal(cluster.state_dir))
+    heal_all(ClusterMachine(cluster), Journal(cluster.state_dir))
 
 
 def test_a_partition_that_nobody_renews_lifts_itself(cluster: Cluster, say: Say) -> None:
     put_in(cluster, "partition", storage_cut(cluster), lease_s=1.0)
     wait_until(lambda: say("storage-a1", f"reach {cluster.nodes['storage-b1'].address}") == "reached", 10.0)
-    assert drop_tables(cluster) == [f"{cluster.id}_f0"], "the empty table is left to the reaper"
+    assert ClusterMachine(cluster).drop_tables() == [f"{cluster.id}_f0"], "the empty table is left to the reaper"
 
 
 def test_a_renewed_partition_lasts(cluster: Cluster, say: Say) -> None:
-    entry, _ = put_in(cluster, "partition", storage_cut(cluster), lease_s=1.0)
-    fault_of("partition").renew(cluster, JournalEntry(**{**asdict(entry), "lease_s": 30.0}))
+    put_in(cluster, "partition", storage_cut(cluster), lease_s=1.0)
+    ClusterMachine(cluster).cut(Lease("f0", 30.0), storage_cut(cluster).pairs, "drop").renew()
     time.sleep(1.5)  # longer than the first lease: the point of the test
     assert say("storage-a1", f"reach {cluster.nodes['storage-b1'].address}") == "TimeoutError"
-    heal_all(cluster, Journal(cluster.state_dir))
+    heal_all(ClusterMachine(cluster), Journal(cluster.state_dir))
 
 
 @pytest.mark.parametrize(
@@ -315,9 +295,9 @@ def rot_spec(**options: object) -> Spec:
 def test_bit_rot_changes_what_the_journal_says_and_nothing_else(cluster: Cluster, mode: str) -> None:
     segments = give_log(cluster, "storage-b1", segment_bytes=8000).parent
     intact = {path.name: path.read_bytes() for path in segments.iterdir()}
-    entry, effect = put_in(cluster, "bit-rot", rot_spec(mode=mode))
+    fault, effect = put_in(cluster, "bit-rot", rot_spec(mode=mode))
     assert effect.state == "confirmed", effect.detail
-    (one,) = damages(entry)
+    (one,) = fault.damage
     path = segments / Path(one.file).name
     assert {other.name for other in segments.iterdir() if other.read_bytes() != intact[other.name]} == {path.name}
     if mode == "truncate":  # of the newest segment the end is left alone: the marks of its batches are there
@@ -326,69 +306,43 @@ def test_bit_rot_changes_what_the_journal_says_and_nothing_else(cluster: Cluster
     assert one.new == fingerprint(after[one.offset : one.offset + one.length])
     assert after[: one.offset] == before[: one.offset]
     assert after[one.offset + one.length :] == before[one.offset + one.length :]
-    healed = heal_entry(cluster, Journal(cluster.state_dir), entry)
+    healed = heal_all(ClusterMachine(cluster), Journal(cluster.state_dir))[0]
     assert (healed.error, healed.effect) == (None, None)
     assert path.read_bytes() == after, "damage is never undone"
 
 
 def test_bit_rot_that_did_not_happen_is_a_mismatch(cluster: Cluster) -> None:
     give_log(cluster, "storage-b1")
-    spec, fault = rot_spec(), fault_of("bit-rot")
-    entry = JournalEntry(
-        "f0",
-        cluster.id,
-        cluster.kind,
-        "bit-rot",
-        "rot",
-        spec.targets,
-        fault.undo_record(cluster, "f0", spec),
-        30.0,
-        boot_s() + 30,
-        host_boot_id(),
-        time.time(),
-    )
-    effect = fault.verify(cluster, entry, spec)
+    fault = prepared(cluster, "bit-rot", rot_spec())
+    effect = fault.verify()
     assert effect.state == "mismatch"
     assert "reads as before" in effect.detail
 
 
 def test_bit_rot_leaves_alone_what_has_moved_on_since_it_was_looked_at(cluster: Cluster) -> None:
     path = give_log(cluster, "storage-b1")
-    spec, fault = rot_spec(count=2), fault_of("bit-rot")
-    entry = JournalEntry(
-        "f0",
-        cluster.id,
-        cluster.kind,
-        "bit-rot",
-        "rot",
-        spec.targets,
-        fault.undo_record(cluster, "f0", spec),
-        30.0,
-        boot_s() + 30,
-        host_boot_id(),
-        time.time(),
-    )
-    _, second = damages(entry)
+    fault = prepared(cluster, "bit-rot", rot_spec(count=2))
+    _, second = fault.damage
     moved = bytearray(path.read_bytes())
     moved[second.offset] ^= 255
     path.write_bytes(moved)
-    with pytest.raises(Changed, match="was rewritten; nothing was damaged"):
-        fault.inject(cluster, entry, spec)
+    with pytest.raises(TargetChanged, match="was rewritten; nothing was damaged"):
+        fault.inject()
     assert path.read_bytes() == bytes(moved)
 
 
 def test_a_node_without_a_disk_cannot_rot(cluster: Cluster) -> None:
-    with pytest.raises(FaultUnavailable, match="router-b keeps nothing on a disk"):
-        fault_of("bit-rot").preflight(cluster, Spec("rot", ("router-b",), {"place": "log"}))
+    with pytest.raises(FaultRefused, match="router-b: it has no disk"):
+        Nemesis(ClusterMachine(cluster)).preflight("bit-rot", Spec("rot", ("router-b",), {"place": "log"}))
 
 
 def test_a_restart_is_orderly_and_comes_back(cluster: Cluster, say: Say) -> None:
     say("storage-b1", "sync kept")
     was = cluster.nodes["storage-b1"].process()
-    entry, effect = put_in(cluster, "restart", Spec("restart", ("storage-b1",), {}))
+    _, effect = put_in(cluster, "restart", Spec("restart", ("storage-b1",), {}))
     assert effect.state == "confirmed", effect.detail
     assert cluster.nodes["storage-b1"].process() is None
-    assert heal_entry(cluster, Journal(cluster.state_dir), entry).error is None
+    assert heal_all(ClusterMachine(cluster), Journal(cluster.state_dir))[0].error is None
     assert cluster.nodes["storage-b1"].process() not in (None, was)
     assert say("storage-b1", "read") == "kept,"
 

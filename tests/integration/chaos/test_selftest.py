@@ -7,10 +7,11 @@ import os
 
 import pytest
 
+from blackstart.fault import Spec
 from chaos import cli
-from chaos.faults.base import Spec
+from chaos.machines.cluster import ClusterMachine
 from chaos.nemesis.leftovers import OwnerMarks, collect
-from chaos.nemesis.nemesis import LeasedFaults
+from chaos.nemesis.nemesis import Nemesis
 from cluster.runtime.victimops.inside import wait_until
 from tests.unit.faults.plug_in import with_plug_in
 
@@ -47,7 +48,7 @@ def test_plug_ins_are_tried_and_bad_ones_fail(tmp_path):
 
 
 def bring_in(cluster, kind, fault_id):
-    fault = LeasedFaults(cluster, 60.0).prepare(kind, fault_id, Spec(kind, ("storage-a1",), {}))
+    fault = Nemesis(ClusterMachine(cluster), 60.0).prepare(kind, fault_id, Spec(kind, ("storage-a1",), {}))
     fault.inject()
     return fault
 

@@ -15,25 +15,27 @@ from pathlib import Path
 
 import pytest
 
+from blackstart.change import Change
+from blackstart.fault import Spec
 from chaos import cli
-from chaos.faults.base import Spec
 from chaos.faults.network.rules import Filter
-from chaos.faults.registry import kinds
+from chaos.faults.registry import faults
+from chaos.machines.database import Database
+from chaos.machines.registry import connect, release
+from chaos.machines.ssh.machine import CUT_RULES
 from chaos.machines.ssh.session import SshHost
-from chaos.nemesis.forms import fault_of
-from chaos.nemesis.nemesis import LeasedFaults
 from chaos.targets.aim import find
 from cluster.documents.variables import Variables
 from cluster.runtime.base import RuntimeUnusable
-from cluster.runtime.foreign import cluster_of
 from cluster.runtime.victimops.inside import in_network, wait_until
+from tests.helpers.platform import machines
 from tests.helpers.programs import slow_except, three_times
 
 pytestmark = [pytest.mark.root, pytest.mark.long]
 DAY = Path(__file__).with_name("day.yaml")
+REVERTED = [name for name, fault in faults().items() if not fault.permanent and Database not in fault.requires]
 FAULTS = [
-    *((name, dict(kind.example)) for name, kind in kinds().items()),
-    *((name, {}) for name in ("power-off", "restart", "disk-full", "partition")),
+    *((name, dict(faults()[name].example)) for name in REVERTED),
     ("partition", {"how": "reset"}),
     ("partition", {"how": "new"}),
     ("disk-error", {"fails": "syncs"}),
@@ -51,17 +53,20 @@ def record(lab, tmp_path_factory):
 @pytest.fixture
 def hosts(record):
     record.save()
-    cluster = cluster_of(record)
+    cluster = connect(record)
     yield cluster
-    cluster.down()
+    release(cluster)
 
 
 def bring_in(hosts, kind, options=None, lease_s=60.0):
-    faults, spec = LeasedFaults(hosts, lease_s), Spec(kind, ("a",), options or {}, frozenset({("a", "b"), ("b", "a")}))
-    faults.preflight(kind, spec)
-    fault = faults.prepare(kind, "f0", spec)
-    fault.inject()
-    return fault
+    spec = Spec(kind, ("a",), options or {}, frozenset({("a", "b"), ("b", "a")}))
+    return machines.inject(hosts, kind, spec, lease_s)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", machines.PORTABLE)
+def test_hosts_keep_the_contract(hosts, kind):
+    machines.keeps_the_contract(hosts, kind, "a", "b")
 
 
 def settles(lab, before):
@@ -74,14 +79,19 @@ def test_each_fault_is_seen_and_goes_with_the_connection(lab, hosts, kind, optio
     before = lab.condition("a")
     effect = bring_in(hosts, kind, options).verify()
     assert effect.state == "confirmed", effect.detail
-    hosts.host.close()
+    hosts.close()
     settles(lab, before)
 
 
-@pytest.mark.parametrize("kind", slow_except([*kinds(), "power-off", "restart", "disk-full", "partition"], "partition"))
+@pytest.mark.parametrize("kind", slow_except(REVERTED, "partition"))
 def test_a_fault_that_does_nothing_is_not_confirmed(hosts, monkeypatch, kind):
-    definition = fault_of(kind, hosts).definition
-    if issubclass(definition, Filter) and kind != "power-off":
+    definition = getattr(faults()[kind], "kind", faults()[kind])
+    if kind == "partition":
+        monkeypatch.setitem(CUT_RULES, "drop", {"input": ["counter name seen"]})
+    elif kind in machines.PORTABLE:
+        monkeypatch.setattr(definition, "prepare", lambda *_: Change())
+        monkeypatch.setattr("chaos.faults.node.outage.DEATH_TIMEOUT_S", 0.2)
+    elif issubclass(definition, Filter):
         monkeypatch.setattr(definition, "rules", lambda self: {"input": ["counter name seen"]})
     else:
         monkeypatch.setattr(definition, "inject", lambda self, victim: None)
@@ -102,7 +112,7 @@ def test_a_host_lifts_the_fault_of_a_silent_controller_which_then_claims_nothing
 
 @pytest.mark.slow
 def test_rules_lapse_in_the_kernel_and_the_journal_removes_them_when_the_agent_was_killed(lab, hosts):
-    before, agent = lab.condition("a"), hosts.machines["a"].call("hello")["pid"]
+    before, agent = lab.condition("a"), hosts.host_of("a").call("hello")["pid"]
     fault = bring_in(hosts, "connection-refused", lease_s=4.0)
     os.kill(agent, 9)
     assert lab.ask("a", "time") is None
@@ -126,8 +136,8 @@ def test_the_service_itself_has_the_wrong_time_and_then_the_right_one(lab, hosts
 
 def test_a_restart_in_the_middle_is_noticed(hosts):
     fault = bring_in(hosts, "cpu-pressure")
-    hosts.machines["a"].call("stop_service", service=hosts.service("a"))
-    hosts.boot(["a"])
+    hosts.host_of("a").call("stop_service", service=hosts.service("a"))
+    hosts.start(["a"])
     assert "restarted in the middle" in fault.heal().detail
 
 
@@ -137,7 +147,7 @@ def test_a_dependency_is_cut_by_the_name_that_the_host_knows(lab, hosts):
     tried = [
         {"address": lab.nodes[name].address, "port": port} for name, port in (("c", 7000), ("c", 2222), ("b", 7000))
     ]
-    heard = [hosts.machines["a"].call("reach", network=None, **one)["result"] for one in tried]
+    heard = [hosts.host_of("a").call("reach", network=None, **one)["result"] for one in tried]
     fault.heal()
     assert heard == ["refused", "connected", "connected"]
 
@@ -147,7 +157,7 @@ def test_names_are_asked_of_the_hosts_own_name_server(lab, hosts):
     process = astuple(hosts.process("b"))
     with in_network(process, lambda: socket.socket(type=socket.SOCK_DGRAM)) as server, ThreadPoolExecutor() as pool:
         server.bind(("127.0.0.5", 53))
-        found = pool.submit(hosts.machines["b"].call, "resolve", process=process, network=None, name="queue.test")
+        found = pool.submit(hosts.host_of("b").call, "resolve", process=process, network=None, name="queue.test")
         query, asker = server.recvfrom(512)
         alias, address = "c00c 0005 0001 00000001 0004 0171c012", "017100 0001 0001 00000001 0004 c6120001"
         server.sendto(query[:6] + b"\0\2" + query[8:] + bytes.fromhex(alias + address), asker)

@@ -13,8 +13,8 @@ import apsw
 import msgspec
 import pytest
 
+from blackstart.errors import InputError
 from chaos import cli, plants
-from chaos.errors import InputError
 from chaos.explore import coverage, workers
 from chaos.explore.cluster import ExploredCluster
 from chaos.explore.drawing import generate

@@ -10,11 +10,11 @@ from pathlib import Path
 import boto3
 import pytest
 
+from blackstart.errors import InputError, PlatformError
 from chaos import cli
 from chaos.commands.backups.client import ApiClient, moment, when
 from chaos.commands.backups.import_table import define
 from chaos.commands.backups.places import LocalFiles
-from chaos.errors import InputError, PlatformError
 from tests.helpers.embedded import client_of, serving
 
 pytestmark = pytest.mark.long

@@ -5,8 +5,8 @@ from __future__ import annotations
 import boto3
 import pytest
 
+from blackstart.errors import InputError
 from chaos.commands.cluster.grow import parse
-from chaos.errors import InputError
 from cluster.growth import plan_growth
 from cluster.topology import load
 from tests.helpers.blackstart import Blackstart

@@ -9,8 +9,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from blackstart.errors import InputError
 from chaos.engine.capacity.surge import Surging
-from chaos.errors import InputError
 from chaos.planning.prepare import prepare
 from cluster.core.keys import encode_hash, partition_bounds
 from loadgen.arrivals import arrival_times

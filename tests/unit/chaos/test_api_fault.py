@@ -7,15 +7,13 @@ from typing import Any, get_args
 
 import pytest
 
-from chaos.errors import InputError, PlatformError
-from chaos.faults.base import Spec
+from blackstart.errors import InputError, PlatformError
+from blackstart.fault import Spec
+from blackstart.nodes import NOTHING, NodeRef
 from chaos.nemesis.one_fault import one_action_playbook
-from chaos.planning.guard import NOTHING
 from chaos.planning.plan import disturbance, make_plan
 from chaos.planning.prepare import prepare
-from chaos.planning.targets import NodeRef
-from chaos.playbook.api_fault import Operation, What
-from chaos.systems.dynamo.faults.api_fault import BadRouters, fault_in, judge
+from chaos.systems.dynamo.faults.api_fault import BadRouters, Operation, What, fault_in, judge
 from cluster.core.api_faults import ITEMS, KINDS
 from tests.helpers.places import DOCS
 

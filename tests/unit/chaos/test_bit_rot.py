@@ -11,21 +11,23 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import msgspec
 import pytest
 
+from blackstart.capabilities import READ_BYTES_MAX, Damage
+from blackstart.errors import InputError
+from blackstart.nodes import ALL, NOTHING, Disturbance, GroupView, Hurt, NodeRef
 from chaos.engine.by_hand import catch_up
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.watch import EMPTY
-from chaos.errors import InputError
-from chaos.faults.damage import READ_BYTES_MAX, Damage, DamageRequest, choose, damage_of, fingerprint
-from chaos.faults.node.bit_rot import hurt
-from chaos.planning.guard import ALL, NOTHING, BeyondBudget, Disturbance, Hurt, assess, enforce
-from chaos.planning.targets import GroupView, NodeRef
+from chaos.faults.damage import DamageRequest, choose, fingerprint
+from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.playbook.model import Budget
 from cluster.store.btree import Pool, Tree
 from cluster.store.memory import MemoryDisk
 from reports.checkers import corruption
 from reports.rundir import read_ledger
+from tests.helpers.platform.machines import paper_node
 
 VOTERS = ("storage-a1", "storage-b1", "storage-c1")
 GROUPS = [GroupView("g0", "load", VOTERS, "storage-a1"), GroupView("g1", "load", VOTERS, "storage-b1"),
@@ -79,7 +81,7 @@ def test_every_mode_changes_what_it_says_and_says_what_lives_there(mode: Any, se
     assert (mode == "truncate") == (after == b"")
     if mode == "bit-flip":
         assert sum((a ^ b).bit_count() for a, b in zip(before, after, strict=True)) == 1
-    assert damage_of(one.to_json()) == one, "the journal gives back what it was given"
+    assert msgspec.json.decode(msgspec.json.encode(one), type=Damage) == one, "the journal gives back what it was given"
 
 
 def test_the_seed_chooses() -> None:
@@ -255,12 +257,10 @@ def test_by_hand_only_what_still_is_damaged_counts(tmp_path: Path, off: bool) ->
     }
     for name, event in told.items():
         (tmp_path / name).write_text(json.dumps({**event, "group": "g0"}) + "\n")
-    nodes = {
-        name: SimpleNamespace(events=tmp_path / name, disk="a disk", data_mount=lambda: None if off else "/data")
-        for name in told
-    }
+    nodes = {name: paper_node(name, events=tmp_path / name) for name in told}
     host = SimpleNamespace(call=lambda name, **_: {"list_files": {}}[name])
-    cluster: Any = SimpleNamespace(nodes=nodes, host_of=lambda name: host)
+    cluster: Any = SimpleNamespace(nodes=nodes, host_of=lambda name: host, id="bs1", state_dir=None)
+    cluster.process = lambda _: None if off else SimpleNamespace(pid=1)
     assert {one.group for one in book.ledger.standing().hurt} == {"g0", "g1"}
     catch_up(book.ledger, cluster, EMPTY)
     assert {one.group for one in book.ledger.standing().hurt} == ({"g1"} if off else set())

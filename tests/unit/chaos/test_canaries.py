@@ -10,12 +10,13 @@ from typing import Any
 
 import pytest
 
+from blackstart.errors import InputError
 from canaries.alarm_board import AlarmBoard
 from chaos.commands.live import ScreenState
 from chaos.commands.watching.availability import line, picture
 from chaos.engine.canary import RealCanaries
 from chaos.engine.watch import Watcher
-from chaos.errors import FileProblems, InputError
+from chaos.errors import FileProblems
 from chaos.planning.prepare import prepare
 from chaos.playbook import parse
 from chaos.playbook.load import PLAYBOOKS

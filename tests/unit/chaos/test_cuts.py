@@ -7,8 +7,8 @@ import random
 from hypothesis import given
 from hypothesis import strategies as st
 
+from blackstart.nodes import NodeRef
 from chaos.faults.network import cuts
-from chaos.planning.targets import NodeRef
 
 nodes_of = st.integers(3, 12).map(
     lambda n: [NodeRef(f"n{i:02}", "storage", "abc"[i % 3], f"r{i}") for i in range(n)],

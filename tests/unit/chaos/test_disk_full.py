@@ -8,11 +8,13 @@ from typing import Any
 
 import pytest
 
-from chaos.errors import PlatformError
-from chaos.faults.base import FaultUnavailable, Spec
-from chaos.faults.node.disk_full import DiskFull
+from blackstart.errors import FaultRefused
+from blackstart.fault import Spec
+from chaos.machines.cluster import ClusterMachine
+from chaos.nemesis.nemesis import Nemesis
 from cluster.runtime import hostops
 from cluster.runtime.host import HostError
+from tests.helpers.platform.machines import paper_node
 
 DISK_BYTES = 200 << 20
 OTHERS_BYTES = 9_000_000
@@ -48,35 +50,40 @@ class Host:
 
 
 @pytest.fixture
-def cluster(tmp_path: Path) -> Any:
+def machine(tmp_path: Path) -> Any:
     """One storage node with a disk of its own, and one without."""
-    node = SimpleNamespace(disk=object(), data_mount=lambda: str(tmp_path))
-    nodes, host = {"storage-a1": node, "router-a": SimpleNamespace(disk=None)}, Host(tmp_path)
-    return SimpleNamespace(nodes=nodes, host=host, host_of=lambda name: host)
+    nodes = {
+        "storage-a1": paper_node("storage-a1", disk=SimpleNamespace(device="d")),
+        "router-a": paper_node("router-a"),
+    }
+    host, running = Host(tmp_path), {"process": lambda _: 1, "boot": lambda _: None}
+    made = ClusterMachine(SimpleNamespace(id="bs1", state_dir=None, nodes=nodes, host_of=lambda _: host, **running))
+    made.data_path = lambda _: str(tmp_path)
+    return made
 
 
 @pytest.mark.parametrize("left_mib", [0, 12])
 def test_the_disk_is_full_but_for_what_is_to_be_left_until_it_is_undone(
-    cluster: Any, tmp_path: Path, left_mib: int
+    machine: Any, tmp_path: Path, left_mib: int
 ) -> None:
-    fault, spec = DiskFull(), Spec("full", ("storage-a1",), {"left-mib": left_mib})
-    entry: Any = SimpleNamespace(undo=fault.undo_record(cluster, "f0", spec))
-    assert fault.verify(cluster, entry, spec).state == "mismatch"
-    assert fault.inject(cluster, entry, spec) == f"{191 - left_mib} MiB taken on storage-a1"
-    assert fault.verify(cluster, entry, spec).state == "confirmed"
-    assert 0 <= cluster.host.free() - (left_mib << 20) < ACCOUNT_BYTES + 2 * 4096
-    fault.heal(cluster, entry)
-    fault.heal(cluster, entry)
+    fault = Nemesis(machine).prepare("disk-full", "f0", Spec("full", ("storage-a1",), {"left-mib": left_mib}))
+    assert fault.verify().state == "mismatch"
+    assert fault.inject() == f"{191 - left_mib} MiB taken on storage-a1"
+    assert fault.verify().state == "confirmed"
+    assert 0 <= machine.host_of("storage-a1").free() - (left_mib << 20) < ACCOUNT_BYTES + 2 * 4096
+    fault.heal()
+    fault.heal()
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_disk_that_is_not_mounted_is_neither_filled_nor_taken_for_emptied(cluster: Any) -> None:
-    fault, spec = DiskFull(), Spec("full", ("storage-a1",), {})
-    entry: Any = SimpleNamespace(undo=fault.undo_record(cluster, "f0", spec))
-    cluster.nodes["storage-a1"].data_mount = lambda: None
-    with pytest.raises(FaultUnavailable, match="storage-a1 is off"):
-        fault.undo_record(cluster, "f1", spec)
-    with pytest.raises(PlatformError, match="storage-a1 is off"):
-        fault.heal(cluster, entry)
-    with pytest.raises(FaultUnavailable, match="router-a has no disk"):
-        fault.preflight(cluster, Spec("full", ("router-a",), {}))
+def test_a_disk_that_is_not_mounted_is_neither_filled_nor_taken_for_emptied(machine: Any) -> None:
+    nemesis, spec = Nemesis(machine), Spec("full", ("storage-a1",), {})
+    fault = nemesis.prepare("disk-full", "f0", spec)
+    del machine.data_path
+    machine.cluster.process = lambda _: None
+    with pytest.raises(FaultRefused, match="storage-a1 is off"):
+        nemesis.prepare("disk-full", "f1", spec)
+    with pytest.raises(FaultRefused, match="storage-a1 is off"):
+        fault.heal()
+    with pytest.raises(FaultRefused, match="router-a: it has no disk"):
+        nemesis.preflight("disk-full", Spec("full", ("router-a",), {}))

@@ -14,6 +14,7 @@ import pytest
 import yaml
 from rich.console import Console
 
+from blackstart.errors import InputError, PlatformError
 from chaos.commands.live import Display, ScreenState, spark
 from chaos.commands.show import show_plan
 from chaos.engine import records
@@ -23,7 +24,6 @@ from chaos.engine.steady import Monitor
 from chaos.engine.stop import Stopped, StopRequest, signals
 from chaos.engine.system import Parts, Targets
 from chaos.engine.watch import EMPTY, ROUNDS, Memory, Watcher
-from chaos.errors import InputError, PlatformError
 from chaos.nemesis.leftovers import OwnerMarks, collect, difference, set_apart
 from chaos.planning.prepare import prepare
 from chaos.plants import catalogue, find_plant

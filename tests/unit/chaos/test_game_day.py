@@ -9,15 +9,15 @@ from typing import Any
 
 import pytest
 
+from blackstart.errors import PlatformError
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.stop import Stopped, StopRequest
 from chaos.engine.system import Work
-from chaos.errors import PlatformError
 from cluster.sim.simulation import NodeBug
 from cluster.sim.world import SimWorld
 from reports.judge import gather, judge
 from reports.rundir import is_played
-from tests.helpers.smallest_system import Store, game_day
+from tests.helpers.platform.smallest_system import Store, game_day
 
 
 def states(told: list[dict[str, Any]]) -> list[tuple[str, str]]:

@@ -13,17 +13,20 @@ from typing import Any
 
 import pytest
 
-from chaos.errors import PlatformError
-from chaos.faults.base import Spec
-from chaos.faults.kind import Victim
+from blackstart.change import Lease
+from blackstart.errors import PlatformError
+from blackstart.fault import Spec
 from chaos.faults.network.connection_refused import ConnectionRefused
-from chaos.faults.network.partition import inside
+from chaos.faults.registry import faults
 from chaos.machines import nft
+from chaos.machines.cluster import ClusterMachine
+from chaos.machines.linux import Victim
 from chaos.nemesis import reaper
-from chaos.nemesis.forms import FAULTS, fault_of
 from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
+from cluster.runtime.base import Process
 from reports.rundir.clock import boot_s
+from tests.helpers.platform.machines import paper_node
 
 
 def entry(name: str = "f0", kind: str = "partition", **changes: Any) -> JournalEntry:
@@ -58,11 +61,14 @@ class Host:
 
 
 def cluster(host: Host, **more: Any) -> Any:
-    return SimpleNamespace(
-        id="bs123456",
-        state=SimpleNamespace(on_engines=False),
-        on_bridges=lambda operation, **args: [host.call(operation, **args)],
-        **{"nodes": {}} | more,
+    return ClusterMachine(
+        SimpleNamespace(
+            id="bs123456",
+            state_dir=None,
+            host_of=lambda _: host,
+            on_bridges=lambda operation, **args: [host.call(operation, **args)],
+            **{"nodes": {}} | more,
+        )
     )
 
 
@@ -74,18 +80,6 @@ def test_an_entry_reads_back(tmp_path: Path) -> None:
     assert journal.entries() == [made]
     journal.remove("f0")
     journal.remove("f0")
-    assert journal.entries() == []
-
-
-def test_a_renewed_entry_expires_later_and_a_healed_one_does_not_come_back(tmp_path: Path) -> None:
-    journal = Journal(tmp_path)
-    made = entry(expires_boot_s=boot_s() - 1)
-    assert made.expired(boot_s())
-    journal.write(made)
-    journal.renew(made, boot_s())
-    assert not journal.entries()[0].expired(boot_s())
-    journal.remove("f0")
-    journal.renew(made, boot_s())
     assert journal.entries() == []
 
 
@@ -176,12 +170,6 @@ def test_counters_are_summed() -> None:
     assert nft.packets_dropped(json.dumps(listing)) == 7
 
 
-def test_every_fault_is_known_by_its_kind() -> None:
-    assert {kind: fault.kind for kind, fault in FAULTS.items()} == {kind: kind for kind in FAULTS}
-    with pytest.raises(PlatformError, match="there is no fault 'flood'"):
-        fault_of("flood")
-
-
 def test_new_only_stops_what_begins_a_connection() -> None:
     pairs = [("10.0.0.1", "10.0.0.2")]
     assert nft.NEW_ONLY in nft.cut_pairs("bs123456_f0", pairs, 15, new_only=True)
@@ -199,13 +187,9 @@ def test_resets_leave_loopback_and_resets_alone() -> None:
 def zoned(host: Host) -> Any:
     """Two zones, one of two nodes, one of one, and a node of none; every zone has two addresses for canaries."""
     places = {"x1": ("x", 1), "x2": ("x", 2), "y1": ("y", 3), "store": ("", 4)}
-    nodes = {
-        name: SimpleNamespace(name=name, az=az, address=f"10.0.0.{at}", pid=lambda: None, process=lambda: None)
-        for name, (az, at) in places.items()
-    }
+    nodes = {name: paper_node(name, az=az, address=f"10.0.0.{at}") for name, (az, at) in places.items()}
     own = {"x": ("10.0.0.98", "10.0.0.99"), "y": ("10.0.0.108", "10.0.0.109")}
-    ending = {"signal": lambda names, number: None, "wait_dead": lambda names, timeout_s: None}
-    return cluster(host, nodes=nodes, canary_addresses=own.__getitem__, **ending)
+    return cluster(host, nodes=nodes, canary_addresses=own.__getitem__, process=lambda _: None)
 
 
 @pytest.mark.parametrize(
@@ -221,30 +205,29 @@ def test_a_zone_that_goes_dark_whole_takes_its_canaries_path_along(
     targets: tuple[str, ...], canaries: dict[str, list[str]]
 ) -> None:
     host = Host()
-    made, fault = zoned(host), fault_of("power-off")
+    made, fault = zoned(host), faults()["power-off"]({"unsynced": "keep"})
     spec = Spec("dark", targets, {"unsynced": "keep"})
-    undo = fault.undo_record(made, "f0", spec)
-    assert undo["canaries"] == canaries
+    change = fault.prepare(made, spec, Lease("f0", 15.0))
+    assert fault.isolated_canaries == tuple(canaries)
     expected = [made.nodes[name].address for name in targets] + [it for own in canaries.values() for it in own]
-    assert undo["addresses"] == expected
-    detail = fault.inject(made, entry(kind="power-off", undo=undo), spec)
+    assert made.silenced_with(targets) == expected
+    detail = change.apply()
     assert detail.endswith(f"; no path for the canaries of zone {', '.join(canaries)}") == bool(canaries)
-    fault.renew(made, entry(kind="power-off", undo=undo))
+    change.renew()
     cut, renewed = (args["text"] for operation, args in host.calls if operation == "nft")
     assert all(f"{address} timeout" in text for address in expected for text in (cut, renewed))
     assert "10.0.0.4 timeout" not in cut or "store" in targets
 
 
 def test_a_reset_is_made_in_the_nodes_at_either_end_and_never_in_a_client() -> None:
-    nodes = {name: SimpleNamespace(address=f"10.0.0.{at}") for at, name in enumerate(("x", "y"), 1)}
-    made = SimpleNamespace(nodes=nodes, client_addresses=lambda az: ("10.0.0.8", "10.0.0.9"))
-    made.addresses_of = lambda name: (nodes[name].address,)
-    pairs = frozenset({("x", "y"), ("x", "client-a"), ("client-a", "x")})
-    found = inside(made, Spec("cut", ("x",), {"how": "reset"}, pairs))  # type: ignore[arg-type]
-    assert found["y"] == {"arriving": [["10.0.0.1", "10.0.0.2"]], "leaving": []}
-    assert found["x"]["arriving"] == [["10.0.0.8", "10.0.0.1"], ["10.0.0.9", "10.0.0.1"]]
-    assert found["x"]["leaving"] == [["10.0.0.1", "10.0.0.8"], ["10.0.0.1", "10.0.0.9"]]
-    assert set(found) == {"x", "y"}
+    host, (x, y, *clients) = Host(), ("10.0.0.1", "10.0.0.2", "10.0.0.8", "10.0.0.9")
+    nodes = {"x": paper_node("x", address=x), "y": paper_node("y", address=y)}
+    made = cluster(host, nodes=nodes, client_addresses=lambda az: clients, process=lambda name: Process(name, 0))
+    made.cut(Lease("f0", 15), {("x", "y"), ("x", "client-a"), ("client-a", "x")}, "reset").apply()
+    assert {args["pid"]: args["text"] for _, args in host.calls} == {
+        "x": nft.reset_inside("bs123456_f0", [(it, x) for it in clients], [(x, it) for it in clients], 15),
+        "y": nft.reset_inside("bs123456_f0", [(x, y)], [], 15),
+    }
 
 
 def test_a_reaper_that_does_not_come_up_in_time_is_not_left_behind(

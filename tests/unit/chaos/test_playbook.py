@@ -9,7 +9,8 @@ import jsonschema
 import pytest
 import yaml
 
-from chaos.errors import FileProblems, InputError
+from blackstart.errors import InputError
+from chaos.errors import FileProblems
 from chaos.playbook import Playbook, find, json_schema, load, parse
 from chaos.playbook.units import duration
 from cluster import topology

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.errors import ExitCode
+from blackstart.errors import ExitCode
 from chaos.planning.prepare import prepare
 from chaos.playbook.reference import tables, topology_tables
 from cluster import topology

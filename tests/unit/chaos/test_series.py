@@ -9,12 +9,12 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from blackstart.errors import InputError
+from blackstart.nodes import GroupView, NodeRef
 from chaos.engine.method import not_alone
 from chaos.engine.watch import View, WatchedGroup
-from chaos.errors import InputError
 from chaos.planning.plan import Planned, at_once, make_plan
 from chaos.planning.series import RETURN_S, RETURNS_APART_S, PlannedOutage, random_outages, unroll
-from chaos.planning.targets import GroupView, NodeRef
 from chaos.playbook import parse
 from chaos.playbook.actions import RandomPowerOffOptions
 

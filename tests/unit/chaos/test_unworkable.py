@@ -7,7 +7,7 @@ from chaos.engine.records import resolved_playbook
 from chaos.planning.prepare import prepare
 from chaos.playbook.load import PLAYBOOKS
 from tests.helpers.in_process.monitoring import METHOD
-from tests.helpers.smallest_system import PLAYBOOK, game_day
+from tests.helpers.platform.smallest_system import PLAYBOOK, game_day
 
 NO_FAULT = "title: t\nmethod: [{action: human, prompt: p}]\n"
 NEVER_FIRES = "{stop-conditions: [{name: s, query: availability, when: '< 0'}]}"

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
+from blackstart.errors import InputError
 from chaos.cli import run
 from chaos.commands.watching.dashboard import bound, existing, kept_token
-from chaos.errors import InputError
 
 
 def test_a_run_that_is_none_is_refused(tmp_path: Path) -> None:

@@ -17,6 +17,7 @@ from chaos.commands.cluster.status import show_status
 from chaos.systems.dynamo.faults import drain
 from cluster.runtime.control import RemoteError, Unreachable
 from cluster.topology import load
+from tests.helpers.platform.machines import paper_node
 
 ROLES = {
     "storage-b1": "b1", "storage-b2": "b2", "autoadmin-a": "a2", "autoadmin-b": "b2", "router-b": "b1",
@@ -65,11 +66,11 @@ def play(monkeypatch: pytest.MonkeyPatch) -> Any:
 
     def play(*command: str, answers: list[Any]) -> tuple[int, list[dict[str, Any]]]:
         nodes = {
-            name: SimpleNamespace(name=name, role=name.partition("-")[0], az=rack[0], rack=rack, address="")
+            name: paper_node(name, role=name.partition("-")[0], az=rack[0], rack=rack, address="")
             for name, rack in ROLES.items()
         }
         topology = load("small")
-        made: Any = SimpleNamespace(topology=topology, id="bs000001", peers={}, key=b"", nodes=nodes)
+        made: Any = SimpleNamespace(topology=topology, id="bs000001", peers={}, key=b"", nodes=nodes, state_dir=None)
         control = Nodes(*answers)
         monkeypatch.setattr(whose, "attach_to_change", lambda asked, force: made)
         monkeypatch.setattr(cluster.runtime.control, "Control", lambda *args: control)

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import json
+from unittest.mock import Mock
 
 import pytest
 
+from blackstart.change import Effect
+from blackstart.errors import InputError
+from blackstart.nodes import NodeRef
 from chaos import cli
-from chaos.errors import InputError
-from chaos.faults.base import Effect
 from chaos.nemesis.one_fault import by_hand, found_by_hand, one_action_playbook
 from chaos.planning.guard import BeyondBudget, Impact, enforce
 from chaos.planning.plan import make_plan, resolve_late
-from chaos.planning.targets import NodeRef
 from chaos.playbook.model import Budget
 
 
@@ -34,8 +35,8 @@ def playbook(kind: str = "power-off", select: str = "az=b", mode: str = "all", l
         ({"kind": "partition", "options": "how=reset"}, "Write --with '{how: reset}'."),
         ({"options": "how=reset"}, "Write --with '{NAME: VALUE}'; the names are unsynced, boot-stagger."),
         ({"kind": "poweroff"}, "there is no fault 'poweroff'; did you mean 'power-off'?"),
-        ({"kind": "nope"}, "there is no fault 'nope'; there are power-off, "),
-        ({"kind": "rolling-restart"}, "'rolling-restart' is a series of faults, for playbooks\nBy hand: power-off"),
+        ({"kind": "nope"}, "there is no fault 'nope'; there are api-fault, "),
+        ({"kind": "rolling-restart"}, "'rolling-restart' is a series of faults, for playbooks\nBy hand: api-fault"),
     ],
 )
 def test_mistakes_are_told_of_the_flags(flags: dict[str, str], text: str) -> None:
@@ -111,7 +112,10 @@ def test_an_api_fault_needs_a_router_among_those_selected() -> None:
 @pytest.mark.parametrize(("state", "code"), [("confirmed", 0), ("not-confirmed", 3), ("mismatch", 3)])
 def test_only_a_confirmed_fault_exits_with_0(state, code, tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    monkeypatch.setattr("chaos.targets.by_hand.inject_on_targets", lambda *_: ("h0", ("a",), Effect(state, "seen")))
+    monkeypatch.setattr(
+        "chaos.targets.by_hand.inject_on_targets",
+        lambda *_: ("h0", Mock(action=Mock(targets=("a",))), Effect(state, "seen")),
+    )
     inject = ["fault", "inject", "pause", "--select", "az=a", "--targets", "t.yaml"]
     assert cli.run(inject) == code
     assert "fault heal --targets t.yaml" in "".join(capsys.readouterr())

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from rich.console import Console
 
+from blackstart.errors import InputError
 from chaos.commands.cluster import recover
 from chaos.commands.cluster.recover import CONTROL, STORAGE
-from chaos.errors import InputError
 from cluster.core.archive import ORIGIN, ChainOwner, seal
 from cluster.core.cut_short import Torn
 from cluster.core.paxos.ballot import Ballot

@@ -16,7 +16,7 @@ import pytest
 
 from canaries.dashboard.source import ShownRun
 from reports.rundir.playing import abort, abortable, is_abortable, played
-from tests.helpers import smallest_system
+from tests.helpers.platform import smallest_system
 from tests.helpers.servers.dashboard import TOKEN, served
 
 KEY = "the-abort-token"

@@ -8,9 +8,9 @@ from dataclasses import replace
 
 import pytest
 
+from blackstart.errors import PlatformError
 from chaos.embedded.by_hand import FaultRequest
 from chaos.embedded.service import DROPS_PER_COLLECTION, Service, Wishes
-from chaos.errors import PlatformError
 from cluster.node.replicas.replica import Replica
 from cluster.runtime import embedded
 from cluster.sim.client import ErrorAnswer, NoAnswer, SimClient

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from blackstart.errors import InputError
 from chaos.embedded.kept import Kept
-from chaos.errors import InputError
 from cluster.embedded.kept import KeptFiles
 from cluster.runtime import embedded
 from cluster.store.memory import MemoryDisk

@@ -6,15 +6,19 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaos.errors import InputError
-from chaos.faults.base import Effect, Spec
-from chaos.faults.hosts.power import HostStop
+from blackstart.change import Effect
+from blackstart.errors import InputError
+from blackstart.fault import Spec
+from blackstart.machine import MachineNode
+from chaos.machines.record import TargetRecord
+from chaos.machines.ssh.machine import SshMachine
+from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget
-from chaos.simulated.system import SimulatedFaults
 from chaos.systems.dynamo.faults.drain import Draining, in_progress
 from cluster.sim.simulation import Simulation
-from tests.helpers import smallest_system
-from tests.helpers.smallest_system import PLAYBOOK, Switch, Switches, game_day
+from tests.helpers.platform import smallest_system
+from tests.helpers.platform.machines import simulated
+from tests.helpers.platform.smallest_system import PLAYBOOK, Switch, Switches, game_day
 
 
 def effects(tmp_path):
@@ -23,8 +27,8 @@ def effects(tmp_path):
 
 
 def test_the_simulator_refuses_a_fault_that_it_does_not_know():
-    with Simulation(1) as sim, pytest.raises(InputError, match="the simulator has no fault 'flood'"):
-        SimulatedFaults(sim, [], {}).prepare("flood", "f0", Spec("flood", ("a",), {}))
+    with Simulation(1) as sim, pytest.raises(InputError, match="there is no fault 'flood'"):
+        Nemesis(simulated(sim)).prepare("flood", "f0", Spec("flood", ("a",), {}))
 
 
 def test_an_action_without_targets_is_skipped(tmp_path, monkeypatch):
@@ -65,5 +69,11 @@ def test_a_drain_that_the_control_plane_does_not_list_is_not_confirmed(nodes, st
 
 
 def test_a_service_that_runs_without_its_pidfile_has_not_stopped():
-    host = SimpleNamespace(call=lambda operation, **_: {"service_process": None, "alive": True}[operation])
-    assert HostStop({}).verify(SimpleNamespace(host=host, service={}, process=[7, 1])).state == "mismatch"
+    answers = {"service_process": [7, 1], "alive": True}
+    machine = SshMachine(TargetRecord(id="bs000001", source="", members=(MachineNode(name="a", role="a", az="a"),)))
+    machine.host_of = lambda _: SimpleNamespace(call=lambda operation, **_: answers[operation])
+    assert machine.running("a")
+    answers["service_process"] = None
+    assert machine.running("a")
+    answers["alive"] = False
+    assert not machine.running("a")

@@ -8,8 +8,8 @@ import re
 import pytest
 
 from chaos import cli
-from chaos.faults.registry import kinds
-from chaos.nemesis.availability import KINDS
+from chaos.faults.registry import faults
+from chaos.nemesis.availability import listed
 from chaos.planning.playable import lacking
 from chaos.playbook.actions import ACTIONS
 from chaos.playbook.load import PLAYBOOKS
@@ -70,7 +70,7 @@ def said(capsys):
 
 
 def test_every_fault_is_listed_for_users():
-    assert sorted(KINDS) == FAULTS
+    assert list(listed()) == FAULTS
 
 
 @pytest.mark.parametrize("kind", FAULTS)
@@ -90,7 +90,7 @@ def test_the_page_names_its_playbook_and_knows_whether_it_is_simulated(name):
     rows = [line.split("|") for line in (DOCS / "faults.md").read_text().splitlines() if line.startswith("|")]
     ((*_, simulated, playbook, _),) = [row for row in rows if f"`{name}`" in row[1]]
     assert re.search(rf"action: {name}[,\n]", (PLAYBOOKS / f"{playbook.strip('` ')}.yaml").read_text())
-    assert ("yes" in simulated) == (lacking(name, kinds()[name].example if name in kinds() else {}) is None)
+    assert ("yes" in simulated) == (lacking(name, faults()[name].example if name in faults() else {}) is None)
 
 
 def test_the_page_on_hosts_has_a_target_file(tmp_path):

@@ -10,17 +10,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaos.faults.base import Spec
-from chaos.faults.kind import FaultRefused, Victim
-from chaos.faults.registry import kinds
-from chaos.faults.stepwise import carry_out
-from chaos.simulated.kinds import simulate
+from blackstart.errors import FaultRefused
+from blackstart.fault import Spec
+from chaos.faults.registry import faults
+from chaos.machines.linux import Victim, carry_out
 from cluster.runtime.host import DirectHost
 from cluster.runtime.hostops import OPS, OpFailed, start_time
 from cluster.runtime.victimops import disks, inside, limits, programs, services
 from cluster.runtime.victimops.queue import ShapedLink
 from cluster.sim.network import SimEndpoint
 from cluster.sim.simulation import Simulation
+from tests.helpers.platform.machines import simulate
 
 ME = [os.getpid(), start_time(os.getpid())]
 
@@ -50,6 +50,7 @@ def test_a_narrow_link_spaces_packets_and_drops_what_it_cannot_hold():
 )
 def test_simulated_peers_feel_it_until_it_is_healed(kind, options, sender, arrivals):
     sim, receiver = Simulation(1), "b" if sender == "a" else "a"
+    sim.add_node("a", lambda world: world.sleep(1e6))
 
     def send():
         begun, seconds = sim.now, []
@@ -114,7 +115,7 @@ def test_with_cgroup_v2_the_limit_from_before_comes_back(tmp_path, monkeypatch, 
     monkeypatch.setitem(OPS, "own_disk", lambda **_: {"number": "7:1", "partition": False})
     (tmp_path / "memory.current").write_text(str(1 << 20))
     (tmp_path / file).write_text(before)
-    kind = kinds()[name]({})
+    kind = faults()[name].kind({})
     victim = Victim(host=DirectHost(), name="a", tag="t", process=ME, network=ME, cgroup=str(tmp_path))
     undo = kind.undo(victim)
     kind.inject(victim)
@@ -130,7 +131,7 @@ def test_with_cgroup_v2_the_limit_from_before_comes_back(tmp_path, monkeypatch, 
 def test_a_clock_that_would_not_listen_is_refused(reader, why):
     host = SimpleNamespace(call=lambda *_, **__: [{"name": "db", "go": False, "library": "/lib", "env": {}} | reader])
     with pytest.raises(FaultRefused, match=why):
-        kinds()["clock-skew"]({}).undo(Victim(host=host, name="a", tag="t", process=ME, network=ME))
+        faults()["clock-skew"].kind({}).undo(Victim(host=host, name="a", tag="t", process=ME, network=ME))
 
 
 def test_a_renewal_does_not_kill_a_program_that_is_still_starting():

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from chaos.faults.base import Spec
-from chaos.simulated.kinds import simulate
+from blackstart.fault import Spec
 from cluster.sim import connections
 from cluster.sim.simulation import Simulation
 from cluster.world import DiskFailed
+from tests.helpers.platform.machines import simulate
 
 
 @pytest.fixture

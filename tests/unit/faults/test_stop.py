@@ -1,4 +1,4 @@
-"""``blackstart stop``, on state directories of the test's own and a fault that is a file."""
+"""``blackstart stop``, on state directories of the test's own and a machine on paper."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from types import SimpleNamespace
 
 import pytest
 
+from blackstart.fault import Spec
 from chaos import cli
 from chaos.commands import stop
 from chaos.commands.stop import other_homes
-from chaos.faults.base import Spec
 from chaos.nemesis import lockout
-from chaos.nemesis.forms import FAULTS
-from chaos.nemesis.nemesis import LeasedFaults
+from chaos.nemesis.nemesis import Nemesis
 from cluster.runtime import claims, state
+from tests.helpers.platform.machines import PaperMachine
 
 
 @pytest.fixture(autouse=True)
@@ -23,45 +23,33 @@ def cluster(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr(lockout, "EVERYONE", tmp_path / "everyone")
     monkeypatch.setattr(stop, "other_homes", list)
-    made = SimpleNamespace(
-        state=SimpleNamespace(on_engines=False),
-        id="bs123456",
-        kind="local",
-        state_dir=state.clusters() / "bs123456",
-        broken=tmp_path / "in",
-    )
+    made = PaperMachine(state.clusters() / "bs123456")
     made.state_dir.mkdir(parents=True)
-    fault = SimpleNamespace(
-        undo_record=lambda *_: {},
-        inject=lambda *_: made.broken.touch(),
-        heal=lambda *_: made.broken.unlink(missing_ok=True),
-    )
-    monkeypatch.setitem(FAULTS, "file", fault)
-    monkeypatch.setattr(stop, "attach", lambda _: made)
+    monkeypatch.setattr(stop.registry, "attach", lambda _: made)
     return made
 
 
 def bring_in(cluster):
-    LeasedFaults(cluster, 60).prepare("file", "f0", Spec("a file", ("a",), {})).inject()
+    Nemesis(cluster, 60).prepare("restart", "f0", Spec("a file", ("a",), {})).inject()
 
 
 def test_it_lifts_and_locks_out_until_it_is_unlocked(cluster, capsys):
     bring_in(cluster)
     assert cli.run(["stop", "--reason", "an [incident]"]) == 0
-    assert "bs123456  file 'a file': lifted" in capsys.readouterr().out
+    assert "bs123456  restart 'a file': lifted" in capsys.readouterr().out
     with pytest.raises(lockout.LockedOut, match=r"an \[incident\]"):
         bring_in(cluster)
-    assert not cluster.broken.exists()
+    assert not cluster.down
     assert cli.run(["stop", "--unlock"]) == 0
     bring_in(cluster)
-    assert cluster.broken.exists()
+    assert cluster.down
 
 
 def test_a_fault_that_comes_in_behind_the_stop_is_lifted_by_its_controller(cluster):
-    FAULTS["file"].inject = lambda *_: (cli.run(["stop"]), cluster.broken.touch())
+    cluster.stop = lambda *_: (cli.run(["stop"]), cluster.down.add("a"))
     with pytest.raises(lockout.LockedOut):
         bring_in(cluster)
-    assert not cluster.broken.exists()
+    assert not cluster.down
 
 
 def test_a_damaged_entry_is_named_and_keeps_no_other_in(cluster, capsys):
@@ -69,7 +57,7 @@ def test_a_damaged_entry_is_named_and_keeps_no_other_in(cluster, capsys):
     (cluster.state_dir / "journal" / "f1.json").write_text("{")
     assert cli.run(["stop"]) == 4
     assert "1 of 2 faults could not be lifted" in capsys.readouterr().err
-    assert not cluster.broken.exists()
+    assert not cluster.down
 
 
 def test_everyone_is_for_root_and_has_a_lock_of_its_own(monkeypatch):

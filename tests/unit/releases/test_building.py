@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 from chaos.releases.build import FORMATS, IN_WHEEL, PROCESS, build
 from cluster.runtime import releases
 from loadgen.address import Diversions

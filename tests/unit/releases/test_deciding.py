@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from blackstart.nodes import NodeRef
 from chaos.errors import FileProblems
-from chaos.planning.targets import NodeRef
 from chaos.playbook.load import parse
 from chaos.releases.decide import Observation, begin, decide, finish, take_over
 from chaos.releases.health import Health

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.errors import InputError
+from blackstart.errors import InputError
 from chaos.releases.build import build
 from cluster.sim.releases.pins import RELEASES
 from cluster.store import lost_votes

@@ -13,7 +13,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from chaos.faults.engines import OnEngines
+from blackstart.change import Lease
+from chaos.machines.swarm import SwarmMachine
 from cluster import topology
 from cluster.runtime import RuntimeUnusable, choose
 from cluster.runtime.host import DirectHost, HostError
@@ -170,11 +171,11 @@ def test_a_dead_node_is_started_only_once_the_engine_has_noticed(monkeypatch: py
 def test_an_engine_that_is_away_keeps_no_fault_in_on_the_others() -> None:
     away, there = Mock(call=Mock(side_effect=HostError("hello", "away"))), Mock()
     with pytest.raises(HostError):
-        OnEngines(Mock()).heal(Mock(outposts={"one": away, "two": there}), Mock(id="f1"))
+        SwarmMachine(Mock(outposts={"one": away, "two": there})).revert(Lease("f1", 1.0), [])
     there.call.assert_called_with("extend", tag="f1", lease_s=0.0)
 
 
 def test_a_fault_that_an_engine_lifted_early_is_not_confirmed() -> None:
-    effect = OnEngines(Mock()).heal(Mock(outposts={"one": Mock(call=Mock(return_value=False))}), Mock())
+    effect = SwarmMachine(Mock(outposts={"one": Mock(call=Mock(return_value=False))})).revert(Lease("f1", 1.0), [])
     assert effect is not None
     assert effect.state == "not-confirmed"

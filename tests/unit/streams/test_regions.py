@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from botocore.exceptions import ClientError
 
+from blackstart.errors import InputError
 from chaos.cli import run
-from chaos.errors import InputError
 from chaos.planning.prepare import prepare
 from cluster import topology
 from cluster.serving import lacking

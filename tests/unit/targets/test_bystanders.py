@@ -6,11 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaos.faults.base import FaultUnavailable
-from chaos.machines.docker.machine import Containers
+from blackstart.errors import FaultRefused
+from blackstart.machine import MachineNode
+from chaos.faults.per_node import per_node
+from chaos.faults.registry import faults
+from chaos.machines.docker.bystanders import refuse_bystanders
+from chaos.machines.docker.containers import Containers
 from chaos.machines.docker.sharing import PROJECT, SERVICE
-from chaos.machines.record import ForeignNode, TargetRecord
-from chaos.targets.bystanders import refuse_bystanders
+from chaos.machines.record import TargetRecord
 
 
 def container(service, project="shop", network="default", pids="", mount="", writes=True):
@@ -31,12 +34,13 @@ def refusal(kind, *others, target="db", **settings):
     there = {it["Id"]: it for it in (DB, WEB, *others)}
     api = SimpleNamespace(containers=lambda quiet: there.values(), inspect_container=there.get)
     named = {"db": DB, "web": WEB}
-    members = [ForeignNode(name=n, role=n, az=n, container=it["Id"], settings=settings) for n, it in named.items()]
+    members = [MachineNode(name=n, role=n, az=n, container=it["Id"], settings=settings) for n, it in named.items()]
+    fault = faults().get(kind) or per_node(type("PlugIn", (faults()["pause"].kind,), {"name": kind}))
     try:
         refuse_bystanders(
-            Containers(TargetRecord(id="bs000001", source="", members=members), api, None), kind, [target]
+            Containers(TargetRecord(id="bs000001", source="", members=members), api), kind, [target], fault.resources()
         )
-    except FaultUnavailable as error:
+    except FaultRefused as error:
         return error.message
     return ""
 

@@ -9,8 +9,9 @@ from typing import Any
 import pytest
 import yaml
 
-from chaos.errors import InputError
-from chaos.machines.record import ForeignNode, TargetRecord
+from blackstart.errors import InputError
+from blackstart.machine import MachineNode
+from chaos.machines.record import TargetRecord
 from chaos.playbook import parse
 from chaos.targets import file
 from chaos.targets.aim import unjudgeable
@@ -112,7 +113,7 @@ def test_promises_without_evidence_are_refused() -> None:
 def test_two_game_days_do_not_share_a_container(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     first, same, other = (
-        TargetRecord(id=f"bs00000{n}", source="t", members=(ForeignNode(name="x", role="x", az="a", container=it),))
+        TargetRecord(id=f"bs00000{n}", source="t", members=(MachineNode(name="x", role="x", az="a", container=it),))
         for n, it in enumerate("aab")
     )
     first.save()

@@ -5,22 +5,24 @@ from __future__ import annotations
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock
 
 import pytest
 from docker.errors import APIError
 
+from blackstart.errors import FaultRefused
+from blackstart.fault import Spec
+from blackstart.machine import Machine, MachineNode
 from chaos import cli
 from chaos.engine import game
-from chaos.faults.base import Effect, Fault
-from chaos.machines.docker.machine import Containers
-from chaos.machines.record import ForeignNode, TargetRecord
+from chaos.machines.docker.containers import Containers
+from chaos.machines.record import TargetRecord
+from chaos.machines.ssh.machine import SshMachine
+from chaos.nemesis.nemesis import Nemesis
 from chaos.playbook.questions import Question
 from chaos.targets import aim, system, tenancy
 from chaos.targets.file import TargetRole
 from chaos.targets.health import TargetHealth
 from cluster.runtime.base import Process
-from cluster.runtime.foreign.base import ForeignCluster
 
 LOCUSTFILE = """
 from locust import HttpUser, constant, task
@@ -36,26 +38,31 @@ class Visitor(HttpUser):
 """
 
 
-class Machines(ForeignCluster):
-    """It has no host, so no fault can touch anything."""
+class Machines(Machine):
+    """Its nodes are counters."""
+
+    name = "paper"
 
     def __init__(self, record: TargetRecord) -> None:
-        super().__init__(record, SimpleNamespace(close=lambda: None))
+        super().__init__(record.id, record.members, record.directory)
         self.starts = dict.fromkeys(self.nodes, 1)
         self.leaders: list[str] = []
 
     def process(self, name: str) -> Process | None:
         return Process(-1, self.starts[name]) if self.starts[name] else None
 
-    def boot(self, *_: Any, **__: Any) -> None:
+    def start(self, nodes: Any) -> None:
         raise AssertionError
+
+    def stop(self, nodes: Any) -> None:
+        self.starts |= dict.fromkeys(nodes, 0)
 
     def execute(self, name: str, *_: Any) -> tuple[int, str]:
         return int(name not in self.leaders), ""
 
 
 def record_of(names: str, source: str = "", **settings: Any) -> TargetRecord:
-    members = tuple(ForeignNode(name=it, role="db", az=it, address="127.0.0.1", settings=settings) for it in names)
+    members = tuple(MachineNode(name=it, role="db", az=it, address="127.0.0.1", settings=settings) for it in names)
     return TargetRecord(id="bs000001", source=source, members=members)
 
 
@@ -85,7 +92,7 @@ def test_a_restart_policy_is_put_back_although_the_container_is_just_ending() ->
             raise refusals.pop()
         policies.append(restart_policy)
 
-    nodes = Containers(record_of("a"), SimpleNamespace(update_container=update_container), SimpleNamespace())
+    nodes = Containers(record_of("a"), SimpleNamespace(update_container=update_container))
     nodes.set_restart_policy("a", {"Name": "always"})
     assert policies == [{"Name": "always"}]
 
@@ -96,11 +103,9 @@ def test_the_guard_counts_the_active_faults_of_a_target_file(
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     (path := tmp_path / "t.yaml").write_text("compose: x")
     monkeypatch.setattr(aim, "discover", lambda *_: record_of("abc", str(path)))
-    monkeypatch.setattr(tenancy, "cluster_of", Machines)
+    monkeypatch.setattr(tenancy, "connect", Machines)
     monkeypatch.setattr(system.reaper, "start", lambda *_: None)
-    fault = Mock(Fault, undo_record=lambda *_: {}, inject=lambda *_: "", verify=lambda *_: Effect("confirmed", ""))
-    monkeypatch.setattr("chaos.nemesis.forms._form_of", lambda *_: fault)
-    inject = ["fault", "inject", "partition", "--targets", str(path), "--select"]
+    inject = ["fault", "inject", "restart", "--targets", str(path), "--select"]
     assert [cli.run([*inject, "az=a"]), cli.run([*inject, "az=b"])] == [0, 2]
     assert "disturbs 2 zones (a, b)" in capsys.readouterr().err
 
@@ -113,7 +118,7 @@ def play(site: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
     record = record_of("a", str(tmp_path / "t.yaml"), health={"http": site.url})
     monkeypatch.setattr(aim, "discover", lambda *_: record)
     for module in (aim, tenancy):
-        monkeypatch.setattr(module, "cluster_of", Machines)
+        monkeypatch.setattr(module, "connect", Machines)
     monkeypatch.setattr(system.reaper, "start", lambda *_: SimpleNamespace(terminate=lambda: 0, wait=lambda _: 0))
     monkeypatch.setattr(game, "QUIESCE_S", 0.0)
 
@@ -150,8 +155,8 @@ def test_a_node_that_does_not_come_back_fails_the_run(play: Any, site: Any, monk
     ("action", "mode", "said"),
     [
         ("drain", "all", "own database"),
-        ("disk-full", "all", "the node's alone"),
-        ("slow-disk", "all", "the node's alone"),
+        ("disk-full", "all", "needs the capability Disk"),
+        ("slow-disk", "all", "needs the capability Linux"),
         ("restart", "leader-of(db)", "no role 'db' with a leader"),
     ],
 )
@@ -160,6 +165,14 @@ def test_what_cannot_be_played_is_refused_before_the_run(play: Any, action: str,
         "", f"{{action: {action}, targets: x, for: 1s}}", f"targets: {{x: {{select: all, mode: {mode}}}}}"
     )
     assert (code, said in text, Path("runs").exists()) == (2, True, False), text
+
+
+@pytest.mark.parametrize("kind", ["disk-full", "slow-disk", "bit-rot", "power-off"])
+def test_a_disk_that_others_use_is_not_broken(kind: str) -> None:
+    machine = SshMachine(record_of("a"))
+    machine.shared_disk = lambda _: "the host uses it"
+    with pytest.raises(FaultRefused, match="the node's alone\n  a: the host uses it"):
+        Nemesis(machine).preflight(kind, Spec(kind, ("a",), {}))
 
 
 FORGETFUL = """

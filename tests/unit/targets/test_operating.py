@@ -10,10 +10,10 @@ from xml.etree import ElementTree as Xml
 
 import pytest
 
+from blackstart.errors import InputError
 from chaos import cli
 from chaos.engine.operating.hours import Hours
-from chaos.errors import InputError
-from tests.helpers.smallest_system import game_day
+from tests.helpers.platform.smallest_system import game_day
 
 
 @pytest.fixture(autouse=True)

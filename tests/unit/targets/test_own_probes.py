@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
+from blackstart.errors import InputError
 from chaos.engine.realtime import RealClock
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Parts, Targets
-from chaos.errors import InputError
 from chaos.planning.playable import refuse_unprobeable
 from chaos.playbook import Playbook, parse
 from loadgen.stats import LoadSecond

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime
-from types import SimpleNamespace
 
 import pytest
 
-from chaos.machines.docker.machine import Containers
-from chaos.machines.record import ForeignNode, TargetRecord
+from blackstart.machine import MachineNode
+from chaos.machines.docker.containers import Containers
+from chaos.machines.record import TargetRecord
 from chaos.targets.health import TargetHealth
 from chaos.targets.system import recovered
 from cluster.runtime.base import Process
@@ -26,8 +26,8 @@ class Web(Containers):
     """One running container, whose inspection the test writes."""
 
     def __init__(self, check):
-        record = TargetRecord(id="bs000001", source="", members=(ForeignNode(name="web", role="web", az="a"),))
-        super().__init__(record, None, SimpleNamespace())
+        record = TargetRecord(id="bs000001", source="", members=(MachineNode(name="web", role="web", az="a"),))
+        super().__init__(record, None)
         self.inspected, self.starts = {"Config": {"Healthcheck": check}, "State": {}}, 1
         self.health = TargetHealth(self, {}, lambda *_, **__: None)
         self.health.reverted()

@@ -7,18 +7,25 @@ becomes of whoever asked for it. The proof is what they counted: a request that 
 from __future__ import annotations
 
 import secrets
-import time
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
-from chaos.errors import InputError, PlatformError
-from chaos.faults.base import Effect, Spec
-from chaos.playbook.api_fault import LAG_S
+from pydantic import BeforeValidator, Field, model_validator
+
+from blackstart.change import Change, Effect, Lease, step
+from blackstart.errors import InputError, PlatformError
+from blackstart.fault import Fault, Harm, Spec
+from blackstart.machine import OPERATIONS
+from blackstart.options import Strict
+from chaos.faults.fields import Duration
+from chaos.machines.database import Call, Database
+from chaos.machines.simulated import SimulatedMachine
+from cluster.core.api_faults import SECONDS_MAX
+from cluster.core.api_faults import ApiFault as ApiRule
 from reports.phrases import counted
 
 if TYPE_CHECKING:
-    from chaos.nemesis.journal import JournalEntry
-    from cluster.runtime.base import Cluster
+    pass
 
 CALL_TIMEOUT_S = 2.0
 LOOK_S = 3.0
@@ -27,9 +34,53 @@ POLL_S = 0.2
 CHANCE = 1e-6
 """Where it is less likely than this that no request fell into the fault's share, it was ignored."""
 
-Call = Callable[[str, str, Any, float], Any]
-"""``call(node, method, params, timeout_s)``; what it raises may have a ``code``."""
-Result = TypeVar("Result")
+
+LAG_S = 2.0
+What = Literal[
+    "throttled", "over-limit", "error-before", "error-after", "cut-before", "cut-after", "unavailable", "expired",
+    "slow", "conflict", "unprocessed", "stale",
+]  # fmt: skip
+Operation = Literal[
+    "GetItem", "BatchGetItem", "Query", "Scan", "TransactGetItems", "PutItem", "UpdateItem", "DeleteItem",
+    "BatchWriteItem", "TransactWriteItems", "ExecuteStatement", "BatchExecuteStatement", "ExecuteTransaction",
+]  # fmt: skip
+
+
+def as_text(value: Any) -> Any:
+    """A key may be a number, which DynamoDB writes as text, too."""
+    return str(value) if isinstance(value, int | float) and not isinstance(value, bool) else value
+
+
+class ApiFaultOptions(Strict):
+    """Which requests are hit, and what their clients meet."""
+
+    what: What = Field(description="what the client gets, see 'Faults of the API'")
+    tables: list[str] = Field(default=[], description="only requests to these tables")
+    operations: list[Operation] = Field(default=[], description="only these operations")
+    keys: list[Annotated[str, BeforeValidator(as_text)]] = Field(
+        default=[], description="only items with these values of the partition key"
+    )
+    share: float = Field(default=1.0, gt=0, le=1, description="of the calls that all this fits")
+    every: int = Field(default=1, ge=1, description="only every n-th of those calls, at each router")
+    attempts: int = Field(
+        default=0,
+        ge=0,
+        description="only the first so many attempts of a call, as SDKs make several; 0: all",
+    )
+    times: int = Field(default=0, ge=0, description="at most so many calls, at each router; 0: no limit")
+    lag: Duration | None = Field(
+        default=None, description="slow: how much later answers come; stale: how old reads are; 2s where absent"
+    )
+
+    @model_validator(mode="after")
+    def can_be(self) -> ApiFaultOptions:
+        if self.lag is not None and self.what not in ("slow", "stale"):
+            raise ValueError(f"'lag' belongs to slow and stale, not to {self.what}")
+        if self.lag is not None and not 0 < self.lag <= SECONDS_MAX:
+            raise ValueError(f"'lag' is more than 0s and at most {SECONDS_MAX:g}s")
+        if problem := ApiRule("", self.what, operations=tuple(self.operations), seconds=LAG_S).problem():
+            raise ValueError(problem)
+        return self
 
 
 def fault_in(fault_id: str, spec: Spec) -> dict[str, Any]:
@@ -105,34 +156,47 @@ def judge(told: Sequence[Mapping[str, Any]], share: float) -> Effect:
     return Effect("not-confirmed", f"hit nothing yet: {seen} came")
 
 
-class RouterFault:
-    """See the module's text."""
+class ApiFault(Fault[ApiFaultOptions, Database]):
+    """The selected routers answer some requests as DynamoDB does on a bad day: throttled, lost, late, stale."""
 
-    kind = "api-fault"
+    name = "api-fault"
+    takes = ApiFaultOptions
+    verb = "answered badly"
+    undone = "tell the routers to answer normally (each also does so when the lease ends)"
+    example = {"what": "throttled"}  # noqa: RUF012
+    requires = (Database,)
+    needs_process = False
+    roles = ("router",)
 
-    def preflight(self, cluster: Cluster, spec: Spec) -> None:
-        """The routers themselves say whether they know such faults."""
-        _with_routers(cluster, {"routers": spec.targets, "fault": {}}, BadRouters.known)
+    def harm(self) -> Harm:
+        return "none"
 
-    def undo_record(self, cluster: Cluster, entry_id: str, spec: Spec) -> dict[str, Any]:
-        # An id of its own: what a router counted for an earlier fault by hand must not be taken for this one's.
-        return {"routers": list(spec.targets), "fault": fault_in(f"{entry_id}-{secrets.token_hex(4)}", spec)}
+    def check(self, machine: Database, spec: Spec) -> None:
+        if not isinstance(machine, SimulatedMachine):  # real routers may be of an older release
+            with machine.control() as call:
+                BadRouters(call, spec.targets, {}, machine.sleep).known()
 
-    def inject(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> str:
-        return _with_routers(cluster, entry.undo, lambda routers: routers.begin(entry.lease_s))
+    def prepare(self, machine: Database, spec: Spec, lease: Lease) -> Change:
+        # A journal reuses ids, and a router's counts for an earlier fault must not be taken for this one's.
+        unique = f"-{secrets.token_hex(4)}" if machine.state_dir else ""
+        self._rule = fault_in(lease.id + unique, spec)
 
-    def verify(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
-        return _with_routers(cluster, entry.undo, BadRouters.look)
+        def begin() -> str:
+            with machine.control() as call:
+                return BadRouters(call, spec.targets, self._rule, machine.sleep).begin(lease.seconds)
 
-    def renew(self, cluster: Cluster, entry: JournalEntry) -> None:
-        _with_routers(cluster, entry.undo, lambda routers: routers.begin(entry.lease_s))
+        return Change(begin, [step("end_api_fault", routers=spec.targets, fault=self._rule)], begin)
 
-    def heal(self, cluster: Cluster, entry: JournalEntry) -> Effect | None:
-        return _with_routers(cluster, entry.undo, BadRouters.end)
+    def verify(self, machine: Database, spec: Spec, lease: Lease) -> Effect:
+        # In one process the caller may be the client whose requests are to be hit, so waiting for them is futile.
+        wait_s = 0.0 if isinstance(machine, SimulatedMachine) else LOOK_S
+        with machine.control() as call:
+            return BadRouters(call, spec.targets, self._rule, machine.sleep).look(wait_s=wait_s)
 
 
-def _with_routers(cluster: Cluster, undo: Mapping[str, Any], work: Callable[[BadRouters], Result]) -> Result:
-    from cluster.runtime.control import Control
+def end_api_fault(machine: Database, routers: Sequence[str], fault: Mapping[str, Any]) -> Effect | None:
+    with machine.control() as call:
+        return BadRouters(call, routers, fault, machine.sleep).end()
 
-    with Control(cluster.peers, cluster.key, cluster.id) as control:
-        return work(BadRouters(control.call, undo["routers"], undo["fault"], time.sleep))
+
+OPERATIONS["end_api_fault"] = end_api_fault

@@ -7,18 +7,20 @@ does the work (:mod:`cluster.node.control.drains`); here it is asked, and watche
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from math import ceil
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from chaos.errors import InputError, PlatformError
-from chaos.faults.base import Effect, Spec
+from blackstart.change import Change, Effect, Lease, step
+from blackstart.errors import InputError, PlatformError
+from blackstart.fault import Fault, Harm, NoOptions, Spec
+from blackstart.machine import OPERATIONS
+from chaos.machines.database import Call, Database
+from reports.phrases import counted
 
 if TYPE_CHECKING:
-    from chaos.nemesis.journal import JournalEntry
-    from cluster.runtime.base import Cluster
+    pass
 
 HOLD_REPLICAS = ("storage", "autoadmin")
 """Roles of nodes that something can leave; the others can be stopped at any time."""
@@ -28,10 +30,6 @@ POLL_S = 0.25
 STUCK_S = 20.0
 """For how long nothing may change before what is left is taken to stay. A member that was not ready to lead is asked
 again after 10 s."""
-
-Result = TypeVar("Result")
-Call = Callable[[str, str, Mapping[str, Any], float], Any]
-"""``call(node, method, params, timeout_s)``; what it raises may have a ``code``."""
 
 
 class DrainProgress(NamedTuple):
@@ -117,25 +115,6 @@ def what_left(before: DrainProgress, now: DrainProgress) -> str:
     return "; ".join(parts)
 
 
-def counted(number: int, what: str) -> str:
-    return f"{number} {what}" if number == 1 else f"{number} {what}s"
-
-
-def of_cluster(cluster: Cluster, call: Call, nodes: Sequence[str]) -> Draining:
-    """For these nodes of a cluster on this machine."""
-    return Draining(call, _admins(cluster, nodes), time.sleep)
-
-
-def _admins(cluster: Cluster, nodes: Sequence[str]) -> list[str]:
-    """The control plane of the nodes' region. Raises :class:`InputError`."""
-    regions = {name: cluster.topology.region_of(node.az) for name, node in cluster.nodes.items()}
-    meant = sorted({regions[name] for name in nodes}) or [cluster.region]
-    if len(meant) > 1:
-        hint = f"Take one region at a time: add region={meant[0]} to the selector."
-        raise InputError(f"these nodes are in {' and '.join(meant)}", hint=hint)
-    return [name for name, node in cluster.nodes.items() if node.role == "autoadmin" and regions[name] in meant]
-
-
 def in_progress(draining: Draining, nodes: Sequence[str]) -> Effect:
     """Whether the nodes are drained, and can be stopped."""
     if not nodes:
@@ -148,35 +127,58 @@ def in_progress(draining: Draining, nodes: Sequence[str]) -> Effect:
     return Effect("mismatch", f"still needed by {', '.join(now.needed_by) or 'groups that are led there'}")
 
 
-class Drain:
-    """See the module's text."""
-
-    kind = "drain"
-
-    def preflight(self, cluster: Cluster, spec: Spec) -> None:
-        """The cluster itself says whether it knows drained nodes."""
-        _admins(cluster, spec.targets)
-
-    def undo_record(self, cluster: Cluster, entry_id: str, spec: Spec) -> dict[str, Any]:
-        return {"nodes": [name for name in spec.targets if cluster.nodes[name].role in HOLD_REPLICAS]}
-
-    def inject(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> str:
-        return _with_control(cluster, entry, lambda draining: draining.drain(entry.undo["nodes"]))
-
-    def verify(self, cluster: Cluster, entry: JournalEntry, spec: Spec) -> Effect:
-        return _with_control(cluster, entry, partial(in_progress, nodes=entry.undo["nodes"]))
-
-    def renew(self, cluster: Cluster, entry: JournalEntry) -> None:
-        return
-
-    def heal(self, cluster: Cluster, entry: JournalEntry) -> Effect | None:
-        """Take the nodes back; what left them returns by itself."""
-        _with_control(cluster, entry, lambda draining: draining.ask(nodes=entry.undo["nodes"], undo=True))
-        return None
+def control_plane(machine: Database, nodes: Sequence[str]) -> list[str]:
+    """The control plane's nodes in the region of ``nodes``. Raises :class:`InputError` if they are in several."""
+    admins = [name for name, node in machine.nodes.items() if node.role == "autoadmin"]
+    regions = sorted({machine.region_of(name) for name in nodes or admins[:1]})
+    if len(regions) > 1:
+        hint = f"Take one region at a time: add region={regions[0]} to the selector."
+        raise InputError(f"these nodes are in {' and '.join(regions)}", hint=hint)
+    return [name for name in admins if machine.region_of(name) in regions]
 
 
-def _with_control(cluster: Cluster, entry: JournalEntry, work: Callable[[Draining], Result]) -> Result:
-    from cluster.runtime.control import Control
+@contextmanager
+def draining_of(machine: Database, nodes: Sequence[str]) -> Iterator[Draining]:
+    with machine.control() as call:
+        yield Draining(call, control_plane(machine, nodes), machine.sleep)
 
-    with Control(cluster.peers, cluster.key, cluster.id) as control:
-        return work(of_cluster(cluster, control.call, entry.undo["nodes"]))
+
+class Drain(Fault[NoOptions, Database]):
+    """Leaders and replicas leave the targets, so that these can be stopped. They may return ``for`` later."""
+
+    name = "drain"
+    verb = "was drained"
+    undone = "take the nodes back: leaders and replicas return by themselves"
+    requires = (Database,)
+    needs_process = False
+
+    def harm(self) -> Harm:
+        return "none"
+
+    def _nodes(self, machine: Database, spec: Spec) -> list[str]:
+        return [name for name in spec.targets if machine.nodes[name].role in HOLD_REPLICAS]
+
+    def check(self, machine: Database, spec: Spec) -> None:
+        control_plane(machine, self._nodes(machine, spec))
+
+    def prepare(self, machine: Database, spec: Spec, lease: Lease) -> Change:
+        nodes = self._nodes(machine, spec)
+
+        def drain() -> str:
+            with draining_of(machine, nodes) as draining:
+                return draining.drain(nodes)
+
+        return Change(drain, [step("undrain", nodes=nodes)])
+
+    def verify(self, machine: Database, spec: Spec, lease: Lease) -> Effect:
+        nodes = self._nodes(machine, spec)
+        with draining_of(machine, nodes) as draining:
+            return in_progress(draining, nodes)
+
+
+def undrain(machine: Database, nodes: Sequence[str]) -> None:
+    with draining_of(machine, nodes) as draining:
+        draining.ask(nodes=nodes, undo=True)
+
+
+OPERATIONS["undrain"] = undrain

@@ -9,14 +9,15 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+from blackstart.capabilities import Damage
+from blackstart.change import Effect
+from blackstart.fault import Spec
+from blackstart.nodes import NodeRef
 from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import About, Parts, RunOptions, RunRecords, Targets
 from chaos.engine.watch import EMPTY, View
-from chaos.faults.base import Effect, Spec
-from chaos.faults.damage import Damage
 from chaos.planning.prepare import prepare
-from chaos.planning.targets import NodeRef
 from chaos.simulated.clock import HostClock, VirtualTime
 from cluster.sim.simulation import Simulation
 from reports.rundir import CHECKS, HistoryWriter, RunDir

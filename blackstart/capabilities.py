@@ -1,0 +1,153 @@
+"""What a machine may offer beyond starting and stopping nodes.
+
+Methods take sets of nodes, so that a machine can make a change atomic. Those that return a
+:class:`~blackstart.change.Change` only prepare it; a fault may call each of them once.
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from typing import ClassVar, Literal, NamedTuple, Protocol
+
+from blackstart.change import Change, Lease
+from blackstart.errors import FaultRefused
+from blackstart.machine import Machine
+from blackstart.nodes import Pair
+
+CutMode = Literal["drop", "reset", "new"]
+"""Drop packets, answer them with a TCP reset, or drop only those that open a connection."""
+
+
+class Kill(Machine):
+    """Can end processes without warning."""
+
+    @abstractmethod
+    def kill(self, nodes: Sequence[str]) -> None:
+        """As SIGKILL: the operating system keeps unsynced writes and closes the connections."""
+
+
+class Power(Machine):
+    """Can cut the power of nodes."""
+
+    staggers: ClassVar[bool] = True
+    """Whether it can start them one after the other afterwards."""
+
+    @abstractmethod
+    def power_off(self, lease: Lease, nodes: Sequence[str], *, lose_unsynced: bool, stagger_s: float) -> Change:
+        """End the nodes without a packet to their peers. The undo starts them, ``stagger_s`` apart."""
+
+    def probe_powered_off(self, nodes: Sequence[str]) -> Mapping[str, str]:
+        """Try connections that must now be ``silent``: the result of each, by the name of its target."""
+        return {}
+
+    def isolated_canaries(self, nodes: Sequence[str]) -> Sequence[str]:
+        """The zones whose canaries lose their network when these nodes lose power."""
+        return ()
+
+
+class Link(NamedTuple):
+    """A way for one node to connect to another."""
+
+    source: str
+    target: str
+    address: str = ""
+
+
+class Network(Machine):
+    """Can stop the packets between nodes."""
+
+    meshed: ClassVar[bool] = False
+    """Whether every node accepts connections from every other, so that an uncut link can serve as a control."""
+
+    def check_cut(self, nodes: Sequence[str]) -> None:
+        """Raise :class:`FaultRefused` unless all packets of these nodes can be stopped."""
+
+    @abstractmethod
+    def cut(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> Change:
+        """Stop the packets from the first node of each pair to the second."""
+
+    def links(self, source: str, target: str) -> Sequence[Link]:
+        """The links between two nodes that can be probed now."""
+        up = all(name in self.nodes and self.process(name) is not None for name in (source, target))
+        return [Link(source, target, self.address(target))] if up else []
+
+    @abstractmethod
+    def probe(self, links: Sequence[Link]) -> Sequence[str]:
+        """Open a connection over each link: ``connected``, ``refused`` or ``silent``."""
+
+    def packets_stopped(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> int | None:
+        """How many packets a cut has stopped; None if they are not counted."""
+        return None
+
+
+READ_BYTES_MAX = 16 << 20
+"""Bit rot considers only this much of each file, which bounds the work on a large disk."""
+
+
+class DataFiles(Protocol):
+    """The files of one node's data directory, by their path below it."""
+
+    def list(self) -> Mapping[str, int]:
+        """Name to size."""
+        ...
+
+    def read(self, name: str, offset: int = 0, length: int = READ_BYTES_MAX) -> bytes: ...
+
+
+@dataclass(frozen=True, slots=True)
+class Damage:
+    """One change of bytes, decided and not yet made. ``old`` and ``new`` are fingerprints of the range."""
+
+    id: str
+    node: str
+    file: str
+    mode: str
+    place: str
+    offset: int
+    length: int
+    old: str
+    new: str
+    data: str
+    """What to write there, in base64; for a truncation nothing, the file then ends at ``offset``."""
+    live: bool
+    what: str
+    groups: tuple[str, ...]
+    extent: tuple[int, int]
+    """The page or batch that the range lies in: offset and length."""
+
+
+class Disk(Machine):
+    """Can fill and corrupt the file systems that hold the nodes' data."""
+
+    @abstractmethod
+    def shared_disk(self, node: str) -> str:
+        """Why the node's file system must not be broken; empty if nothing else uses it."""
+
+    @abstractmethod
+    def fill(self, lease: Lease, nodes: Sequence[str], left_bytes: int) -> Change:
+        """Take all free space but ``left_bytes``."""
+
+    @abstractmethod
+    def free_bytes(self, node: str) -> int | None:
+        """None if it cannot be measured because the node has ended."""
+
+    @abstractmethod
+    def files(self, node: str) -> DataFiles: ...
+
+    @abstractmethod
+    def corrupt(self, damage: Sequence[Damage]) -> Change:
+        """Overwrite ranges, with no undo. Applying it raises ``TargetChanged`` if one was rewritten meanwhile."""
+
+    def own_disk_advice(self, node: str) -> str:
+        """How to give the node a file system of its own."""
+        return ""
+
+    def require_own_disks(self, fault: str, nodes: Sequence[str], otherwise: str = "") -> None:
+        """Raise :class:`FaultRefused` unless each node has its own file system. ``otherwise`` is a further hint."""
+        if shared := {node: why for node in nodes if (why := self.shared_disk(node))}:
+            lines = [f"{fault} breaks a whole file system, so it needs one that is the node's alone"]
+            lines += [f"  {node}: {why}" for node, why in shared.items()]
+            hint = "\n".join(filter(None, [self.own_disk_advice(next(iter(shared))), otherwise]))
+            raise FaultRefused("\n".join(lines), hint=hint or None)

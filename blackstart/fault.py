@@ -1,0 +1,142 @@
+"""The interface of a fault: what it requires of a machine, the change that it makes, and how to verify it.
+
+The rest is derived: its playbook action and schema, its place in the blast radius, its journal entry and lease, and
+the words for it in reports.
+"""
+
+from __future__ import annotations
+
+import random
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar, Generic, Literal, TypeVar
+
+from blackstart.capabilities import Damage
+from blackstart.change import Change, Effect, Lease
+from blackstart.machine import Machine, Resource
+from blackstart.nodes import Disturbance, GroupView, NodeRef, Pair
+from blackstart.options import Strict
+
+Harm = Literal["none", "cut", "down", "log-damaged"]
+
+
+class NoOptions(Strict):
+    """There are none."""
+
+
+OptionsT = TypeVar("OptionsT", bound=Strict)
+MachineT = TypeVar("MachineT", bound=Machine)
+
+
+@dataclass(frozen=True, slots=True)
+class Spec:
+    """One action of a playbook, resolved to nodes."""
+
+    name: str
+    targets: tuple[str, ...]
+    options: dict[str, Any]
+    pairs: frozenset[Pair] = frozenset()
+    """The result of :meth:`Fault.pairs`."""
+    seed: str = ""
+    """For random choices at the moment of injection."""
+    groups: tuple[GroupView, ...] = ()
+    """The replication groups at that moment."""
+    avoid: frozenset[str] = frozenset()
+    """Groups that already have a damaged replica."""
+    harm: Disturbance | None = None
+    """What the blast-radius guard counts while the fault is active."""
+
+
+class FaultDescription(ABC, Generic[OptionsT]):
+    """What playbooks, plans and reports know about a fault. The docstring of a subclass is shown to users."""
+
+    name: ClassVar[str]
+    """The action in playbooks. A plug-in's has the form ``vendor.fault``."""
+    takes: ClassVar[type[Strict]] = NoOptions
+    """The model of the action's ``with``."""
+    verb: ClassVar[str]
+    """For reports: zone b *was frozen*."""
+    undone: ClassVar[str]
+    """For plans: what the undo does."""
+    example: ClassVar[Mapping[str, Any]] = {}
+    """The options with which the self-test injects it."""
+    needs_disk: ClassVar[bool] = False
+    """Whether each target's data must be on a file system of its own."""
+    ends_process: ClassVar[bool] = False
+    """Whether targets may die of it. Those that do stay down, and are started when the fault ends."""
+    occupies: ClassVar[str] = ""
+    """Faults with the same value here cannot be active on one node at the same time."""
+
+    def __init__(self, options: Mapping[str, Any]) -> None:
+        self.options: OptionsT = self.takes.model_validate(options)  # type: ignore[assignment]
+
+    def harm(self) -> Harm:
+        """How the blast-radius guard counts a target: as down, as cut from its peers, or as unharmed."""
+        return "down"
+
+    def refusal(self, *, simulated: bool) -> str | None:
+        """Why these options cannot work on any simulated node, or on any real one."""
+        return None
+
+    @classmethod
+    def about(cls) -> str:
+        return " ".join((cls.__doc__ or "").split())
+
+
+class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
+    """A fault of any number of nodes. An instance serves one injection: :meth:`prepare`, then :meth:`verify`."""
+
+    requires: ClassVar[tuple[type[Any], ...]] = ()
+    """The capabilities that the machine must have."""
+    disturbs: ClassVar[tuple[Resource, ...]] = ("network",)
+    """It is refused if other containers share one of these resources with a target."""
+    needs_process: ClassVar[bool] = True
+    """Whether it has no effect on a node that is down."""
+    breaks_disk: ClassVar[bool] = False
+    """Whether file systems must be mounted again afterwards."""
+    permanent: ClassVar[bool] = False
+    """Whether it is never reverted. Its action then has no ``for``."""
+    overrides: ClassVar[bool] = False
+    """Whether it may be injected on top of a fault that occupies the same thing, on nodes that Blackstart owns."""
+    includes_clients: ClassVar[bool] = False
+    """Whether selecting a zone also selects the zone's load drivers."""
+    roles: ClassVar[tuple[str, ...]] = ()
+    """The roles in Blackstart's own database that it applies to; all if empty."""
+
+    damage: Sequence[Damage] = ()
+    """Set by :meth:`prepare`: the bytes that it corrupts."""
+    isolated_canaries: Sequence[str] = ()
+    """Set by :meth:`prepare`: the zones whose canaries it cuts off."""
+
+    @abstractmethod
+    def prepare(self, machine: MachineT, spec: Spec, lease: Lease) -> Change:
+        """Decide what to do and how to undo it, without changing anything."""
+
+    @abstractmethod
+    def verify(self, machine: MachineT, spec: Spec, lease: Lease) -> Effect:
+        """Observe the effect after the change was applied."""
+
+    def check(self, machine: MachineT, spec: Spec) -> None:
+        """Before the game day: raise :class:`~blackstart.errors.FaultRefused` if these targets cannot have it."""
+
+    def pairs(self, targets: Sequence[NodeRef], nodes: Sequence[NodeRef], rng: random.Random) -> frozenset[Pair]:
+        """The links that it disturbs. If its harm is ``cut``, the guard counts them as cut."""
+        return frozenset()
+
+    def verify_end(self, machine: MachineT, spec: Spec, lease: Lease, restarted: Sequence[str]) -> Effect | None:
+        """Just before the undo: whether the fault lasted. Their owner has started the nodes ``restarted`` again."""
+        if not restarted:
+            return None
+        state, detail = self.verify(machine, spec, lease)
+        return Effect(state, f"{', '.join(restarted)} restarted in the middle of the fault; after that: {detail}")
+
+    @classmethod
+    def resources(cls) -> tuple[Resource, ...]:
+        """Everything that it may disturb."""
+        return (*cls.disturbs, "process") if cls.ends_process else cls.disturbs
+
+    @classmethod
+    def missing(cls, machine: type[Machine]) -> list[str]:
+        """The required capabilities that a type of machine lacks."""
+        return [capability.__name__ for capability in cls.requires if not issubclass(machine, capability)]

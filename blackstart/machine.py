@@ -1,0 +1,171 @@
+"""The interface to wherever nodes run: containers, hosts, a simulator, or a plug-in's own platform.
+
+A machine must start and stop nodes, and say whether they run. It may also inherit from the classes in
+:mod:`blackstart.capabilities`, and then supports every fault that requires only those.
+"""
+
+from __future__ import annotations
+
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from pathlib import Path
+from typing import Any, ClassVar, Literal, NamedTuple
+
+import msgspec
+
+from blackstart.change import Change, Effect, Lease, Step, least_confirmed, step
+from blackstart.errors import PlatformError
+
+POLL_S = 0.02
+
+Resource = Literal["process", "network", "peers", "clock"]
+"""What a fault disturbs of its targets. ``peers`` is the network of the other nodes."""
+
+OPERATIONS: dict[str, Callable[..., Effect | None]] = {}
+"""Undo operations that are no methods of a machine. Each takes the machine as its first argument."""
+
+
+class MachineNode(msgspec.Struct, frozen=True, kw_only=True):
+    """A node as its machine knows it."""
+
+    name: str
+    role: str
+    az: str
+    rack: str = ""
+    address: str = ""
+    port: int = 0
+    """A TCP port that it listens on, for verifying network faults; 0 if none is known."""
+    data: str = ""
+    """The data directory, as the node sees it."""
+    device: str = ""
+    """The block device under ``data``; empty unless the node is the only user of that file system."""
+    container: str = ""
+    ssh: str = ""
+    settings: dict[str, Any] = {}
+    """The node's fields in the target file, including those of its role."""
+
+
+class HealthCheck(NamedTuple):
+    """The latest result of a health check that a node's runtime runs by itself."""
+
+    trouble: str
+    """Empty if the node is healthy."""
+    began_wall_s: float
+    """When the latest check began; 0 if none has run."""
+    delay_s: float
+    """How long after the node's start the first result that counts may take."""
+
+
+class Machine(ABC):
+    """The nodes of one system. Methods may be called from several threads, and by the reaper in another process."""
+
+    name: ClassVar[str]
+    """As ``blackstart fault list`` shows it. A plug-in's has the form ``vendor.machine``."""
+    external: ClassVar[bool] = True
+    """Whether others own the nodes, and may restart them during a fault."""
+
+    def __init__(self, id: str, nodes: Iterable[MachineNode], state_dir: Path | None) -> None:
+        self.id = id
+        self.state_dir = state_dir
+        """The directory of the fault journal. None if the nodes end with this process, and so do their faults."""
+        self._nodes = {node.name: node for node in nodes}
+
+    @property
+    def nodes(self) -> Mapping[str, MachineNode]:
+        return self._nodes
+
+    @abstractmethod
+    def process(self, node: str) -> Hashable | None:
+        """A value that changes with each start of the node, such as its process id. None while it is down."""
+
+    @abstractmethod
+    def start(self, nodes: Sequence[str]) -> None:
+        """Start those of the nodes that are down."""
+
+    @abstractmethod
+    def stop(self, nodes: Sequence[str]) -> None:
+        """Shut the running ones down gracefully."""
+
+    # Everything below has a default.
+
+    def address(self, node: str) -> str:
+        """The node's current address; empty if it has none."""
+        return self.nodes[node].address
+
+    def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
+        """Run a program on a node, for a probe or health check: its exit code and output. Raises TimeoutError."""
+        raise PlatformError(f"the machine {self.name} cannot run commands on its nodes")
+
+    def health_check(self, node: str) -> HealthCheck | None:
+        """The result of the platform's own health check, if the node has one."""
+        return None
+
+    def output(self, node: str, since_wall_s: float) -> bytes:
+        """The end of the node's log, for the run directory."""
+        return b""
+
+    def close(self) -> None:
+        """Close connections. The nodes keep running."""
+
+    def sleep(self, seconds: float) -> None:
+        """Wait on the nodes' clock."""
+        time.sleep(seconds)
+
+    def running(self, nodes: Iterable[str], wait_s: float = 0.0) -> list[str]:
+        """Those of the nodes that run, after waiting up to ``wait_s`` for all of them to end."""
+        left, deadline = list(nodes), time.monotonic() + wait_s
+        while (left := [node for node in left if self.process(node) is not None]) and time.monotonic() < deadline:
+            time.sleep(POLL_S)
+        return left
+
+    # For the nemesis.
+
+    def check(self, fault: str, nodes: Sequence[str], disturbs: Collection[Resource]) -> None:
+        """Raise :class:`~blackstart.errors.FaultRefused` if the fault would affect anything but these nodes."""
+
+    def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
+        """Precedes a fault that may end processes: suspends automatic restarts, and starts the nodes afterwards.
+
+        ``remount``: their file systems may be broken by then.
+        """
+        return Change(undo=[step("revive", nodes=list(nodes))])
+
+    def revive(self, nodes: Sequence[str]) -> None:
+        """As an undo step, this differs from :meth:`start` in skipping nodes that another fault keeps down."""
+        self.start(nodes)
+
+    def holding(self, lease: Lease, undo: Sequence[Step]) -> AbstractContextManager[object]:
+        """Surrounds an injection. A remote machine stores the undo, to apply it if it loses the controller."""
+        return nullcontext()
+
+    def renew(self, lease: Lease, undo: Sequence[Step]) -> None:
+        """Extend the lease of an undo that :meth:`holding` stored."""
+
+    def revert(self, lease: Lease, undo: Sequence[Step], kept_down: Collection[str] = ()) -> Effect | None:
+        """Run all steps, even after one fails. Returns an effect that shows only now, such as lost unsynced data."""
+        results, errors = [], []
+        for operation, args in sparing(undo, kept_down):
+            try:
+                function = OPERATIONS.get(operation)
+                results.append(function(self, **args) if function else getattr(self, operation)(**args))
+            except Exception as error:
+                errors.append(error)
+        if errors:
+            raise errors[0]
+        return least_confirmed([result for result in results if isinstance(result, Effect)])
+
+    def detach(self) -> None:
+        """This process is about to exit on purpose. Active faults must last until their leases end."""
+
+    def clean_up(self) -> None:
+        """Remove whatever was set up for injecting faults. No fault is active."""
+
+
+def sparing(undo: Sequence[Step], kept_down: Collection[str]) -> list[Step]:
+    """The steps, changed so that they revive none of the nodes ``kept_down``."""
+    return [
+        (name, args | {"nodes": [it for it in args["nodes"] if it not in kept_down]} if name == "revive" else args)
+        for name, args in undo
+    ]

@@ -1,0 +1,39 @@
+"""Loading plug-ins from entry points."""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Sequence
+from importlib import metadata
+from typing import Any
+
+NAME_PATTERN = r"^[a-z][a-z0-9-]*\.[a-z][a-z0-9-]*$"
+"""No built-in name has a dot, so a later release cannot collide with a plug-in."""
+
+
+def plug_ins(what: str, bases: tuple[type[Any], ...], attributes: Sequence[str] = ()) -> dict[str, Any]:
+    """The classes in the entry point group ``blackstart.<what>s``, by their ``name``.
+
+    A broken plug-in is reported and left out, so that it cannot prevent a fault from being reverted.
+    """
+    found: dict[str, Any] = {}
+    for point in metadata.entry_points(group=f"blackstart.{what}s"):
+        try:
+            plug_in: Any = point.load()
+            _check(plug_in, bases, ("name", *attributes))
+            if not re.fullmatch(NAME_PATTERN, plug_in.name):
+                raise ValueError(f"its name '{plug_in.name}' is not of the form vendor.{what}")
+            if found.setdefault(plug_in.name, plug_in) is not plug_in:
+                raise ValueError(f"there is a {what} '{plug_in.name}' already")
+        except Exception as error:
+            print(f"warning: the {what} plug-in {point.value} is left out: {error}", file=sys.stderr)
+    return found
+
+
+def _check(plug_in: object, bases: tuple[type[Any], ...], attributes: Sequence[str]) -> None:
+    if not (isinstance(plug_in, type) and issubclass(plug_in, bases)):
+        raise TypeError(f"it is not a subclass of {' or '.join(base.__name__ for base in bases)}")
+    absent = [name for name in attributes if not getattr(plug_in, name, None)]
+    if absent := absent + sorted(getattr(plug_in, "__abstractmethods__", ())):
+        raise TypeError(f"it lacks {', '.join(absent)}")

@@ -1,0 +1,54 @@
+"""One fault outside a game day, on any system, with the same guard and verification."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from blackstart.change import Effect
+from blackstart.nodes import NodeRef
+from chaos.engine.corruption import CorruptionLedger
+from chaos.engine.method import ActiveFault, Method
+from chaos.engine.realtime import RealClock
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import Targets, Watch
+from chaos.nemesis.nemesis import Nemesis
+from chaos.nemesis.one_fault import found_by_hand
+from chaos.planning.plan import RunPlan, make_plan
+from chaos.playbook import Playbook
+
+LEDGER = "corruption.jsonl"
+"""The ledger of ad hoc damage, in the state directory. A run has its own in its run directory."""
+
+
+class AdHocFault(NamedTuple):
+    id: str
+    active: ActiveFault
+    effect: Effect
+
+
+def unrecorded(event: str, **fields: object) -> None:
+    """Discards an event: ad hoc faults have no timeline."""
+
+
+def plan_ad_hoc(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> RunPlan:
+    """Plan a playbook that was made from flags. Errors refer to the flags."""
+    with found_by_hand(playbook, nodes):
+        return make_plan(playbook, nodes, seed)
+
+
+def inject_ad_hoc(
+    playbook: Playbook, plan: RunPlan, nemesis: Nemesis, watch: Watch, ledger: CorruptionLedger
+) -> AdHocFault:
+    """Guard, inject and verify the plan's only action. A failed injection is reverted at once."""
+    stop, targets = StopRequest(), Targets(plan.nodes, watch, nemesis, active_harm=nemesis.active_harm)
+    method = Method(playbook, plan, targets, ledger, RealClock(stop), unrecorded, stop, explain=False)
+    method.preflight()
+    used = [entry.id.partition(".")[0] for entry in ledger.entries]
+    with nemesis.ad_hoc(used) as fault_id, found_by_hand(playbook, plan.nodes):
+        try:
+            active = method.inject(plan.actions[0], fault_id)
+        except BaseException:
+            method.heal_rest()
+            raise
+    return AdHocFault(fault_id, active, method.verify(active))

@@ -1,0 +1,170 @@
+"""Runs a single-node :class:`~chaos.faults.kind.Kind` on all targets of an action."""
+
+from __future__ import annotations
+
+import random
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from typing import Any, ClassVar, NamedTuple
+
+from blackstart.change import ENDED, Change, Effect, Lease, Step, step
+from blackstart.errors import FaultRefused, InputError, PlatformError
+from blackstart.fault import Fault, FaultDescription, Harm, Spec
+from blackstart.machine import Machine
+from blackstart.nodes import NodeRef, Pair, select
+from chaos.faults.kind import Kind
+from chaos.faults.network.links import LinkFault
+from chaos.machines.linux import Linux, Victim, carry_out, for_each
+from chaos.machines.simulated import SimulatedMachine, endpoints
+from cluster.runtime.host import HostError
+
+
+class _Target(NamedTuple):
+    kind: Kind[Any]
+    victim: Victim
+    undo: list[Step]
+
+
+class PerNode(Fault[Any, Linux | SimulatedMachine]):
+    """The base of the classes that :func:`per_node` makes."""
+
+    kind: ClassVar[type[Kind[Any]]]
+    requires = (Linux,)
+
+    def __init__(self, options: Mapping[str, Any]) -> None:
+        super().__init__(options)
+        self._any = self.kind(options)
+        self._targets: dict[str, _Target] = {}
+        self._simulated: dict[str, Effect] = {}
+
+    @classmethod
+    def missing(cls, machine: type[Machine]) -> list[str]:
+        simulates = issubclass(machine, SimulatedMachine) and cls.kind.simulate is not Kind.simulate
+        return [] if simulates else super().missing(machine)
+
+    def harm(self) -> Harm:
+        return self._any.harm()
+
+    def refusal(self, *, simulated: bool) -> str | None:
+        return self._any.refusal(simulated=simulated)
+
+    def pairs(self, targets: Sequence[NodeRef], nodes: Sequence[NodeRef], rng: random.Random) -> frozenset[Pair]:
+        selectors = self._any.peers()
+        peers = {node.name for node in (nodes if selectors is None else select(selectors, nodes))}
+        if selectors is not None and (not peers or any(peers == {target.name} for target in targets)):
+            roles = ", ".join(sorted({node.role for node in nodes}))
+            raise InputError(f"no other node is {' or '.join(selectors)}", hint=f"The roles are {roles}.")
+        return frozenset((target.name, peer) for target in targets for peer in peers if peer != target.name)
+
+    def check(self, machine: Linux | SimulatedMachine, spec: Spec) -> None:
+        if not isinstance(machine, Linux):
+            return
+        for host, nodes in machine.by_host(spec.targets or machine.nodes).items():
+            with self._refusing(nodes[0]):
+                for mechanism in self.kind.needs:
+                    if why := mechanism.missing_on(host):
+                        raise FaultRefused(why)
+        for node in spec.targets:
+            self._resolve(machine, spec, Lease("preflight", 0.0), node)
+
+    def prepare(self, machine: Linux | SimulatedMachine, spec: Spec, lease: Lease) -> Change:
+        if not isinstance(machine, Linux):
+            return machine.reversible(lambda: self._simulate(machine, spec))
+        self._targets = {node: self._resolve(machine, spec, lease, node) for node in spec.targets}
+        for node, target in self._targets.items():
+            if target.victim.peers is not None and not target.victim.peers:
+                raise FaultRefused(f"{node} cannot have {self.name}: none of its peers has an address")
+        renewals = {node: target.kind.renewal(target.victim) for node, target in self._targets.items()}
+        self._each(lambda target: target.kind.baseline(target.victim))
+
+        def inject() -> str:
+            began = time.monotonic()
+            self._each(lambda target: target.kind.inject(target.victim))
+            return f"{self.name} on {', '.join(spec.targets)} within {(time.monotonic() - began) * 1000:.0f} ms"
+
+        def renew() -> None:
+            escaped = self._escaped()
+            active = [node for node in renewals if node not in escaped]
+            for_each(active, lambda node: carry_out(machine.host_of(node), renewals[node], lease_s=lease.seconds))
+            if escaped:
+                raise PlatformError(f"{', '.join(escaped)} ended or restarted, and no longer has the fault")
+
+        return Change(inject, [step("on_nodes", steps={node: it.undo for node, it in self._targets.items()})], renew)
+
+    def verify(self, machine: Machine, spec: Spec, lease: Lease) -> Effect:
+        def verify(target: _Target) -> Effect:
+            try:
+                effect = target.kind.verify(target.victim)
+                return ENDED if self._has_escaped(target.victim) else effect
+            except HostError as error:
+                return Effect("not-confirmed", str(error))
+
+        return Effect.worst(self._simulated or self._each(verify))
+
+    def verify_end(self, machine: Machine, spec: Spec, lease: Lease, restarted: Sequence[str]) -> Effect | None:
+        if escaped := ", ".join(self._escaped()):
+            return Effect(
+                "not-confirmed", f"{escaped} ended or restarted in the middle of the fault, which may have ended it"
+            )
+        return None
+
+    def _each(self, work: Callable[[_Target], Any]) -> dict[str, Any]:
+        return for_each(self._targets, lambda node: work(self._targets[node]))
+
+    def _escaped(self) -> list[str]:
+        return [node for node, target in self._targets.items() if self._has_escaped(target.victim)]
+
+    def _has_escaped(self, victim: Victim) -> bool:
+        """Whether the fault has ended with the target's process. A host's network outlasts its service."""
+        outlasts = self.ends_process or (victim.network is None and issubclass(self.kind, LinkFault))
+        return not outlasts and not victim.host.call("alive", process=victim.process)
+
+    def _resolve(self, machine: Linux, spec: Spec, lease: Lease, node: str) -> _Target:
+        kind = self.kind(spec.options)
+        # The first peers are probed, so prefer those that do not have the fault themselves.
+        peers = sorted(_peers(spec, node), key=lambda peer: peer in spec.targets)
+        with self._refusing(node):
+            if machine.process(node) is None:
+                raise FaultRefused("it is off")
+            victim = machine.victim(lease, node, peers, everybody=kind.peers() is None)
+            if self.needs_disk:
+                victim.host.call("own_disk", process=victim.process, path=victim.data)
+            return _Target(kind, victim, kind.undo(victim))
+
+    def _simulate(self, machine: SimulatedMachine, spec: Spec) -> Callable[[], None]:
+        """Inject into all targets or into none. Returns the undo."""
+        with ExitStack() as undo:
+            for node in spec.targets:
+                peers = [name for peer in _peers(spec, node) for name in endpoints(peer)]
+                with self._refusing(node):
+                    self._simulated[node], heal = self.kind(spec.options).simulate(machine.sim, node, peers)
+                undo.callback(heal)
+            return undo.pop_all().close
+
+    @contextmanager
+    def _refusing(self, node: str) -> Iterator[None]:
+        try:
+            yield
+        except FaultRefused as error:
+            raise FaultRefused(f"{node} cannot have {self.name}: {error.message}", hint=error.hint) from None
+        except HostError as error:
+            raise FaultRefused(f"{node} cannot have {self.name}: {error.reason}") from None
+
+
+def _peers(spec: Spec, node: str) -> list[str]:
+    return sorted(peer for source, peer in spec.pairs if source == node)
+
+
+def per_node(kind: type[Kind[Any]]) -> type[PerNode]:
+    """The fault that injects ``kind`` into each of its targets."""
+    in_network = issubclass(kind, LinkFault) or "." in kind.name  # a plug-in may do anything
+    attributes = {name: getattr(kind, name) for name in (*FaultDescription.__annotations__, "__doc__", "__module__")}
+    attributes |= {
+        "kind": kind,
+        "occupies": kind.occupies or kind.name,
+        "disturbs": ("network",) * in_network + ("clock",) * (kind.occupies == "clock"),
+        "breaks_disk": kind.needs_disk,
+        "roles": ("storage", "autoadmin") if kind.needs_disk else (),
+    }
+    return type(kind.__name__, (PerNode,), attributes)

@@ -1,0 +1,239 @@
+"""Nodes in network namespaces on a Linux bridge: containers, and the processes of the local runtime.
+
+A cut is one nftables transaction on the bridge. The bridge cannot send resets, so for those each node gets a table in
+its own namespace; a node that restarts is cut again at the next renewal.
+
+``docker kill`` is not a power-off: the page cache survives, and the kernel closes every connection. So the node is
+first silenced on the bridge and frozen, then its file system is shut down without a flush, and only then is it killed.
+"""
+
+from __future__ import annotations
+
+import signal
+import time
+from abc import abstractmethod
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Any
+
+from blackstart.capabilities import CutMode, Link
+from blackstart.change import Change, Effect, Lease, Step, step
+from blackstart.errors import FaultRefused, PlatformError
+from blackstart.nodes import Pair
+from chaos.machines import nft
+from chaos.machines.linux import MARK, PROBE_TIMEOUT_S, Linux, for_each
+from cluster.runtime.host import Host, HostError
+from reports.phrases import counted, every
+
+DEATH_TIMEOUT_S = 10.0
+DISCARD_PORT = 9
+"""Probed if no port is known: a closed port answers with a reset, which also differs from silence."""
+
+
+class Bridged(Linux):
+    """Network and power faults of nodes that share a bridge."""
+
+    @abstractmethod
+    def on_bridges(self, operation: str, /, **args: Any) -> list[Any]:
+        """Run an operation of the agent wherever a bridge carries the nodes' packets."""
+
+    @abstractmethod
+    def cgroup(self, node: str) -> str | None:
+        """The control group that freezes the node; None while it is down."""
+
+    def table(self, lease: Lease, suffix: str = "") -> str:
+        return nft.table_name(self.id, lease.id + suffix)
+
+    def delete_table(self, table: str) -> None:
+        """Undo step: delete a table from the bridges."""
+        self.on_bridges("nft", text=nft.delete_table(table))
+
+    def drop_tables(self) -> list[str]:
+        """Delete all of this machine's tables from the bridges, even those that no journal lists."""
+        listing = "".join(self.on_bridges("run", argv=["nft", "list", "tables", "bridge"]))
+        names = [line.split()[-1] for line in listing.splitlines() if line.startswith(f"table bridge {self.id}_")]
+        for name in (names := list(dict.fromkeys(names))):
+            self.delete_table(name)
+        return names
+
+    def _inside(self, nodes: Iterable[str], operation: str, **args: Any) -> list[Any]:
+        """Run an operation in the network namespace of each running node."""
+        running = {node: process.pid for node in nodes if (process := self.process(node))}
+        return [self.host_of(node).call(operation, pid=pid, **args) for node, pid in running.items()]
+
+    # Network.
+
+    def check_cut(self, nodes: Sequence[str]) -> None:
+        try:
+            self.delete_table(nft.table_name(self.id, "preflight"))
+        except HostError as error:
+            hint = "blackstart doctor says what to install."
+            raise FaultRefused(f"it needs nftables in the bridge family on this host: {error}", hint=hint) from error
+
+    def cut(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> Change:
+        if how == "reset":
+            return self._reset(lease, pairs)
+        table = self.table(lease)
+
+        def apply() -> str:
+            cut = self._address_pairs(pairs)
+            bridges = self.on_bridges("nft", text=nft.cut_pairs(table, cut, lease.seconds, new_only=how == "new"))
+            where = f" on each of {len(bridges)} machines" if len(bridges) > 1 else ""
+            return f"{len(pairs)} ordered pairs of nodes cut in one transaction{where} ({len(cut)} pairs of addresses)"
+
+        def renew() -> None:
+            if cut := self._address_pairs(pairs):  # a container that has restarted may have other addresses
+                self.on_bridges("nft", text=nft.renew_pairs(table, cut, lease.seconds))
+
+        return Change(apply, [step("delete_table", table=table)], renew)
+
+    def _address_pairs(self, pairs: Iterable[Pair]) -> list[Pair]:
+        return [(a, b) for left, right in pairs for a in self.addresses(left) for b in self.addresses(right)]
+
+    def resetters(self, pairs: Collection[Pair]) -> dict[str, list[Pair]]:
+        """The pairs that each node resets: those that end at it, and those from it to a load driver."""
+        found: dict[str, list[Pair]] = {}
+        for source, target in sorted(pairs):
+            if (node := target if target in self.nodes else source) in self.nodes:
+                found.setdefault(node, []).append((source, target))
+        return found
+
+    def _reset(self, lease: Lease, pairs: Collection[Pair]) -> Change:
+        table, shares = self.table(lease), self.resetters(pairs)
+
+        def apply() -> str:
+            began, reached = time.monotonic(), 0
+            for node, share in shares.items():
+                leaving, arriving = (self._address_pairs(it for it in share if it[end] == node) for end in (0, 1))
+                reached += len(
+                    self._inside([node], "nft", text=nft.reset_inside(table, arriving, leaving, lease.seconds))
+                )
+            skew_ms = (time.monotonic() - began) * 1000
+            return f"{len(pairs)} ordered pairs of nodes reset, by tables in {reached} nodes within {skew_ms:.0f} ms"
+
+        return Change(apply, [step("delete_node_tables", nodes=list(shares), table=table)], apply)
+
+    def delete_node_tables(self, nodes: Sequence[str], table: str) -> None:
+        """Undo step: delete a table from the nodes' own namespaces."""
+        self._inside(nodes, "nft", text=nft.delete_table(table, "ip"))
+
+    def probe(self, links: Sequence[Link]) -> list[str]:
+        def probe(link: Link) -> str:
+            port = (self.nodes[link.target].port if link.target in self.nodes else 0) or DISCARD_PORT
+            answers = self._inside(
+                [link.source], "probe_tcp", address=link.address, port=port, timeout_s=PROBE_TIMEOUT_S
+            )
+            if not answers:
+                raise PlatformError(f"{link.source} ended before it could probe {link.target}")
+            return str(answers[0]["result"])
+
+        return list(for_each(links, probe).values())
+
+    def packets_stopped(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> int:
+        argv = ["nft", "-j", "list", "table", "ip" if how == "reset" else "bridge", self.table(lease)]
+        if how == "reset":
+            return sum(map(nft.packets_dropped, self._inside(self.resetters(pairs), "run", argv=argv)))
+        return sum(map(nft.packets_dropped, self.on_bridges("run", argv=argv)))
+
+    # Power.
+
+    def silenced_with(self, nodes: Sequence[str]) -> list[str]:
+        """The addresses that go silent when these nodes lose power."""
+        return [address for node in nodes for address in self.addresses(node)]
+
+    def power_off(self, lease: Lease, nodes: Sequence[str], *, lose_unsynced: bool, stagger_s: float) -> Change:
+        table, addresses = self.table(lease, "p"), self.silenced_with(nodes)
+
+        def apply() -> str:
+            self.on_bridges("nft", text=nft.silence(table, addresses, lease.seconds))
+            hosts, cut = self.by_host(self.running(nodes)), self._cut_power if lose_unsynced else self._halt
+            done = for_each(hosts, lambda host: cut(host, hosts[host]))
+            return "; on another machine, ".join(done.values()) or "no node was on"
+
+        undo: list[Step] = [
+            step("finish_power_off", processes={node: self._power_target(node) for node in self.running(nodes)}),
+            step("delete_table", table=table),
+            step("power_on", nodes=list(nodes), stagger_s=stagger_s, marked=lose_unsynced),
+        ]
+        return Change(
+            apply, undo, lambda: self.on_bridges("nft", text=nft.renew_silence(table, addresses, lease.seconds))
+        )
+
+    def _halt(self, host: Host, nodes: Sequence[str]) -> str:
+        host.call("kill", processes=list(filter(None, map(self.identity, nodes))), signal=signal.SIGKILL)
+        self.running(nodes, DEATH_TIMEOUT_S)
+        return f"{counted(len(nodes), 'node')} killed; unsynced writes are kept"
+
+    def _cut_power(self, host: Host, nodes: Sequence[str]) -> str:
+        targets = [self._power_target(node) for node in nodes]
+        self.write_marks(nodes)
+        done = host.call("power_off", nodes=targets)
+        skew_ms = (max(done["frozen"]) - min(done["frozen"])) * 1000
+        return (
+            f"{counted(len(nodes), 'node')} frozen within {skew_ms:.1f} ms; "
+            f"{counted(len(done['shut']), 'file system')} shut down, "
+            f"all dead {1000 * (done['killed'] - done['begun']):.0f} ms after the cut began"
+        )
+
+    def _power_target(self, node: str) -> dict[str, Any]:
+        process, cgroup = self.process(node), self.cgroup(node)
+        if process is None or cgroup is None:
+            raise RuntimeError(f"{node} ended by itself while its power was being cut")
+        data = self.data_path(node) if self.nodes[node].device else None
+        return {"pid": process.pid, "started": process.started, "cgroup": cgroup, "data": data}
+
+    def finish_power_off(self, processes: Mapping[str, Mapping[str, Any]]) -> None:
+        """Undo step: kill nodes that an interrupted injection left frozen, or running on a dead file system."""
+        for node, was in processes.items():
+            if node not in self.nodes or self.identity(node) != [was["pid"], was["started"]]:
+                continue
+            host = self.host_of(node)
+            if host.call("is_frozen", cgroup=was["cgroup"]) or not _writable(host, was["data"]):
+                host.call("kill", processes=[[was["pid"], was["started"]]], signal=signal.SIGKILL)
+                host.call("thaw", cgroups=[was["cgroup"]])
+                if self.running([node], DEATH_TIMEOUT_S):
+                    raise PlatformError(f"{node} still runs {DEATH_TIMEOUT_S:g} s after SIGKILL")
+
+    def power_on(self, nodes: Sequence[str], stagger_s: float, marked: bool) -> Effect | None:
+        """Undo step: start the nodes, and check that the unsynced marks are gone."""
+        nodes = [node for node in nodes if node in self.nodes]
+        for wave in [[node] for node in nodes] if stagger_s else [nodes]:
+            self.start(wave)
+            time.sleep(stagger_s)
+        if not marked or not (disks := [node for node in self.running(nodes) if self.nodes[node].device]):
+            return None
+        if kept := self._on_marks(disks, 'for path; do [ -s "$path" ] && echo "$path"; rm -f "$path"; done; exit 0'):
+            return Effect("mismatch", f"data that was never synced survived the power-off on {', '.join(kept)}")
+        return Effect("confirmed", f"what was not synced is gone on {every(len(disks), 'disk')}")
+
+    def write_marks(self, nodes: Sequence[str]) -> None:
+        """Write a few bytes to each data volume without syncing them."""
+        script = 'for path; do printf "not synced: must not survive\\n" > "$path" || exit 1; done'
+        self._on_marks([node for node in nodes if self.nodes[node].device], script)
+
+    def _on_marks(self, nodes: Sequence[str], script: str) -> list[str]:
+        """Run a script with the paths of the nodes' marks. Returns the nodes whose paths it prints."""
+        printed = []
+        for host, there in self.by_host(nodes).items():
+            paths = {f"{self.data_path(node)}/{MARK}": node for node in there}
+            printed += [paths[it] for it in host.call("run", argv=["sh", "-c", script, "mark", *paths]).splitlines()]
+        return printed
+
+    # Disk.
+
+    def remove_filler(self, nodes: Sequence[str], file: str) -> list[Step]:
+        return [step("remove_file", nodes=nodes, file=file)]
+
+    def remove_file(self, nodes: Sequence[str], file: str) -> None:
+        """Undo step: remove a file from the data directories. Fails while a node is down, so it is tried again."""
+        for_each(
+            nodes, lambda node: self.host_of(node).call("run", argv=["rm", "-f", f"{self.data_path(node)}/{file}"])
+        )
+
+
+def _writable(host: Host, data: str | None) -> bool:
+    """Whether the file system still takes writes; one that was shut down does not."""
+    if data is None:
+        return True
+    path = f"{data}/{MARK}"
+    answer = host.call("run", argv=["sh", "-c", ': > "$1" && rm -f "$1" && echo yes; exit 0', "try", path])
+    return str(answer).strip() == "yes"

@@ -1,0 +1,268 @@
+"""The user's containers, through the API of the Docker engine alone."""
+
+from __future__ import annotations
+
+import contextlib
+import tarfile
+import threading
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import Future
+from datetime import datetime
+from http import HTTPStatus
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import docker.errors
+from msgspec.structs import replace
+
+from blackstart.machine import HealthCheck, Machine
+from chaos.machines.docker import own_disk
+from chaos.machines.docker.sharing import Inspected, mounting
+from cluster.runtime import engine, processes
+from cluster.runtime.base import POLL_S, Process, RuntimeFailed
+from cluster.runtime.engine import STOPPED_TIMEOUT_S
+from cluster.runtime.victimops.inside import pids
+
+if TYPE_CHECKING:
+    from chaos.machines.record import TargetRecord
+
+LOG_LINES = 2000
+NO_DISK = "its data has no file system of its own"
+HEALTH_DEFAULTS_S = {"StartPeriod": 0.0, "Interval": 30.0, "Timeout": 30.0}
+"""Docker's defaults for a health check."""
+MOUNTED = Path("/sys/fs/ext4")
+"""Has a directory for each device that is mounted in any namespace."""
+
+
+def networks_of(container: Inspected) -> dict[str, str]:
+    """Its address in each of its networks, in the order of their names."""
+    networks = container["NetworkSettings"]["Networks"] or {}
+    return {name: it["IPAddress"] for name, it in sorted(networks.items()) if it.get("IPAddress")}
+
+
+def health_of(container: Inspected) -> HealthCheck | None:
+    """What its ``HEALTHCHECK`` says; None if it has none."""
+    config = container["Config"].get("Healthcheck") or {}
+    if (config.get("Test") or ["NONE"])[0] == "NONE":
+        return None
+    delay_s = sum((config.get(key) or 0) / 1e9 or default for key, default in HEALTH_DEFAULTS_S.items())
+    health = container["State"].get("Health") or {}
+    if not health.get("Log"):
+        return HealthCheck("its container's health check has no result yet", 0.0, delay_s)
+    status, last = health["Status"], health["Log"][-1]
+    # The status stays 'healthy' until several checks in a row have failed.
+    well = status == "healthy" and last["ExitCode"] == 0
+    trouble = f"Docker reports it as {status}, and its last health check exited with {last['ExitCode']}"
+    return HealthCheck("" if well else trouble, datetime.fromisoformat(last["Start"]).timestamp(), delay_s)
+
+
+def mounts_of(pid: int | str) -> list[own_disk.Mount]:
+    """Empty where they cannot be read."""
+    try:
+        return own_disk.mounts_in(Path(f"/proc/{pid}/mountinfo").read_text(errors="replace"))
+    except OSError:
+        return []
+
+
+def disk_of(api: Any, container: Inspected, data: str) -> tuple[str, str]:
+    """The device that the container has to itself at ``data``, and why there is none: one of the two is empty."""
+    if not data:
+        return "", "the target file does not say where its data is ('data: /PATH', or 'data: none')"
+    if not container["State"]["Pid"]:
+        return "", "it is not running"
+    volume = None
+    for mount in container["Mounts"]:
+        if mount["Destination"] == data and mount["Type"] == "volume":
+            options = api.inspect_volume(mount["Name"]).get("Options") or {}
+            users = api.containers(all=True, filters={"volume": mount["Name"]})
+            users += mounting(container, api.containers(), data)  # by its path on the host
+            others = tuple(sorted({it["Names"][0].lstrip("/") for it in users if it["Id"] != container["Id"]}))
+            device = options.get("type") == "ext4" and "bind" not in options.get("o", "")
+            volume = own_disk.Volume(mount["Source"], device, others)
+    inside = mounts_of(container["State"]["Pid"])
+    why = own_disk.objection(data, inside, [*mounts_of(1), *mounts_of("self")], volume)
+    return ("", why) if why else (next(mount.source for mount in inside if mount.point == data), "")
+
+
+def _holder_of(device: str) -> str:
+    """A mount namespace that was made while the container ran may have kept a copy of its mount."""
+    for pid in pids() if device else ():
+        if any(mount.source == device for mount in mounts_of(pid)):
+            return f": process {pid} has it in its mount namespace, and must end or unmount it"
+    return ""
+
+
+class Containers(Machine):
+    """The containers of a record. One that its owner has removed counts as off for good."""
+
+    name = "containers"
+
+    def __init__(self, record: TargetRecord, api: Any) -> None:
+        super().__init__(record.id, record.members, record.directory)
+        self._directory = record.directory
+        self.api = api
+        self._known: dict[str, Process] = {}
+        self._seen: dict[str, Inspected] = {}
+        self._networks: dict[str, dict[str, str]] = {}
+        self._executing: dict[tuple[str, ...], Future[tuple[int, str]]] = {}
+
+    def inspect(self, node: str) -> Inspected | None:
+        """None where the container is gone."""
+        with self._container(node, "inspected") as container:
+            return dict(self.api.inspect_container(container))
+        return None  # type: ignore[unreachable]
+
+    def all_running(self) -> list[Inspected]:
+        """Every container that runs, target or not, as it was first seen: what it shares cannot change."""
+        ids = [it["Id"] for it in self.api.containers(quiet=True)]
+        for new in ids - self._seen.keys():
+            with contextlib.suppress(docker.errors.NotFound):
+                self._seen[new] = self.api.inspect_container(new)
+        return [self._seen[it] for it in ids if it in self._seen]
+
+    @contextlib.contextmanager
+    def _container(self, node: str, verb: str) -> Iterator[str]:
+        """The container's id, for requests that have nothing to do if it is gone."""
+        try:
+            yield self.nodes[node].container
+        except docker.errors.APIError as error:
+            if "no such container" not in str(error.explanation).lower():
+                raise RuntimeFailed(f"{node} cannot be {verb}: {error.explanation}") from error
+
+    def process(self, node: str) -> Process | None:
+        known = self._known.get(node)
+        if known is not None and known.alive():
+            return known
+        found = self.inspect(node)
+        if found is None or (started := processes.start_time(found["State"]["Pid"])) is None:
+            return None
+        # The engine may give out other addresses at each start.
+        self._networks[node] = networks_of(found)
+        self._nodes[node] = replace(self.nodes[node], address=next(iter(self._networks[node].values()), ""))
+        self._known[node] = Process(found["State"]["Pid"], started)
+        return self._known[node]
+
+    def networks(self, node: str) -> dict[str, str]:
+        """Its address in each network. A container that is off has none: they may be a stranger's by now."""
+        return self._networks[node] if self.process(node) is not None else {}
+
+    def unbridged(self, node: str) -> str:
+        """Why some of its packets would pass an IPv4 rule on the host's bridges; empty where none would."""
+        found = self.inspect(node)
+        for network, it in found["NetworkSettings"]["Networks"].items() if found else ():
+            if (driver := self.api.inspect_network(network)["Driver"]) != "bridge":
+                return f"its network {network} is no bridge, but {driver}"
+            if it.get("GlobalIPv6Address"):
+                return f"its network {network} has IPv6"
+        return ""
+
+    def shared_disk(self, node: str) -> str:
+        """Asks the kernel each time: somebody may have mounted the device since the plan was made."""
+        found = self.inspect(node)
+        if found is None:
+            return "its container is gone"
+        return disk_of(self.api, found, self.nodes[node].data)[1] or ("" if self.nodes[node].device else NO_DISK)
+
+    def health_check(self, node: str) -> HealthCheck | None:
+        if (found := self.inspect(node)) is None:
+            raise RuntimeFailed("its container is gone")
+        return health_of(found)
+
+    def environment(self, node: str) -> dict[str, str]:
+        found = self.inspect(node)
+        return dict(one.partition("=")[::2] for one in (found["Config"]["Env"] or () if found else ()))
+
+    def restart_policy(self, node: str) -> dict[str, Any]:
+        found = self.inspect(node)
+        return {} if found is None else dict(found["HostConfig"]["RestartPolicy"])
+
+    def set_restart_policy(self, node: str, policy: Mapping[str, Any]) -> None:
+        """The engine refuses while a process has ended and it has not noticed yet, as after a start that fails."""
+        deadline = time.monotonic() + STOPPED_TIMEOUT_S
+        with self._container(node, "given another restart policy") as container:
+            while True:
+                try:
+                    self.api.update_container(container, restart_policy=dict(policy))
+                    return
+                except docker.errors.APIError as error:
+                    if error.status_code == HTTPStatus.NOT_FOUND or time.monotonic() > deadline:
+                        raise
+                time.sleep(POLL_S * 10)
+
+    def address(self, node: str) -> str:
+        return "" if self.process(node) is None else self.nodes[node].address
+
+    def start(self, nodes: Sequence[str]) -> None:
+        off = [node for node in nodes if self.process(node) is None]
+        self.wait_released(off)
+        # The engine gives out the lowest free address, so in this order each is likely to get its own back.
+        for node in sorted(off, key=lambda node: [part.zfill(3) for part in self.nodes[node].address.split(".")]):
+            with self._container(node, "started") as container:
+                self.api.start(container)
+
+    def mark_disk_broken(self, node: str) -> None:
+        """Call it before its file system is shut down. Whoever starts it then waits until that is unmounted."""
+        self._broken_mark(node).touch()
+
+    def _broken_mark(self, node: str) -> Path:
+        return self._directory / f"{node}.broken-disk"
+
+    def wait_released(self, nodes: Sequence[str]) -> None:
+        """Until the engine has noticed that they are dead, and has let go of their networks and broken disks."""
+        deadline = time.monotonic() + STOPPED_TIMEOUT_S
+        for node in nodes:
+            while held := self._held(node):
+                if time.monotonic() > deadline:
+                    raise RuntimeFailed(f"{node} has ended, but {held}{_holder_of(self.nodes[node].device)}")
+                time.sleep(POLL_S * 3)
+
+    def _held(self, node: str) -> str:
+        found, device = self.inspect(node), self.nodes[node].device
+        if found is None or self.process(node) is not None:
+            return ""
+        if found["State"]["Running"] and not found["State"]["Restarting"]:
+            return "the engine takes it to be running"
+        if not self._broken_mark(node).exists():
+            return ""
+        # A second mount would share the superblock that was shut down: EIO for ever.
+        return f"{device} is still mounted" if device and (MOUNTED / Path(device).resolve().name).exists() else ""
+
+    def stop(self, nodes: Sequence[str]) -> None:
+        """As ``docker stop`` does it: with each container's own signal and grace period."""
+
+        def stop(node: str) -> None:
+            with self._container(node, "stopped") as container:
+                self.api.stop(container)
+
+        engine.at_once(stop, nodes)
+
+    def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
+        """The engine cannot end such a program. One that hangs is waited for again, so that they do not pile up."""
+        key = (node, *argv)
+        result = self._executing.get(key)
+        if result is None or result.done():
+            result = self._executing[key] = Future()
+            threading.Thread(target=self._execute, args=(node, argv, result), daemon=True).start()
+        return result.result(timeout_s)
+
+    def _execute(self, node: str, argv: Sequence[str], result: Future[tuple[int, str]]) -> None:
+        try:
+            made = self.api.exec_create(self.nodes[node].container, list(argv))
+            output = self.api.exec_start(made).decode(errors="replace")
+            result.set_result((self.api.exec_inspect(made)["ExitCode"], output))
+        except Exception as error:
+            result.set_exception(RuntimeFailed(str(getattr(error, "explanation", error))))
+
+    def empty_file(self, node: str, file: str) -> None:
+        """Empty a file in the data directory of a container that is off. The engine mounts the volume for that."""
+        self.wait_released([node])
+        with self._container(node, "written to") as container:
+            archive = tarfile.TarInfo(file).tobuf() + bytes(2 * tarfile.BLOCKSIZE)
+            self.api.put_archive(container, self.nodes[node].data, archive)
+
+    def output(self, node: str, since_wall_s: float) -> bytes:
+        try:
+            return bytes(self.api.logs(self.nodes[node].container, since=int(since_wall_s), tail=LOG_LINES))
+        except docker.errors.APIError:  # gone, or its logging driver cannot be read
+            return b""

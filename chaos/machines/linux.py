@@ -1,0 +1,184 @@
+"""What all machines with a Linux kernel share: a privileged agent on each host (:mod:`cluster.runtime.hostops`)."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from itertools import islice
+from typing import Any, TypeVar
+
+from blackstart.capabilities import Damage, Disk, Kill, Network, Power
+from blackstart.change import Change, Lease, Step
+from blackstart.errors import FaultRefused, TargetChanged
+from chaos.machines import files
+from cluster.runtime.base import Process
+from cluster.runtime.host import Host, HostError
+
+THREADS = 8
+DYING_S = 2.0
+PROBE_TIMEOUT_S = 0.6
+MARK = ".blackstart-unsynced"
+"""A file that is written but not synced just before a power-off. Its content must be gone afterwards."""
+
+K = TypeVar("K")
+T = TypeVar("T")
+
+
+def for_each(items: Iterable[K], work: Callable[[K], T]) -> dict[K, T]:
+    """Call ``work`` for all items concurrently. The first exception is raised after all calls have ended."""
+    with ThreadPoolExecutor(THREADS) as pool:
+        futures = {item: pool.submit(work, item) for item in items}
+    return {item: future.result() for item, future in futures.items()}
+
+
+def carry_out(host: Host, steps: Iterable[Step], **more: Any) -> None:
+    for operation, args in steps:
+        host.call(operation, **args, **more)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Victim:
+    """A running node, container or service on a host, as a single-node fault sees it."""
+
+    host: Host
+    """Carries out privileged operations on its machine."""
+    name: str
+    tag: str
+    """The name for whatever this fault makes for this node: letters, digits and underscores."""
+    process: Sequence[int]
+    """Id and start time of its first process."""
+    network: Sequence[int] | None
+    """The process whose network namespace it has; None on a host, where it has the machine's."""
+    cgroup: str | None = None
+    """The control group that holds it alone, if there is one."""
+    data: str = ""
+    peers: Sequence[str] | None = None
+    """The addresses that :meth:`Kind.peers` selects; None for everybody."""
+    others: Sequence[tuple[str, int]] = ()
+    """Running peers that may be probed: address, and a port that it listens on, or 0."""
+    spared: tuple[str, int] | None = None
+    """The controller's address and the port of sshd, between which no packet may be harmed."""
+    service: Mapping[str, Any] | None = None
+    """On a host: its unit, or its pidfile and start command."""
+    clock_file: str = ""
+    """Where a node of our own database reads the offset of its clock."""
+    env: Mapping[str, str] | None = None
+    """A container's settings for libfaketime."""
+    lease_s: float = 0.0
+
+
+class Linux(Kill, Power, Network, Disk):
+    """A machine whose nodes are Linux processes."""
+
+    @abstractmethod
+    def process(self, node: str) -> Process | None: ...
+
+    @abstractmethod
+    def host_of(self, node: str) -> Host:
+        """The agent on the node's host."""
+
+    @abstractmethod
+    def remove_filler(self, nodes: Sequence[str], file: str) -> list[Step]:
+        """The undo of :meth:`fill`."""
+
+    def addresses(self, node: str) -> Sequence[str]:
+        """All of the node's addresses: a cut must list each."""
+        return [self.address(node)]
+
+    def by_host(self, nodes: Iterable[str]) -> dict[Host, list[str]]:
+        found: dict[Host, list[str]] = {}
+        for node in nodes:
+            found.setdefault(self.host_of(node), []).append(node)
+        return found
+
+    def identity(self, node: str) -> list[int]:
+        """The node's process as the agent identifies it: id and start time. Empty while the node is down."""
+        process = self.process(node)
+        return [] if process is None else [process.pid, process.started]
+
+    def tag(self, lease: Lease, node: str) -> str:
+        """The name of whatever a fault creates for this node."""
+        return f"{self.id}_{lease.id}_{list(self.nodes).index(node)}"
+
+    def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
+        """The node for a single-node fault that affects its links to ``peers``, or to ``everybody``."""
+        process = self.identity(node)
+        running = (peer for peer in peers if peer in self.nodes and self.process(peer) is not None)
+        return Victim(
+            host=self.host_of(node),
+            name=node,
+            tag=self.tag(lease, node),
+            process=process,
+            network=process,
+            data=self.nodes[node].data,
+            peers=None if everybody else [address for peer in peers for address in self.addresses(peer)],
+            others=[(self.address(peer), self.nodes[peer].port) for peer in islice(running, 2)],
+            lease_s=lease.seconds,
+        )
+
+    def on_nodes(self, steps: Mapping[str, Sequence[Step]]) -> None:
+        """Undo step: have the agent of each node run these operations."""
+        for_each(steps, lambda node: carry_out(self.host_of(node), steps[node]))
+
+    def kill(self, nodes: Sequence[str]) -> None:
+        running = {node: process for node in nodes if (process := self.identity(node))}
+        for_each(running, lambda node: self.host_of(node).call("kill_family", process=running[node]))
+
+    # Disk.
+
+    def data_path(self, node: str) -> str:
+        """The node's data directory as its agent sees it."""
+        if (process := self.process(node)) is None:
+            raise FaultRefused(f"{node} is off, and its disk is mounted only while it runs")
+        return f"/proc/{process.pid}/root{self.nodes[node].data}"
+
+    def files(self, node: str) -> files.MountedFiles:
+        return files.MountedFiles(self.host_of(node), self.data_path(node))
+
+    def free_bytes(self, node: str) -> int | None:
+        return self._unless_dead(node, lambda: files.free_bytes(self.host_of(node), self.data_path(node)))
+
+    def fill(self, lease: Lease, nodes: Sequence[str], left_bytes: int) -> Change:
+        file = f"filler-{self.id}_{lease.id}"
+        paths = {node: f"{self.data_path(node)}/{file}" for node in nodes}
+
+        def fill(node: str) -> str:
+            size = self._unless_dead(node, lambda: files.fill(self.host_of(node), paths[node], left_bytes))
+            return (
+                f"{node} ended while its disk was being filled" if size is None else f"{size >> 20} MiB taken on {node}"
+            )
+
+        return Change(lambda: "; ".join(for_each(nodes, fill).values()), self.remove_filler(list(nodes), file))
+
+    def _unless_dead(self, node: str, work: Callable[[], T]) -> T | None:
+        """A disk is reached through its node's process, so the end of that process explains an error."""
+        try:
+            return work()
+        except (HostError, FaultRefused):
+            if self.running([node], DYING_S):
+                raise
+            return None
+
+    def corrupt(self, damage: Sequence[Damage]) -> Change:
+        def apply() -> None:
+            for number, (host, nodes) in enumerate(self.by_host(one.node for one in damage).items()):
+                try:
+                    self._overwrite(host, [one for one in damage if one.node in nodes])
+                except HostError as error:
+                    if "changed:" in str(error) and not number:  # otherwise another host is damaged already
+                        raise TargetChanged(str(error)) from error
+                    raise
+
+        return Change(apply)
+
+    def _overwrite(self, host: Host, damage: Sequence[Damage]) -> None:
+        places = [
+            {"path": f"{self.data_path(one.node)}/{one.file}", "offset": one.offset, "length": one.length,
+             "old": one.old, "data": one.data}
+            for one in damage
+        ]  # fmt: skip
+        seen = host.call("damage", places=places)
+        if wrong := [one.file for one, now in zip(damage, seen, strict=True) if now != one.new]:
+            raise RuntimeError(f"what was read back is not what was written: {', '.join(wrong)}")

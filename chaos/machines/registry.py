@@ -1,0 +1,66 @@
+"""The types of machine, and how to reach the machine of a cluster or of a target file from any process."""
+
+from __future__ import annotations
+
+import pkgutil
+from collections.abc import Mapping
+from functools import cache
+
+from blackstart.errors import InputError
+from blackstart.machine import Machine
+from blackstart.plugins import plug_ins
+from chaos.machines import record as records
+from chaos.machines.cluster import ClusterMachine
+from cluster import runtime
+
+# By name, because importing docker or paramiko takes a second.
+BUILT_IN = {
+    "cluster": "chaos.machines.cluster:ClusterMachine",
+    "engines": "chaos.machines.swarm:SwarmMachine",
+    "simulator": "chaos.machines.simulated:SimulatedMachine",
+    "containers": "chaos.machines.docker.machine:DockerMachine",
+    "hosts": "chaos.machines.ssh.machine:SshMachine",
+}
+
+
+@cache
+def installed() -> Mapping[str, type[Machine]]:
+    """The plug-ins of the entry point group ``blackstart.machines``."""
+    return plug_ins("machine", (Machine,))
+
+
+def machine_types() -> dict[str, type[Machine]]:
+    return {**{name: pkgutil.resolve_name(path) for name, path in BUILT_IN.items()}, **installed()}
+
+
+def machine_of(cluster: runtime.Cluster) -> ClusterMachine:
+    made: ClusterMachine = pkgutil.resolve_name(BUILT_IN["engines" if cluster.state.on_engines else "cluster"])(cluster)
+    return made
+
+
+def connect(record: records.TargetRecord) -> Machine:
+    """The machine with the nodes of a target file."""
+    made: Machine
+    if record.machine:
+        if record.machine not in installed():
+            hint = f"Install its plug-in in the same environment. Installed: {', '.join(installed()) or 'none'}."
+            raise InputError(f"there is no machine '{record.machine}'", hint=hint)
+        made = installed()[record.machine](record.id, record.members, record.directory)
+    elif record.on_hosts:
+        made = pkgutil.resolve_name(BUILT_IN["hosts"])(record)
+    else:
+        made = pkgutil.resolve_name(BUILT_IN["containers"]).connect(record)
+    return made
+
+
+def attach(machine_id: str) -> Machine:
+    """The machine of a cluster or target file that another process has recorded."""
+    record = records.load(machine_id)
+    return machine_of(runtime.attach(machine_id)) if record is None else connect(record)
+
+
+def release(machine: Machine) -> None:
+    """Disconnect from the nodes of a target file, which keep running, and delete their record."""
+    machine.close()
+    records.remove(machine.id)
+    machine.clean_up()

@@ -24,7 +24,7 @@ PYTEST ?= -n 3 --dist loadfile --no-loadscope-reorder
 # wait for the others.
 QUICK := tests/tidy tests/core tests/unit tests/contract
 
-.PHONY: help gameday quick test test-slow test-all cluster dashboard lint pin-format format venv system system-test bench soak clean
+.PHONY: help gameday quick test test-slow test-all cluster dashboard lint docs pin-format format venv system system-test bench soak clean
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
@@ -66,6 +66,9 @@ soak: venv ## explore SEEDS simulated game days from START on all cores, under a
 
 pin-format: venv ## write down what nodes decode at the newest format, while that is not released
 	$(BIN)/python -m cluster.sim.releases.describe
+
+docs: venv ## regenerate docs/reference/ from the schemas and the commands
+	$(BIN)/python -m tools.generate_reference
 
 lint: venv ## style, types, import arrows
 	$(BIN)/ruff check .

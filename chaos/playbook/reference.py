@@ -1,4 +1,4 @@
-"""Every field of a playbook or a topology as a row of a table, from the schema: what ``docs/playbooks.md`` has."""
+"""Markdown tables of the fields of each file format, for ``blackstart schema --fields`` and ``docs/reference``."""
 
 from __future__ import annotations
 

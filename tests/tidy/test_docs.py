@@ -14,8 +14,9 @@ import pytest
 from benchmarks.run import ON_REQUEST, PARTS
 from chaos.cli import COMMANDS
 from tests.helpers.places import DOCS, ROOT
+from tools import generate_reference
 
-PAGES = [ROOT / "README.md", ROOT / "ARCHITECTURE.md", ROOT / "CHANGELOG.md", *sorted(DOCS.glob("*.md"))]
+PAGES = [ROOT / "README.md", ROOT / "ARCHITECTURE.md", ROOT / "CHANGELOG.md", *sorted(DOCS.rglob("*.md"))]
 RESULTS = {"runs"}
 """Folders that commands write to: what is in them here is nobody's to name."""
 FOLDERS = {path.name for path in ROOT.iterdir() if path.is_dir() and not path.name.startswith(".")} - RESULTS
@@ -80,10 +81,16 @@ def test_no_program_sends_users_to_a_page() -> None:
     assert said == {}, "say the command or the fact"
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_a_page_names_what_exists(page: Path) -> None:
     text = page.read_text()
     assert [*missing_files(text, page), *missing_names(text), *unknown_commands(text)] == []
+
+
+@pytest.mark.long
+def test_the_generated_reference_is_up_to_date() -> None:
+    stored = {path.name: path.read_text() for path in generate_reference.DIRECTORY.glob("*.md")}
+    assert stored == generate_reference.pages(), "run 'make docs'"
 
 
 def test_these_checks_can_fail() -> None:

@@ -21,7 +21,6 @@ from canaries.rules.file import EXAMPLE, KIND, load, parse
 from canaries.rules.trial import tried
 from canaries.stretch import Stretch
 from chaos.playbook import json_schema
-from chaos.playbook.reference import rules_tables
 from cluster.documents.problems import DocumentError
 from reports.checkers import alarms as checker
 from reports.rundir import Probe
@@ -297,9 +296,8 @@ def test_the_example_is_right() -> None:
     assert [rule.name for rule in made][2:5] == ["zone-down-c", "region-down", "writes-burn"]
 
 
-def test_the_page_has_every_field() -> None:
+def test_the_example_of_the_manual_fails_as_shown() -> None:
     page = (DOCS / "alarms.md").read_text()
-    assert "\n".join(rules_tables()["Rules files"]) in page, "blackstart schema rules --fields prints the table"
     (example,) = re.findall(r"```yaml\n(version: 1\nrules:.*?)```", page, re.DOTALL)
     (tests,) = re.findall(r"```yaml\n(tests:.*?)```", page, re.DOTALL)
     (outcome,) = tried(*parse(example + tests, "alarms.md", {}))

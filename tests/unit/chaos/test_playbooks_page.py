@@ -5,11 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import pytest
-
 from blackstart.errors import ExitCode
 from chaos.planning.prepare import prepare
-from chaos.playbook.reference import tables, topology_tables
 from cluster import topology
 from cluster.documents.source import BYTES_MAX
 from cluster.documents.tree import DEPTH_MAX, VALUES_MAX
@@ -17,16 +14,6 @@ from tests.helpers.places import DOCS
 
 PAGE = (DOCS / "playbooks.md").read_text()
 PLAYBOOK, API_FAULT, TOPOLOGY = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
-
-
-TABLES = tables() | topology_tables()
-
-
-@pytest.mark.parametrize("title", TABLES)
-def test_every_field_is_there_as_the_schema_has_it(title: str) -> None:
-    section = PAGE.split(f"\n## {title}\n")[1].split("\n## ")[0]
-    shown = [line for line in section.splitlines() if line.startswith("|")]
-    assert shown == TABLES[title], "blackstart schema [topologies] --fields prints the tables"
 
 
 def test_the_examples_can_be_played(tmp_path: Path) -> None:

@@ -15,9 +15,7 @@ from chaos import cli
 from chaos.commands.watching.canaries import CanaryWatch
 from chaos.commands.watching.notify import tell_receivers
 from chaos.engine.canary_run import CanaryRun
-from chaos.playbook.reference import notify_tables
 from reports.rundir import Plan, read_events
-from tests.helpers.places import DOCS
 from tests.helpers.servers.receiver import Receiver, receiving
 
 SECRET = "hunter2-hunter2"
@@ -147,8 +145,3 @@ def test_heartbeats_go_on_as_long_as_canaries_are_judged(tmp_path: Path, monkeyp
         time.sleep(1.5)
         assert len(receiver.heard) == count
         it.close("completed")
-
-
-def test_the_page_has_every_field() -> None:
-    page = (DOCS / "notifying.md").read_text()
-    assert "\n".join(notify_tables()["Notify files"]) in page, "blackstart schema notify --fields prints the table"

@@ -17,10 +17,8 @@ from canaries.plan import ALL_OPERATIONS, STEPS
 from canaries.sources.store import read_newest
 from chaos.cli import run
 from chaos.commands.watching.canaries import wanted_by
-from chaos.playbook.reference import watch_tables
 from reports.rundir import read_probes
 from tests.helpers.embedded import serving
-from tests.helpers.places import DOCS
 from tests.helpers.servers.load import free_port
 from tests.helpers.servers.odd_endpoint import error, odd_endpoint
 from tests.helpers.servers.receiver import receiving
@@ -88,11 +86,6 @@ def test_mistakes_are_told_with_their_line(text: str, wanted: str, tmp_path: Pat
 def test_wrong_use_of_show(options: str, wanted: str, tmp_path: Path, capsys: Capture) -> None:
     assert run(["canaries", *options.split(), "--out", str(tmp_path)]) == 2
     assert wanted in capsys.readouterr().err
-
-
-def test_the_page_has_every_field() -> None:
-    page = (DOCS / "canaries.md").read_text()
-    assert "\n".join(watch_tables()["Watch files"]) in page, "blackstart schema watch --fields prints the table"
 
 
 @pytest.mark.long

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from types import ModuleType
 
 from chaos.plants import DIRECTORY, load_plant
-from tests.helpers.places import DOCS
+
+SEED_TABLE = Path(__file__).with_name("plant_seeds.md")
 
 
 def plant(name: str) -> ModuleType:
@@ -15,8 +17,8 @@ def plant(name: str) -> ModuleType:
 
 
 def seeds_for(plant: str, most: int) -> list[int]:
-    """Where to look for a planted bug: in the seed that the manual names, then in all others below ``most``."""
-    row = re.search(rf"^\| {plant} \| (\d+) \|", (DOCS / "explore.md").read_text(), re.MULTILINE)
-    assert row is not None, f"docs/explore.md does not tell of {plant}"
+    """Where to look for a planted bug: in the seed that the table names, then in all others below ``most``."""
+    row = re.search(rf"^\| {plant} \| (\d+) \|", SEED_TABLE.read_text(), re.MULTILINE)
+    assert row is not None, f"{SEED_TABLE.name} has no row for {plant}"
     named = int(row[1]) - 1
     return [named, *(seed for seed in range(most) if seed != named)]

@@ -27,12 +27,11 @@ from chaos.explore.shrink import shrink
 from cluster.node.replicas.host import ReplicaHost
 from cluster.sim import invariants
 from cluster.sim.simulation import Simulation
-from tests.helpers.places import DOCS
-from tests.helpers.plants import seeds_for
+from tests.helpers.plants import SEED_TABLE, seeds_for
 from tests.helpers.programs import slow_except
 
 FOUND_EARLY = ("ack-before-fsync", "ack-before-quorum", "apply-on-two", "dirty-answers", "forget-promises", "skip-log")
-"""Plants that one of the first seeds finds; docs/explore.md has all, and in how many."""
+"""Plants that one of the first seeds finds; SEED_TABLE has all, and in how many."""
 EARLY = 24
 
 
@@ -107,10 +106,9 @@ def test_the_catalogue_names_properties_that_exist() -> None:
     assert {plant["name"] for plant in own} <= {plant.name for plant in catalogue()}
 
 
-def test_the_docs_tell_of_every_plant_and_of_no_other() -> None:
-    text = (DOCS / "explore.md").read_text()
-    section = text.partition("\n## Planted bugs\n")[2].partition("\n## ")[0]
-    rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in section.splitlines() if "|" in line][2:]
+def test_the_seed_table_has_every_plant_and_no_other() -> None:
+    text = SEED_TABLE.read_text()
+    rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in text.splitlines() if "|" in line][2:]
     assert [row[0] for row in rows] == [plant.name for plant in catalogue()]
     for name, seeds, prop in rows:
         assert 1 <= int(seeds) <= 2000, name

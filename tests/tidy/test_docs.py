@@ -36,6 +36,15 @@ def missing_files(text: str, page: Path) -> list[str]:
     return missing + [link for link in links if link and not (page.parent / link).exists()]
 
 
+def missing_sections(text: str, page: Path) -> Iterator[str]:
+    """Links to headings that do not exist."""
+    for file, anchor in re.findall(r"\]\(([\w./-]*)#([\w-]+)\)", prose(text)):
+        target = (page.parent / file).read_text() if file else text
+        headings = re.findall(r"^#+ (.+)", prose(target), flags=re.MULTILINE)
+        if anchor not in {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}:
+            yield f"{file}#{anchor}"
+
+
 def missing_names(text: str) -> list[str]:
     """In rows of tables: names that stand behind a Python file and are not in it."""
     found = []
@@ -85,6 +94,13 @@ def test_no_program_sends_users_to_a_page() -> None:
 def test_a_page_names_what_exists(page: Path) -> None:
     text = page.read_text()
     assert [*missing_files(text, page), *missing_names(text), *unknown_commands(text)] == []
+    assert list(missing_sections(text, page)) == []
+
+
+def test_the_index_links_to_every_page() -> None:
+    index = DOCS / "README.md"
+    linked = {DOCS / link for link in re.findall(r"\]\(([^)#]+)", index.read_text())}
+    assert set(DOCS.rglob("*.md")) - linked == {index}
 
 
 @pytest.mark.long
@@ -97,6 +113,7 @@ def test_these_checks_can_fail() -> None:
     assert pages_said('"""As docs/a.md says."""\nraise Error(f"no {x}; see docs/a.md")') == ["; see docs/a.md"]
     page = ROOT / "README.md"
     assert missing_files("`cluster/gone.py` and [a page](docs/gone.md)", page) == ["cluster/gone.py", "docs/gone.md"]
+    assert list(missing_sections("## A title\n[a](#a-title) [b](#gone)", page)) == ["#gone"]
     assert missing_names("| lease | `cluster/core/paxos/lease.py` | `Liveliness` |") == [
         "cluster/core/paxos/lease.py: Liveliness"
     ]

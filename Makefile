@@ -68,7 +68,7 @@ pin-format: venv ## write down what nodes decode at the newest format, while tha
 	$(BIN)/python -m cluster.sim.releases.describe
 
 docs: venv ## regenerate docs/reference/ from the schemas and the commands
-	$(BIN)/python -m tools.generate_reference
+	$(BIN)/python -m docs.generate_reference
 
 lint: venv ## style, types, import arrows
 	$(BIN)/ruff check .

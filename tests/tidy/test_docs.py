@@ -13,8 +13,8 @@ import pytest
 
 from benchmarks.run import ON_REQUEST, PARTS
 from chaos.cli import COMMANDS
+from docs import generate_reference
 from tests.helpers.places import DOCS, ROOT
-from tools import generate_reference
 
 PAGES = [ROOT / "README.md", ROOT / "ARCHITECTURE.md", ROOT / "CHANGELOG.md", *sorted(DOCS.rglob("*.md"))]
 RESULTS = {"runs"}

@@ -28,6 +28,19 @@ cd "$home/project"
 "$home/wheel/bin/blackstart" run az-power-off --runtime simulated --seed 7
 "$home/git/bin/blackstart" run az-power-off --runtime docker
 
+# The example plug-ins, from a copy outside the checkout: on their own machine, and in the simulator.
+cp -r "$root/docs/example-plug-in" "$home/plug-in"
+(
+  cd "$home/plug-in"
+  export PATH="$home/wheel/bin:$PATH" STORE="$home/store"
+  pip install --quiet --disable-pip-version-check .
+  python -c 'import acme.checker, acme.client, acme.fault, acme.machine' # also outside the command's own processes
+  trap 'cat "$STORE"/*.pid | xargs kill' EXIT
+  for host in 11 12 13; do python -m acme.store "$STORE" "127.0.0.$host"; done
+  blackstart run day.yaml --targets targets.yaml
+  blackstart run day.yaml --runtime simulated --seed 7
+)
+
 # The manual's example: an application that charges twice when an answer is lost, and its tests, one of which says so.
 mkdir "$home/user"
 "$root/.venv/bin/python" - "$root/docs/testing-your-application.md" "$home/user" <<'PYTHON'

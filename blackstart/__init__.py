@@ -1,15 +1,55 @@
 """Blackstart: game days for databases and what is built on them. The one name that it installs for others to import."""
 
-from blackstart.client import Client, DidNotHappen, Node, Replaced
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
 
-__all__ = ["Client", "DidNotHappen", "Node", "Replaced", "__version__"]
+from blackstart.client import Client, DidNotHappen, Invocation, Node, Replaced
+
+if TYPE_CHECKING:
+    from blackstart.capabilities import Disk, Kill, Link, Network, Power
+    from blackstart.change import Change, Effect, Lease, step
+    from blackstart.checker import Checker, Evidence, Result
+    from blackstart.errors import FaultRefused
+    from blackstart.fault import Fault, Spec
+    from blackstart.machine import Machine
+    from blackstart.options import Options
+
+__all__ = [
+    "Change",
+    "Checker",
+    "Client",
+    "DidNotHappen",
+    "Disk",
+    "Effect",
+    "Evidence",
+    "Fault",
+    "FaultRefused",
+    "Invocation",
+    "Kill",
+    "Lease",
+    "Link",
+    "Machine",
+    "Network",
+    "Node",
+    "Options",
+    "Power",
+    "Replaced",
+    "Result",
+    "Spec",
+    "__version__",
+    "step",
+]
 __version__: str
+_MODULES = ("errors", "change", "checker", "machine", "capabilities", "options", "fault")
 
 
-def __getattr__(name: str) -> str:
-    """The version is looked up when somebody asks: that takes longer than Python's own start."""
-    if name != "__version__":
+def __getattr__(name: str) -> Any:
+    """Names are loaded on first use: every pytest session imports this package, and must not wait for pydantic."""
+    if name not in __all__:
         raise AttributeError(f"module 'blackstart' has no attribute '{name}'")
+    if name != "__version__":
+        modules = (import_module(f"blackstart.{module}") for module in _MODULES)
+        return next(getattr(module, name) for module in modules if hasattr(module, name))
     from importlib.metadata import PackageNotFoundError, version
 
     try:

@@ -1,6 +1,7 @@
 """Teach Blackstart to use your system, and its checkers judge linearizability and lost writes for it.
 
 Subclass :class:`Client` and name the class in the target file: ``load: {client: my_client.py:MyClient}``.
+Or give it a ``name`` of the form ``vendor.client``, an entry point in ``blackstart.clients``, and use that name.
 """
 
 from __future__ import annotations
@@ -30,15 +31,34 @@ class Replaced(NamedTuple):
     value: str | None
 
 
+class Invocation(NamedTuple):
+    """An operation that a client is asked to perform."""
+
+    function: str
+    """``read``, ``write``, ``compare_and_set`` or ``append``."""
+    key: str
+    value: str | None = None
+    expected: str | None = None
+
+
 class Client:
     """One connection, used by one thread. After an exception it is dropped, and a new one is opened.
 
     Keys and values are short ASCII texts, and every key is new. Never retry a write: it could happen twice.
+    Define :meth:`open`, and either a method for each operation or :meth:`invoke` alone.
     """
+
+    functions: tuple[str, ...] = ("read", "write")
+    """The operations that the subclass's :meth:`invoke` supports."""
 
     def open(self, node: Node) -> None:
         """Connect to the node."""
         raise NotImplementedError
+
+    def invoke(self, operation: Invocation) -> object:
+        """Perform an operation, and return what the method of that name would. By default that method is called."""
+        arguments = [it for it in (operation.key, operation.expected, operation.value) if it is not None]
+        return getattr(self, operation.function)(*arguments)
 
     def read(self, key: str) -> str | None:
         """The key's latest value; None if it has none."""

@@ -16,3 +16,7 @@ class Strict(BaseModel):
     model_config = ConfigDict(
         extra="forbid", frozen=True, alias_generator=dashed, populate_by_name=True, str_strip_whitespace=True
     )
+
+
+Options = Strict
+"""Its name for plug-ins."""

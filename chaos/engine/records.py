@@ -150,7 +150,7 @@ def required_checks(prepared: Prepared, about: About, options: RunOptions) -> li
         without.add("leftovers")
     if not any(action.kind == "bit-rot" for action in prepared.plan.actions):
         without.add("corruption")
-    return [check for check in CHECKS if check not in without]
+    return [check for check in CHECKS if check not in without] + list(dict.fromkeys(verify.checks))
 
 
 def not_tested(tried: set[str]) -> list[str]:

@@ -24,6 +24,7 @@ from chaos.playbook.units import format_duration
 from cluster.core.placement import REPLICAS
 from cluster.documents.source import name_of
 from cluster.documents.variables import Variables, settings
+from reports.checkers.plug_ins import installed
 
 if TYPE_CHECKING:
     from cluster.topology import Topology
@@ -111,6 +112,10 @@ def planned(
     variables: Variables,
 ) -> Prepared:
     """Decide the seed, and with it the schedule."""
+    for name in playbook.verify.checks:
+        if name not in installed():
+            hint = f"Install its plug-in in the same environment. Installed: {', '.join(installed()) or 'none'}."
+            raise InputError(f"verify.checks: there is no checker plug-in '{name}'", hint=hint)
     given = seed if seed is not None else playbook.seed
     chosen = secrets.randbits(31) if given is None else given
     playbook = unroll(playbook, nodes, chosen)

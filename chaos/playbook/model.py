@@ -239,6 +239,7 @@ class Verify(Strict):
     dependencies: Literal["all", "none"] = Field(
         default="none", description="that MemDS does constant work, and warm routers outlive the services they use"
     )
+    checks: list[str] = Field(default=[], description="installed checker plug-ins to run as well, by name")
 
 
 class ReportSpec(Strict):

@@ -93,7 +93,8 @@ def wants_canaries(playbook: Playbook) -> bool:
 
 def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
     """Promises for which such a run has no evidence: they would be kept without having been tried."""
-    for name in sorted(playbook.verify.model_dump(exclude_defaults=True, by_alias=True).keys() - {"logical", "scrub"}):
+    verified = playbook.verify.model_dump(exclude={"logical", "scrub", "checks"}, exclude_defaults=True, by_alias=True)
+    for name in sorted(verified):
         yield f"verify.{name}: only Blackstart's own database shows that"
     promised = playbook.expect.model_dump(exclude={"alarms", "quiet"}, exclude_defaults=True, by_alias=True)
     recovery = promised.pop("recovery", {})

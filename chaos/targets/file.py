@@ -89,17 +89,29 @@ class OwnLoad(Strict):
     """Who uses the system during a game day. Paths start at the target file."""
 
     client: str | None = Field(
-        default=None, pattern=r"^.+\.py:\w+$", description="FILE.py:CLASS, a subclass of blackstart.Client"
+        default=None,
+        pattern=rf"^.+\.py:\w+$|{NAME_PATTERN}",
+        description="a blackstart.Client: FILE.py:CLASS, or the name of a plug-in",
     )
     locustfile: str | None = Field(default=None, description="in its place: any locustfile")
     host: str | None = Field(default=None, description="Locust's --host; {address} stands for the first node's")
     select: Selectors = Field(default=["all"], description="the nodes that clients connect to")
-    timeout: Duration = Field(default=5.0, gt=0, description="after which a client's call may have happened")
+    timeout: Duration = Field(
+        default=5.0,
+        gt=0,
+        description="after which a client's call may have happened, and a Locust request counts as failed",
+    )
+
+    def client_from(self, directory: Path) -> str:
+        """The client with the absolute path of its file; empty if there is none."""
+        return str(directory / self.client) if self.client and ":" in self.client else self.client or ""
 
     @model_validator(mode="after")
     def is_one_load(self) -> OwnLoad:
         if (self.client is None) == (self.locustfile is None):
             raise ValueError("give exactly one of client, locustfile")
+        if self.client and self.client.endswith(".py"):
+            raise ValueError("'client' names a file but no class: write FILE.py:CLASS")
         if self.host is not None and self.locustfile is None:
             raise ValueError("'host' belongs to 'locustfile'")
         return self

@@ -55,9 +55,9 @@ UNDERSTOOD = {"profile", "rate", "users", "floor", "keys"}
 
 def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeRef]) -> None:
     """Raise :class:`InputError` for a load that could not start. A client is imported, but not opened."""
-    file = beside / (own.locustfile or str(own.client).rpartition(":")[0])
-    if not file.is_file():
-        raise InputError(f"load: there is no file {file}")
+    file = own.locustfile or str(own.client).rpartition(":")[0]
+    if file and not (beside / file).is_file():
+        raise InputError(f"load: there is no file {beside / file}")
     if not select(own.select, nodes):
         raise InputError(f"load.select: {', '.join(own.select)} means none of {', '.join(it.name for it in nodes)}")
     if ours := sorted(spec.model_dump(exclude_defaults=True, by_alias=True).keys() - UNDERSTOOD):
@@ -71,7 +71,7 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
     if spec.users > USERS_MAX:
         raise InputError(f"load.users is {spec.users}; the limit for a client is {USERS_MAX}")
     try:
-        code, said = execute_here([*DRIVER, "check", str(beside / own.client), spec.profile], START_S)
+        code, said = execute_here([*DRIVER, "check", own.client_from(beside), spec.profile], START_S)
     except TimeoutError:
         code, said = 1, f"importing it took more than {START_S:g} s"
     if code:
@@ -91,7 +91,7 @@ class UsersLoad:
         spec = prepared.playbook.load
         self._orders = Orders(
             run=str(records.run.path.resolve()), nodes=[], prefix=f"blackstart-{secrets.token_hex(4)}-",
-            client=str(self._beside / own.client) if own and own.client else "", timeout_s=own.timeout if own else 0.0,
+            client=own.client_from(self._beside) if own else "", timeout_s=own.timeout if own else 0.0,
             profile=spec.profile, rate=spec.rate, users=spec.users, keys=spec.keys, seed=prepared.seed,
         )  # fmt: skip
         self._lines: defaultdict[str, list[Line]] = defaultdict(list)

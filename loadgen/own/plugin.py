@@ -13,7 +13,8 @@ from pathlib import Path
 from queue import SimpleQueue
 from typing import Any, NamedTuple
 
-from blackstart import Client, DidNotHappen, Node, Replaced
+from blackstart import Client, DidNotHappen, Invocation, Node, Replaced
+from blackstart.plugins import plug_ins
 from loadgen.own.recorder import in_words
 from loadgen.stats import OutcomeName
 from reports.rundir.history import CONDITION_FAILED, UNTOLD
@@ -48,12 +49,30 @@ class PluginAnswer(NamedTuple):
     error: str | None = None
 
 
-def has(client: type[Client], method: str) -> bool:
+def _defines(client: type[Client], method: str) -> bool:
     return getattr(client, method) is not getattr(Client, method)
 
 
+def _uses_invoke(client: type[Client]) -> bool:
+    """A client that has ``read`` may be older than ``Client.invoke``, and use that name for a helper of its own."""
+    return _defines(client, "invoke") and not _defines(client, "read")
+
+
+def has(client: type[Client], method: str) -> bool:
+    return method in client.functions if method != "open" and _uses_invoke(client) else _defines(client, method)
+
+
 def load_client(named: str, *, lists: bool) -> type[Client]:
-    """The class that ``FILE.py:CLASS`` names. Raises :class:`BadClient`, and whatever importing the file raises."""
+    """The class ``FILE.py:CLASS``, or an installed one. Raises :class:`BadClient`, and whatever the import raises."""
+    client = _from_file(named) if ":" in named else plug_ins("client", (Client,)).get(named)
+    if client is None:
+        raise BadClient(f"no client plug-in '{named}' is installed; for a file, write FILE.py:CLASS")
+    if missing := [it for it in ("open", "read", "write", *["append"] * lists) if not has(client, it)]:
+        raise BadClient(f"{client.__name__} lacks the method {', '.join(missing)}")
+    return client
+
+
+def _from_file(named: str) -> type[Client]:
     file, _, name = named.rpartition(":")
     spec = importlib.util.spec_from_file_location("blackstart_client", file)
     assert spec is not None
@@ -64,28 +83,26 @@ def load_client(named: str, *, lists: bool) -> type[Client]:
     client = getattr(module, name, None)
     if not (isinstance(client, type) and issubclass(client, Client)):
         raise BadClient(f"{file} has no subclass of blackstart.Client that is called {name}")
-    if missing := [it for it in ("open", "read", "write", *["append"] * lists) if not has(client, it)]:
-        raise BadClient(f"{name} lacks the method {', '.join(missing)}")
     return client
 
 
 def perform(client: Client, call: PluginCall) -> PluginAnswer:
     """One operation. Raises what the client raises, or :class:`BadClient`."""
-    result: object
+    invoke = client.invoke if _uses_invoke(type(client)) else partial(Client.invoke, client)
     if call.op == "twrite":
-        client.append(call.key, f"{call.value},")
+        invoke(Invocation("append", call.key, f"{call.value},"))
         return PluginAnswer("ok")
     if call.op == "put":
-        result = client.write(call.key, str(call.value))
+        result = invoke(Invocation("write", call.key, str(call.value)))
         if not isinstance(result, Replaced | None):
             raise BadClient(f"write returned {result!r:.60}: return Replaced(previous value), or None")
         return PluginAnswer("ok", UNTOLD if result is None else _text(result.value, "write"))
     if call.op == "cput":
-        result = client.compare_and_set(call.key, str(call.expect), str(call.value))
+        result = invoke(Invocation("compare_and_set", call.key, str(call.value), str(call.expect)))
         if not isinstance(result, bool):
             raise BadClient(f"compare_and_set returned {result!r:.60}: return True or False")
         return PluginAnswer("ok", call.expect) if result else PluginAnswer("fail", UNTOLD, CONDITION_FAILED)
-    text = _text(client.read(call.key), "read")
+    text = _text(invoke(Invocation("read", call.key)), "read")
     if call.op == "tread":
         return PluginAnswer("ok", json.dumps([["r", call.key, text.removesuffix(",").split(",") if text else []]]))
     return PluginAnswer("ok", text)

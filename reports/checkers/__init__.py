@@ -10,6 +10,7 @@ from __future__ import annotations
 import time
 import traceback
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from reports.checkers import (
     alarms,
@@ -31,6 +32,7 @@ from reports.checkers import (
     transactions,
 )
 from reports.checkers.evidence import History
+from reports.checkers.plug_ins import installed, run_checker
 from reports.rundir import CheckResult, RunDir
 
 __all__ = ["CHECKERS", "History", "check_safely", "run_checks"]
@@ -86,7 +88,7 @@ def run_checks(run: RunDir, history: History, required: Sequence[str], known: Se
     """
     results = []
     for name in required:
-        check = CHECKERS.get(name)
+        check = CHECKERS.get(name) or (partial(run_checker, installed()[name]) if name in installed() else None)
         if check is None:
             results.append(CheckResult(name=name, result="unknown", why=f"there is no check named {name!r}"))
         else:

@@ -1,0 +1,41 @@
+"""Runs the checkers of the entry point group ``blackstart.checkers``."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Mapping
+from functools import cache
+
+from blackstart.checker import Checker, Evidence, Operation
+from blackstart.plugins import plug_ins
+from reports.checkers.evidence import History, conclude, seconds
+from reports.phrases import counted
+from reports.rundir import CheckResult, RunDir, read_events
+
+
+@cache
+def installed() -> Mapping[str, type[Checker]]:
+    return plug_ins("checker", (Checker,), ("__doc__",))
+
+
+def run_checker(checker: type[Checker], run: RunDir, history: History) -> CheckResult:
+    """The rules for missing and damaged evidence are those of the built-in checks."""
+    operations = [
+        Operation(
+            it.op, it.key, it.value, it.observed if it.observes else None, it.outcome,
+            (it.invoked_ns - history.start_ns) / 1e9, seconds(it.ended_ns, history.start_ns), it.endpoint, it.error,
+        )
+        for it in history.operations
+    ]  # fmt: skip
+    result = checker().check(Evidence(operations, read_events(run.events)[0], run.path))
+    findings = [{"what": str(violation)} for violation in result.violations]
+    claim = inspect.cleandoc(checker.__doc__ or "").partition("\n")[0].removesuffix(".")
+    return conclude(
+        checker.name,
+        history,
+        int(result.examined),
+        findings,
+        unsure=str(result.doubt or ""),
+        fine=claim,
+        bad=lambda count: f"{counted(count, 'violation')}: {findings[0]['what']}",
+    )

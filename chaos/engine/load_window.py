@@ -18,6 +18,8 @@ class LoadWindow:
     Requests count as the verdict counts them (:func:`reports.metrics.is_good`). One that was sent before the window and
     is still unanswered is overdue: it counts as a failure, with the window's length as its latency. A figure without
     data is None.
+
+    A locustfile's requests count as sent only when they end, so its lines state how many are ``overdue``.
     """
 
     def __init__(self, lines: Sequence[Line], earlier: Sequence[Line] = ()) -> None:
@@ -28,7 +30,7 @@ class LoadWindow:
             unanswered[line.get("az", "")] += line["sent"]
         for line in (*earlier, *lines):
             unanswered[line.get("az", "")] -= _answered(line)
-        self.overdue = (+unanswered).total() if lines else 0
+        self.overdue = (+unanswered).total() + lines[-1].get("overdue", 0) if lines else 0
         """A lower bound: the statistics do not say which request an answer belongs to."""
 
     def availability(self) -> float | None:

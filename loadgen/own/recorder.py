@@ -82,14 +82,14 @@ class Recorder:
             self._windows[az].offered += arrivals
             self._windows[az].skipped += arrivals
 
-    def flush(self) -> None:
-        """Write the statistics of the second that has ended, if one has."""
+    def flush(self, **extra: int) -> None:
+        """Write the statistics of the second that has ended, if one has, with ``extra`` fields in each line."""
         with self._lock, self._statistics.open("ab") as file:
             if (now := int(boot_s() - self.began_s)) == self._second:
                 return
             for az, window in sorted(self._windows.items()):
                 line = {"az": az, "second": self._second, "boot": self.began_s + self._second, **window.line()}
-                file.write(msgspec.json.encode(line) + b"\n")
+                file.write(msgspec.json.encode(line | extra) + b"\n")
                 self._windows[az] = LoadSecond()
             self._second = now
 

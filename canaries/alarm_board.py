@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 
 from canaries.alarms import OF, REGIONAL, ZONE, AlarmChange, RefusalRule, Rule, alarms_for, refusal_rules, rules_for
 from canaries.availability import Sample, Window, Windows
@@ -91,13 +91,16 @@ class AlarmBoard:
                 errors[alarm.rule.name] = error
         return changes + (self.watchdog.evaluated(window.end_s, errors) if self.watchdog else [])
 
-    def resume(self, windows: Sequence[Window], firing: Iterable[str]) -> None:
+    def resume(self, windows: Sequence[Window], firing: Iterable[str], dead: Collection[str] = ()) -> None:
         """Go on where an earlier board stopped: the windows that it judged last, and the alarms that it left on.
 
-        Windows are on the clock of this board's own. Each alarm forgets those that are too old for it.
+        Windows are on the clock of this board's own. Each alarm forgets those that are too old for it. Alarms that
+        can no longer fire (``dead``) inherit nothing, because no later window could clear them.
         """
         on = set(firing)
         for alarm in self.alarms:
+            if alarm.rule.name in dead:
+                continue
             oldest_s = self.windows.begin_s - alarm.rule.look_back_s(self.windows.length_s)
             for window in windows:
                 if window.end_s > oldest_s:

@@ -64,6 +64,7 @@ class CanaryWatch:
     ) -> None:
         from canaries.alarm_board import AlarmBoard
         from canaries.metrics.meter import Meter
+        from canaries.rules.feasibility import ProbeSchedule, never_firing
         from canaries.watchdog import Watchdog
         from chaos.commands.show import console
 
@@ -99,15 +100,18 @@ class CanaryWatch:
             watchdog=self.watchdog,
             judged=self._keep,
         )
+        sent = {one.az: [op for op in self.operations if op not in one.lacks] for one in fleet.endpoints}
+        dead = never_firing(rules, ProbeSchedule(sent, fleet.interval_s, window_s))
         # Alarms go on where earlier canaries in this directory stopped; windows long past argue for nothing.
         now_s, wall_s = boot_s(), time.time()
         recent = series.since(wall_s - self.board.look_back_s, window_s)
-        self.board.resume([window.moved(now_s - wall_s) for window in recent], canary_run.firing)
+        self.board.resume([window.moved(now_s - wall_s) for window in recent], canary_run.firing, dead)
         self.console = console()
-        for name in sorted(canary_run.firing - {alarm.rule.name for alarm in self.board.alarms}):
-            canary_run.emit("alarm", name=name, state="cleared", why="its rule has gone")
-            self.console.print(f"{clock()} alarm {name} cleared: its rule has gone", style="green", highlight=False)
-        self.warnings = self._begin(rules)
+        for name in sorted(canary_run.firing - set(self.board.firing())):
+            why = "its rule can never fire" if name in dead else "its rule has gone"
+            canary_run.emit("alarm", name=name, state="cleared", why=why)
+            self.console.print(f"{clock()} alarm {name} cleared: {why}", style="green", highlight=False)
+        self.warnings = self._begin(dead)
         self.changes: deque[AlarmChange] = deque(maxlen=CHANGES_MAX)
         self.probes = 0
         self.good = 0
@@ -117,13 +121,9 @@ class CanaryWatch:
         self.meter = Meter(fleet.zones, self.board.zones, probing.operations)
         self._shown: Window | None = None
 
-    def _begin(self, rules: Sequence[Rule]) -> list[str]:
+    def _begin(self, dead: Mapping[str, str]) -> list[str]:
         """Record the start, and warn of what these canaries cannot see; returns the warnings."""
-        from canaries.rules.feasibility import ProbeSchedule, never_firing
-
         endpoints = self.fleet.endpoints
-        sent = {one.az: [op for op in self.operations if op not in one.lacks] for one in endpoints}
-        dead = never_firing(rules, ProbeSchedule(sent, self.fleet.interval_s, self.board.windows.length_s))
         warnings = [*(denial_of(one, self.operations) for one in endpoints if one.denied), *dead.values()]
         limits = {"warnings": warnings, "never_firing": list(dead), "read_only": self.read_only}
         self.canary_run.emit("canaries", state="begin", **self.board.described(), **limits)

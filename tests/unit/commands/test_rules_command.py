@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from canaries.alarms import Rule
+from canaries.config import Endpoint
 from chaos import cli
 from chaos.commands.watching.canaries import CanaryWatch
 from chaos.engine.canary_run import CanaryRun
@@ -37,7 +38,7 @@ def test_wrong_use_is_said_before_a_cluster_is_looked_for(
 
 def test_an_alarm_ends_with_its_rule(tmp_path: Path) -> None:
     """Nothing would ever clear it, and receivers would be told of it for good."""
-    fleet: Any = SimpleNamespace(zones=(), endpoints=(), interval_s=1.0, grace_s=0.0, probes=list)
+    fleet: Any = SimpleNamespace(zones=(), endpoints=[Endpoint("a", "u")], interval_s=1.0, grace_s=0.0, probes=list)
     series: Any = SimpleNamespace(since=lambda start, length_s: [], add=lambda window, end: None)
     watched: Any = SimpleNamespace(id="c1", name="cluster c1", each="zone", plan=Plan(playbook="canaries"))
     nobody: Any = None

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from canaries.alarms import Rule, rules_for
+from canaries.availability import Window
 from canaries.config import Endpoint
 from canaries.rules.applied import applied
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.rules.file import EXAMPLE, parse
+from canaries.series import Series
 from chaos import cli
 from tests.helpers.alarms.rig import canary_rig
 
@@ -97,3 +101,18 @@ def test_alarms_test_refuses_a_rule_that_can_never_fire(tmp_path: Path, capfd: C
     assert cli.run([*command, "--watch", str(watch), "--window", "10s"]) == 0
     assert cli.run([*command, "--interval", "1s"]) == 0
     assert cli.run(["alarms", "test", str(EXAMPLE), "--window", "10s"]) == 0
+
+
+@pytest.mark.parametrize("was_on", [False, True])
+def test_a_rule_that_can_never_fire_inherits_nothing_at_a_restart(tmp_path: Path, was_on: bool) -> None:
+    with canary_rig(tmp_path) as before, closing(Series(before.run.run.canaries / "series.sqlite")) as series:
+        window = Window(0.0, 5.0)
+        window.put(("here", "a", "query"), 5, 0)
+        for age_s in (6, 1):
+            series.add(window, time.time() - age_s)
+        if was_on:
+            before.run.emit("alarm", name="q", state="fired", az=None)
+    with canary_rig(tmp_path, rules=[Rule("q", None, 0.9, operations=("query",))]) as rig:
+        rig.play(12, 200)
+        assert rig.watch.board.firing() == []
+        assert len(rig.pages()) == 2 * was_on

@@ -12,10 +12,15 @@ from cluster.documents.tree import Document
 from cluster.documents.units import format_duration
 
 
-def applied(file: RulesFile, document: Document, zones: Iterable[str], window_s: float) -> tuple[Rule, ...]:
-    """The rules, composites after their members. Raises :class:`DocumentError` for what does not fit."""
+def applied(
+    file: RulesFile, document: Document, zones: Iterable[str], window_s: float, *, strict: bool = True
+) -> tuple[Rule, ...]:
+    """The rules, composites after their members. Raises :class:`DocumentError` for what does not fit.
+
+    Unless ``strict``, rules may need zones that do not exist.
+    """
     known = sorted(zones)
-    if problems := [*_unfit(file, document, known, window_s)]:
+    if problems := [*_unfit(file, document, known, window_s, strict)]:
         raise DocumentError(document.name, in_order(problems))
     made: dict[str, list[Rule]] = {}
     for rule in file.rules:
@@ -36,16 +41,22 @@ def too_short(file: RulesFile, document: Document, window_s: float) -> Iterable[
             yield f"{where}: must hold two windows, which last {format_duration(window_s)} each (--window)"
 
 
-def _unfit(file: RulesFile, document: Document, zones: Sequence[str], window_s: float) -> Iterable[str]:
-    yield from too_short(file, document, window_s)
+def unknown_zones(file: RulesFile, document: Document, zones: Sequence[str]) -> Iterable[str]:
+    """A sentence for each ``az`` that is not among ``zones``."""
     for key, named in (("objectives", [one.az for one in file.objectives]), ("rules", [one.az for one in file.rules])):
         for index, azs in enumerate(named):
             for place, az in enumerate(azs):
                 if az not in zones:
                     yield f"{document.where((key, index, 'az', place))}: '{az}' is not there{suggest(az, zones)}"
+
+
+def _unfit(file: RulesFile, document: Document, zones: Sequence[str], window_s: float, strict: bool) -> Iterable[str]:
+    yield from too_short(file, document, window_s)
+    if strict:
+        yield from unknown_zones(file, document, zones)
     names: dict[str, str] = {}
     for index, rule in enumerate(file.rules):
-        if rule.composite is not None and isinstance(rule.composite.count, int):
+        if strict and rule.composite is not None and isinstance(rule.composite.count, int):
             there = sum(len(places_of(one, zones)) for one in file.rules if one.alert in rule.composite.alerts)
             if rule.composite.count > there:
                 where = document.where(("rules", index, "composite", "count"))

@@ -123,7 +123,7 @@ def canaries(
     target = None if wanted.endpoints else attach_to_change(cluster, force=force)
     watched = cluster_watched(target) if target else at_endpoints(wanted, keep_table, yes)
     spec = wanted.spec
-    own = written.rules([endpoint.az for endpoint in watched.endpoints], spec.window) if written else ()
+    own, warnings = written.for_canaries([one.az for one in watched.endpoints], spec.window) if written else ((), [])
     listener = listening(metrics, listen)
     canary_run = CanaryRun(watched, out, command_of(context, watched.id if target else None))
     store_objectives(canary_run.run.path, written.file.objectives if written else ())
@@ -132,7 +132,7 @@ def canaries(
         take_leave(canary_run, receivers)
         tell_receivers(receivers, canary_run, (OF + 1) * spec.window)
         watch = CanaryWatch(
-            fleet, companion, canary_run, series, spec.window, spec.threshold, own, wanted.probing, overview
+            fleet, companion, canary_run, series, spec.window, spec.threshold, own, wanted.probing, overview, warnings
         )
         with serving(watch.meter, listener):
             watch.until(None if seconds is None else boot_s() + seconds, use)

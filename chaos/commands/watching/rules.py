@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import typer
@@ -28,19 +28,21 @@ class LocatedRules(NamedTuple):
     file: RulesFile
     document: Document
 
-    def rules(self, zones: Iterable[str], window_s: float) -> tuple[Rule, ...]:
-        """The rules for these zones or endpoints. Raises an error for users where they do not fit."""
-        from canaries.rules.applied import applied
+    def for_canaries(self, zones: Sequence[str], window_s: float) -> tuple[tuple[Rule, ...], list[str]]:
+        """The rules for these zones or endpoints, and warnings: a zone that is gone must not prevent a restart."""
+        from canaries.rules.applied import applied, unknown_zones
 
-        return applied(self.file, self.document, zones, window_s)
+        warnings = [f"in {self.document.name}, {text}" for text in unknown_zones(self.file, self.document, zones)]
+        return applied(self.file, self.document, zones, window_s, strict=False), warnings
 
     def refuse_never_firing(self, watch: WatchRequest) -> None:
         """Raise an error for users that names each rule which can never fire with these canaries."""
+        from canaries.rules.applied import applied
         from canaries.rules.feasibility import ProbeSchedule, never_firing
         from cluster.documents.problems import DocumentError
 
         zones = [endpoint.az for endpoint in watch.endpoints] or self._zones_of_cluster()
-        rules = self.rules(zones, watch.spec.window)
+        rules = applied(self.file, self.document, zones, watch.spec.window)
         schedule = ProbeSchedule(dict.fromkeys(zones, watch.probing.operations), watch.spec.interval, watch.spec.window)
         dead = never_firing(rules, schedule)
         places = {rule.alert: self.document.where(("rules", at)) for at, rule in enumerate(self.file.rules)}

@@ -61,6 +61,7 @@ class CanaryWatch:
         rules: Sequence[Rule] = (),
         probing: Probing = GAME_DAY,
         overview: Overview | None = None,
+        warnings: Sequence[str] = (),
     ) -> None:
         from canaries.alarm_board import AlarmBoard
         from canaries.metrics.meter import Meter
@@ -111,7 +112,7 @@ class CanaryWatch:
             why = "its rule can never fire" if name in dead else "its rule has gone"
             canary_run.emit("alarm", name=name, state="cleared", why=why)
             self.console.print(f"{clock()} alarm {name} cleared: {why}", style="green", highlight=False)
-        self.warnings = self._begin(dead)
+        self.warnings = self._begin(dead, warnings)
         self.changes: deque[AlarmChange] = deque(maxlen=CHANGES_MAX)
         self.probes = 0
         self.good = 0
@@ -121,10 +122,10 @@ class CanaryWatch:
         self.meter = Meter(fleet.zones, self.board.zones, probing.operations)
         self._shown: Window | None = None
 
-    def _begin(self, dead: Mapping[str, str]) -> list[str]:
+    def _begin(self, dead: Mapping[str, str], others: Sequence[str]) -> list[str]:
         """Record the start, and warn of what these canaries cannot see; returns the warnings."""
         endpoints = self.fleet.endpoints
-        warnings = [*(denial_of(one, self.operations) for one in endpoints if one.denied), *dead.values()]
+        warnings = [*(denial_of(one, self.operations) for one in endpoints if one.denied), *dead.values(), *others]
         limits = {"warnings": warnings, "never_firing": list(dead), "read_only": self.read_only}
         self.canary_run.emit("canaries", state="begin", **self.board.described(), **limits)
         for text in warnings:

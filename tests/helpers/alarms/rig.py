@@ -83,6 +83,7 @@ def canary_rig(
     endpoints: Sequence[Endpoint] = ONE,
     probing: Probing = WATCH,
     overview: Overview | None = None,
+    warnings: Sequence[str] = (),
 ) -> Iterator[CanaryRig]:
     """A second one with the same ``out`` is a restart."""
     watched: Any = SimpleNamespace(id="c1", name="endpoints", each="endpoint", plan=Plan(playbook="canaries"))
@@ -95,7 +96,9 @@ def canary_rig(
         closing(Series(rig.run.run.canaries / "series.sqlite")) as series,
     ):
         try:
-            rig.watch = CanaryWatch(rig.fleet, companion, rig.run, series, window_s, 0.9, rules, probing, overview)
+            rig.watch = CanaryWatch(
+                rig.fleet, companion, rig.run, series, window_s, 0.9, rules, probing, overview, warnings
+            )
             yield rig
         finally:
             rig.run.close("completed")

@@ -16,6 +16,7 @@ from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.rules.file import EXAMPLE, parse
 from canaries.series import Series
 from chaos import cli
+from chaos.commands.watching.rules import LocatedRules
 from tests.helpers.alarms.rig import canary_rig
 
 SPARSE = ProbeSchedule({"a": ("put", "get"), "b": ("get",)}, interval_s=2.0, window_s=5.0)
@@ -116,3 +117,19 @@ def test_a_rule_that_can_never_fire_inherits_nothing_at_a_restart(tmp_path: Path
         rig.play(12, 200)
         assert rig.watch.board.firing() == []
         assert len(rig.pages()) == 2 * was_on
+
+
+def test_canaries_start_with_rules_for_a_zone_that_does_not_exist(tmp_path: Path) -> None:
+    text = file_of(
+        f"alert: x, {LOW}, az: q",
+        f"alert: partly, {LOW}, az: [a, q]",
+        "alert: two, composite: {alerts: [partly], count: 2}",
+    )
+    rules, warnings = LocatedRules(*parse(text, "rules", {})).for_canaries(["a"], 5.0)
+    with canary_rig(tmp_path, rules=rules, warnings=warnings) as rig:
+        rig.play(15, 500)
+        page = rig.page()
+        assert rig.watch.board.firing() == ["partly"]
+    assert [row["name"] for row in page["alarms"] if row["word"] == "can never fire"] == ["two", "x"]
+    assert "Rule x can never fire: no probe goes to q" in page["warnings"][0]
+    assert "rules[1].az[1]: 'q' is not there" in page["warnings"][-1]

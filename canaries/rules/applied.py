@@ -60,7 +60,7 @@ def _unfit(file: RulesFile, document: Document, zones: Sequence[str], window_s: 
             there = sum(len(places_of(one, zones)) for one in file.rules if one.alert in rule.composite.alerts)
             if rule.composite.count > there:
                 where = document.where(("rules", index, "composite", "count"))
-                yield f"{where}: so many are never on: there are {there}"
+                yield f"{where}: rule {rule.alert} can never fire: count exceeds the number of its alarms ({there})"
         for name, _ in places_of(rule, zones):
             if names.setdefault(name, rule.alert) != rule.alert:
                 yield f"{document.where(('rules', index, 'alert'))}: an alarm of '{names[name]}' is called {name}, too"

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterable, Mapping
+import sys
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
@@ -81,7 +82,25 @@ def played(file: str, watch: WatchRequest | None = None) -> tuple[list[CaseOutco
         LocatedRules(rules, document).refuse_never_firing(watch)
     if not rules.tests and (watch is None or not rules.rules):
         raise InputError(f"{name}: has no tests", hint="'blackstart schema rules --example' prints some.")
-    return tried(rules, document), False
+    outcomes = tried(rules, document)
+    for text in caveats(LocatedRules(rules, document), watch):
+        print(text, file=sys.stderr)
+    return outcomes, False
+
+
+def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
+    """What may still keep these rules from firing."""
+    from chaos.commands.watching.canaries import wanted_by
+    from cluster.documents.problems import DocumentError
+
+    if watch is None:
+        try:
+            rules.refuse_never_firing(wanted_by(None, (), None, {}))
+        except DocumentError as error:  # not refused, because other settings may suit the rule
+            yield from (f"warning: with the canaries' default settings: {problem}" for problem in error.problems)
+        yield "not checked: whether your canaries send the probes that the rules need; give --watch or --interval"
+    zones = "" if watch and watch.endpoints else "which zones or endpoints exist, and "
+    yield f"not checked: {zones}which operations an endpoint lacks or denies"
 
 
 def lines(outcome: CaseOutcome, by_moments: bool) -> list[str]:

@@ -278,7 +278,7 @@ def test_every_mistake_is_told_with_its_line() -> None:
     [
         ("  - {alert: x, az: q, availability: {threshold: 90%}}", "line 3: rules[0].az[0]: 'q' is not there"),
         (BURN.replace("5m", "15s"), "must hold two windows, which last 10s each"),
-        (f"{PLAIN}\n  - {{alert: y, composite: {{alerts: x, count: 2}}}}", "so many are never on: there are 1"),
+        (f"{PLAIN}\n  - {{alert: y, composite: {{alerts: x, count: 2}}}}", "exceeds the number of its alarms (1)"),
         (
             "  - {alert: x, by: az, availability: {threshold: 90%}}\n  - {alert: x-b, availability: {threshold: 90%}}",
             "line 4: rules[1].alert: an alarm of 'x' is called x-b, too",

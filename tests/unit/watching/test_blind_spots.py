@@ -133,3 +133,19 @@ def test_canaries_start_with_rules_for_a_zone_that_does_not_exist(tmp_path: Path
     assert [row["name"] for row in page["alarms"] if row["word"] == "can never fire"] == ["two", "x"]
     assert "Rule x can never fire: no probe goes to q" in page["warnings"][0]
     assert "rules[1].az[1]: 'q' is not there" in page["warnings"][-1]
+
+
+@pytest.mark.parametrize(
+    ("rule", "code", "said"),
+    [
+        ("composite: {alerts: [x], count: 2}", 2, "rule y can never fire"),
+        (f"{LOW}, az: q", 2, "'q' is not there"),
+        (f"{LOW}, operations: [query]", 0, "default settings: line 4: rules[1]: rule y can never fire"),
+        (f"{LOW}, min-probes: 10", 0, "not checked: whether your canaries send"),
+    ],
+)
+def test_alarms_test_without_settings(rule: str, code: int, said: str, tmp_path: Path, capfd: Capture) -> None:
+    text = file_of(f"alert: x, {LOW}", f"alert: y, {rule}") + "tests: [{name: t, availability: {a: 1}}]"
+    (rules := tmp_path / "rules.yaml").write_text(text)
+    assert cli.run(["alarms", "test", str(rules)]) == code
+    assert said in " ".join(capfd.readouterr().err.split())

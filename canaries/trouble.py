@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from canaries.config import Endpoint
@@ -51,3 +51,8 @@ class Trouble:
             for az, asked_s in sorted(self._asked_s.items())
             if (silent_s := asked_s - max(begin_s, self._answered_s[az])) >= SILENT_S
         }
+
+
+def reads_only_mark(endpoints: Sequence[str]) -> str:
+    """What to append to a figure that says nothing about writes at these endpoints."""
+    return f" (reads only at {', '.join(endpoints)})" if endpoints else ""

@@ -11,6 +11,7 @@ from canaries.dashboard.words import each_of, kind_of, shown, tone_of
 from canaries.rules.budget import BURN_S, ErrorBudget
 from canaries.rules.objective import DEFAULT
 from canaries.sources.counts import CANARIES, SourceReading
+from canaries.trouble import reads_only_mark
 from reports.phrases import ago, span
 
 LOW: Final = 0.25
@@ -58,7 +59,7 @@ def budget_row(budget: ErrorBudget, where: str) -> dict[str, Any]:
         tone, said = "warn" if left < LOW else "good", f"{math.floor(left * 100)}\u00a0% left"
     by_default = any(budget.title == objective.name for objective in DEFAULT)
     return {
-        "where": where,
+        "where": where + reads_only_mark(budget.read_only),
         "title": "" if by_default else budget.title,
         "promise": budget.promise,
         "known": left is not None,

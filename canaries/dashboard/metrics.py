@@ -48,6 +48,7 @@ class FollowedMetrics:
             for window in self._windows.close(now_s, state.grace_s):
                 self._last = window
         self.meter.budgets = state.budgets if watched else ()
+        self.meter.read_only = state.read_only if watched else ()
         if not watched:
             self.meter.show(None, ())
             return

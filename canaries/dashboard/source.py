@@ -102,7 +102,7 @@ class Follower:
         end = now if self.alive else now - (self.age_s or 0.0)
         if abs(now - self.state.read_wall) >= STORES_EVERY_S:
             self.state.read_wall = now
-            self.state.budgets = budgets(self.path, end)
+            self.state.budgets = budgets(self.path, end, read_only=self.state.read_only)
             self.state.readings = store.read_newest(self.path / "canaries" / store.FILE)
         if time.monotonic() >= self._days_at:
             self._days_at = time.monotonic() + DAYS_EVERY_S

@@ -74,6 +74,7 @@ class Meter:
     ) -> None:
         self._operations = tuple(operations)
         self.budgets: Sequence[ErrorBudget] = ()
+        self.read_only: Sequence[str] = ()
         self._lock = threading.Lock()
         self._probes: dict[Cell, dict[str, int]] = defaultdict(lambda: dict.fromkeys(OUTCOMES, 0))
         self._times: dict[tuple[str, str], Histogram] = defaultdict(Histogram)
@@ -139,6 +140,10 @@ class Meter:
         if self._readings:
             yield from self._sources()
         yield from budget_families(self.budgets)
+        if self.read_only:
+            about = "1 where the canaries are not allowed to write: availability and error budgets cover reads only."
+            samples = [MetricSample({"az": az}, 1) for az in self.read_only]
+            yield MetricFamily("blackstart_reads_only", "gauge", about, samples)
         zero = time.time() - boot_s()
         yield MetricFamily(
             "blackstart_newest_probe_timestamp_seconds",

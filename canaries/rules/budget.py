@@ -53,6 +53,8 @@ class ErrorBudget:
     """1 is the whole budget; below 0 it is overdrawn."""
     burn_rate: float | None
     """Over the last :data:`BURN_S`; at 1 a budget lasts just its period."""
+    read_only: tuple[str, ...] = ()
+    """Those of its endpoints at which the canaries are not allowed to write."""
 
 
 def store_objectives(directory: Path, objectives: Sequence[Objective] = ()) -> None:
@@ -64,7 +66,9 @@ def store_objectives(directory: Path, objectives: Sequence[Objective] = ()) -> N
     draft.replace(path)
 
 
-def budgets(directory: Path, now: float | None = None, objectives: Sequence[Objective] = ()) -> list[ErrorBudget]:
+def budgets(
+    directory: Path, now: float | None = None, objectives: Sequence[Objective] = (), read_only: Sequence[str] = ()
+) -> list[ErrorBudget]:
     """The budgets of a run's directory as of ``now``, by its own objectives unless others are given.
 
     Empty where the series or the objectives cannot be read, as in a game day's directory, which has no series.
@@ -77,7 +81,7 @@ def budgets(directory: Path, now: float | None = None, objectives: Sequence[Obje
         books = _books(series, text, series.stat().st_ino, now // 86400)
         books.catch_up(now)
         return [
-            _budget(objective, az, accounts.get(az, WindowTotals()), now, books.first)
+            _budget(objective, az, accounts.get(az, WindowTotals()), now, books.first, read_only)
             for objective, accounts in books.accounts
             for az in _places(objective, [az for az in accounts if az is not None])
         ]
@@ -130,7 +134,12 @@ def _places(objective: Objective, seen: Sequence[str]) -> Sequence[str | None]:
 
 
 def _budget(
-    objective: Objective, az: str | None, account: WindowTotals, now: float, first: dict[float, float]
+    objective: Objective,
+    az: str | None,
+    account: WindowTotals,
+    now: float,
+    first: dict[float, float],
+    read_only: Sequence[str],
 ) -> ErrorBudget:
     (window,) = objective.time_window
     begin, end = window.period(now)
@@ -153,6 +162,7 @@ def _budget(
         spent_s=spent_s,
         left=None if lost is None else 1 - spent_s / allowed_s,
         burn_rate=None if lately is None else lately / allowed,
+        read_only=tuple(name for name in read_only if az in (None, name) and name in (objective.az or read_only)),
     )
 
 

@@ -32,6 +32,7 @@ def print_budgets(
     """Print how much of each objective's error budget is left, and how fast it burns."""
     from canaries.rules.budget import OBJECTIVES, SERIES, budgets
     from canaries.rules.file import load
+    from reports.rundir import read_events
 
     objectives = [] if rules is None else load(rules)[0].objectives
     if rules is not None and not objectives:
@@ -44,7 +45,9 @@ def print_budgets(
             f"no canaries have written to {directory}", hint="'blackstart canaries' does; game days keep no budgets."
         )
     run = max(written, key=lambda path: path.stat().st_mtime).parents[1]
-    if not (found := budgets(run, objectives=objectives)):
+    events, _ = read_events(run / "events.jsonl")
+    read_only = next((event["read_only"] for event in reversed(events) if "read_only" in event), ())
+    if not (found := budgets(run, objectives=objectives, read_only=read_only)):
         raise InputError(f"{run}: no window is over yet, or {SERIES} or {OBJECTIVES} is damaged")
     if as_json:
         print(json.dumps({"schema": 1, "run": str(run), "budgets": [asdict(budget) for budget in found]}))
@@ -61,11 +64,13 @@ def _show(budgets: Sequence[ErrorBudget]) -> None:
     from rich.table import Table
     from rich.text import Text
 
+    from canaries.trouble import reads_only_mark
     from chaos.commands.show import results
     from reports.phrases import percent, span
 
     since = datetime.fromtimestamp(min(budget.since for budget in budgets), UTC)
-    print(f"\n{budgets[0].title}: {budgets[0].promise}, since {since:%Y-%m-%d %H:%M} UTC")
+    mark = reads_only_mark([name for budget in budgets for name in budget.read_only])
+    print(f"\n{budgets[0].title}: {budgets[0].promise}, since {since:%Y-%m-%d %H:%M} UTC{mark}")
     table = Table("az", "watched", "available", "spent", "left", "burn, last hour", box=None, header_style="dim")
     for it in budgets:
         cells = ["no data"]

@@ -13,10 +13,9 @@ from typing import TYPE_CHECKING
 
 from canaries.alarms import REGIONAL, RefusalRule
 from canaries.config import GAME_DAY, Probing
-from canaries.trouble import Trouble, denial_of
+from canaries.trouble import Trouble, denial_of, reads_only_mark
 from chaos.commands.watching.availability import (
     LONG_S,
-    READS_ONLY,
     budget_line,
     line,
     phases_table,
@@ -120,6 +119,7 @@ class CanaryWatch:
         self._silent: dict[str, str] = {}
         self._alone = len(self.board.zones) == 1 and not rules
         self.meter = Meter(fleet.zones, self.board.zones, probing.operations)
+        self.meter.read_only = self.read_only
         self._shown: Window | None = None
 
     def _begin(self, dead: Mapping[str, str], others: Sequence[str]) -> list[str]:
@@ -215,16 +215,11 @@ class CanaryWatch:
         self.look()
         for window in self.board.windows.unfinished(boot_s()):
             self._keep(window, whole=False)
-        self.budgets = budgets(self.canary_run.run.path)
+        self.budgets = budgets(self.canary_run.run.path, read_only=self.read_only)
 
     def budget_lines(self) -> list[str]:
         """Where each objective stands."""
-        return [budget_line(budget) + self.caveat(budget.az) for budget in self.budgets]
-
-    def caveat(self, az: str | None = None) -> str:
-        """What to append to a figure of one endpoint, or of all, that says nothing about writes."""
-        affected = [name for name in self.read_only if az in (None, name)]
-        return f" ({READS_ONLY} at {', '.join(affected)})" if affected else ""
+        return [budget_line(budget) + reads_only_mark(budget.read_only) for budget in self.budgets]
 
     def _announce(self, changes: Iterable[AlarmChange]) -> None:
         for change in changes:
@@ -264,7 +259,7 @@ class CanaryWatch:
     def _account(self) -> None:
         from canaries.rules.budget import budgets
 
-        self.budgets = budgets(self.canary_run.run.path)
+        self.budgets = budgets(self.canary_run.run.path, read_only=self.read_only)
         if boot_s() >= self._budgets_at and any(budget.left is not None for budget in self.budgets):
             self._budgets_at = boot_s() + BUDGETS_S
             for text in self.budget_lines():
@@ -315,4 +310,4 @@ def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overvie
     if refused := watch.trouble.refused:
         errors = ", ".join(sorted(set(watch.trouble.refusals.values())))
         said = f"{refused} refused or throttled ({errors}), availability {shown(share)}"
-    print(f"{watch.probes} probes, {said}{watch.caveat()}; every one is recorded in {run}")
+    print(f"{watch.probes} probes, {said}{reads_only_mark(watch.read_only)}; every one is recorded in {run}")

@@ -11,6 +11,7 @@ import pytest
 from canaries.alarms import Rule, rules_for
 from canaries.availability import Window
 from canaries.config import Endpoint
+from canaries.dashboard.budgets import budget_row
 from canaries.rules.applied import applied
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.rules.file import EXAMPLE, parse
@@ -149,3 +150,14 @@ def test_alarms_test_without_settings(rule: str, code: int, said: str, tmp_path:
     (rules := tmp_path / "rules.yaml").write_text(text)
     assert cli.run(["alarms", "test", str(rules)]) == code
     assert said in " ".join(capfd.readouterr().err.split())
+
+
+def test_budgets_and_metrics_of_a_read_only_role_are_marked(tmp_path: Path, capfd: Capture) -> None:
+    writes = ("put", "update", "delete")
+    with canary_rig(tmp_path, endpoints=[Endpoint("a", "u", lacks=writes, denied=writes), Endpoint("b", "u")]) as rig:
+        rig.play(12, 200)
+    assert b'blackstart_reads_only{az="a"} 1' in rig.watch.meter.text()
+    assert {it.az: it.read_only for it in rig.watch.budgets} == {None: ("a",), "a": ("a",), "b": ()}
+    assert budget_row(rig.watch.budgets[0], "all")["where"] == "all (reads only at a)"
+    assert cli.run(["alarms", "budgets", str(tmp_path)]) == 0
+    assert "(reads only at a)" in capfd.readouterr().out

@@ -3,21 +3,37 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.phrases import counted
-from reports.rundir import CheckResult, Finding, Plan, RunDir, Scrub, ScrubGroup, ScrubReplica, read_ledger
+from reports.rundir import (
+    CheckResult,
+    Finding,
+    Plan,
+    RunDir,
+    Scrub,
+    ScrubDisk,
+    ScrubGroup,
+    ScrubReplica,
+    read_events,
+    read_ledger,
+)
 from reports.wording import key_in_words
 
 NAME = "replicas_agree"
 LOAD_TABLE = "load"
+FAILING_WRITES = ("disk-error", "disk-full", "disk-read-only")
+"""Faults that can leave an incomplete write on a disk."""
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
     damaged = frozenset(entry.node for entry in read_ledger(run.ledger))
-    return check(run.read_scrub(), damaged, planned_partitions(run.read_plan()))
+    scrub, events = run.read_scrub(), read_events(run.events)[0]
+    excused = damaged.union(*(it.get("targets", ()) for it in events if it.get("fault_kind") in FAILING_WRITES))
+    disks = [disk for disk in scrub.disks if disk.node not in excused] if scrub else []
+    return check(scrub, damaged, planned_partitions(run.read_plan()), disks)
 
 
 def planned_partitions(plan: Plan) -> dict[str, int]:
@@ -28,12 +44,16 @@ def planned_partitions(plan: Plan) -> dict[str, int]:
 
 
 def check(
-    scrub: Scrub | None, damaged: frozenset[str] = frozenset(), planned: Mapping[str, int] | None = None
+    scrub: Scrub | None,
+    damaged: frozenset[str] = frozenset(),
+    planned: Mapping[str, int] | None = None,
+    disks: Sequence[ScrubDisk] = (),
 ) -> CheckResult:
     """Compare the digests in ``scrub.json``. A replica that did not answer leaves the result unknown, not ok.
 
     What nodes found by themselves during the run counts too, healed or not, except on nodes whose disks the run
     damaged on purpose (``damaged``): the scrub must not hide what it mended. ``planned`` is :func:`planned_partitions`.
+    ``disks`` must be undamaged, because a replica that was rebuilt after its disk was read has the right digest.
     """
     if scrub is None or not scrub.groups:
         why = "no replica was asked for its digest: scrub.json is missing or empty"
@@ -45,6 +65,11 @@ def check(
         findings.extend(_differences(group))
         doubts.extend(missing_replicas(group))
     findings += [_told(event) for event in scrub.background if _unexplained(event, damaged)]
+    findings += [
+        {"what": f"the disk of {disk.node} has {counted(disk.bad, 'bad place')}", "node": disk.node}
+        for disk in disks
+        if disk.bad
+    ]
     if findings:
         why = f"{counted(len(findings), 'replica is', 'replicas are')} wrong: {findings[0]['what']}"
         return CheckResult(

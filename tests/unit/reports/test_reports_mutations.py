@@ -214,6 +214,8 @@ OF_A_SCRUB: list[tuple[str, Mutation, str]] = [
     ("harmless: replicas are a set", swap(f"{GROUP}.replicas.0"), "ok"),
 ]
 UNSETTLED = {"event": "scrub-unsettled", "said": {"x": "d", "y": "e"}}
+FAULT = {"event": "fault", "t": 1, "state": "injected", "targets": ["s1"]}
+BAD_DISK = alter("scrub.disks", [{"node": "s1", "bad": 1}])
 
 TABLE: dict[Any, tuple[Callable[[], Evidence], list[tuple[str, Mutation, str]]]] = {
     replicas_agree.check_run: (scrubbed, [
@@ -221,6 +223,12 @@ TABLE: dict[Any, tuple[Callable[[], Evidence], list[tuple[str, Mutation, str]]]]
         ("replicas differed during the run, and another node was damaged",
          lambda it: it.update(corruption=damaged()["corruption"], scrub=it["scrub"] | {"background": [UNSETTLED]}),
          "failed"),
+        ("a damaged disk", BAD_DISK, "failed"),
+        ("a power cut must not damage a disk",
+         lambda it: [BAD_DISK(it), it.update(events=[FAULT | {"fault_kind": "power-off"}])], "failed"),
+        ("harmless: the run damaged that disk", lambda it: [BAD_DISK(it), it.update(damaged())], "ok"),
+        ("harmless: the run made that disk fail",
+         lambda it: [BAD_DISK(it), it.update(events=[FAULT | {"fault_kind": "disk-error"}])], "ok"),
     ]),
     archive_agrees.check_run: (scrubbed, [
         *OF_A_SCRUB,

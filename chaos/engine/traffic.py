@@ -76,12 +76,13 @@ class Traffic:
         """Some profiles want an index that is made while the load runs."""
         from loadgen.schema import LATER_S
         from loadgen.table import TableFailed, add_index
+        from reports.checkers.indexes import ADDED_NOTE
 
         if self._closing.wait(LATER_S):
             return
         try:
             if add_index(self._admin(), TABLE, self.spec.profile):
-                self.emit("note", text="a global index is being added to the load's table")
+                self.emit("note", text=ADDED_NOTE)
         except TableFailed as error:
             self.emit("note", text=f"no index was added to the load's table: {error}")
 

@@ -8,14 +8,20 @@ are told apart; the first of each index, by the item's key, is named.
 from __future__ import annotations
 
 from base64 import b64decode
+from collections.abc import Sequence
 from typing import Any
 
 from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.checkers.replicas_agree import LOAD_TABLE
 from reports.phrases import counted
-from reports.rundir import CheckResult, Finding, IndexDump, IndexRows, RunDir, TableDump
+from reports.rundir import CheckResult, Finding, IndexDump, IndexRows, RunDir, TableDump, read_events
 
 NAME = "indexes"
 INDEXED_PROFILE = "indexed"
+CREATED_WITH_TABLE, ADDED = ("own-group", "by-group", "by-value"), "later"
+"""The indexes of that profile, in every release so far."""
+ADDED_NOTE = "a global index is being added to the load's table"
+"""The only record that :data:`ADDED` was created: a short run ends before that."""
 
 HASH_BYTES_MAX, SORT_BYTES_MAX = 2048, 1024
 
@@ -24,11 +30,14 @@ Key = tuple[str, ...]
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
-    return check(run.read_index_rows(), planned=run.read_plan().load.profile == INDEXED_PROFILE)
+    if run.read_plan().load.profile != INDEXED_PROFILE:
+        return check(run.read_index_rows())
+    added = any(event.get("text") == ADDED_NOTE for event in read_events(run.events)[0])
+    return check(run.read_index_rows(), planned=(*CREATED_WITH_TABLE, ADDED) if added else CREATED_WITH_TABLE)
 
 
-def check(rows: IndexRows | None, *, planned: bool = False) -> CheckResult:
-    """Compare the dumps of ``indexes.json``. ``planned``: the load writes to a table with indexes. Only without that
+def check(rows: IndexRows | None, *, planned: Sequence[str] = ()) -> CheckResult:
+    """Compare the dumps of ``indexes.json``. ``planned`` names the indexes of the load's table. Only without any
     may there be nothing to compare."""
     if rows is not None and rows.error:
         return CheckResult(name=NAME, result="unknown", why=f"the indexes could not be read: {rows.error}")
@@ -56,6 +65,8 @@ def check(rows: IndexRows | None, *, planned: bool = False) -> CheckResult:
                 doubts.append(f"index {table.name}/{index.name}: {index.error}")
             else:
                 findings += _compare(table, index)
+    read = {index.name for table in rows.tables if table.name == LOAD_TABLE for index in table.indexes}
+    doubts += [f"index {LOAD_TABLE}/{name} was not read" for name in planned if name not in read]
     if findings:
         why = f"{counted(len(findings), 'item is', 'items are')} wrong in an index: {findings[0]['what']}"
         return CheckResult(

@@ -68,9 +68,11 @@ def indexed() -> Evidence:
     def items() -> list[Any]:
         return [{"pk": {"S": key}, "g": {"S": "1"}} for key in "ab"]
 
-    index = {"name": "i", "local": False, "hash": ["g"], "items": items()}
-    table = {"name": "t", "key": ["pk"], "types": {"pk": "S", "g": "S"}, "items": items(), "indexes": [index]}
-    return {"plan": plan(load={"profile": "indexed"}), "indexes": {"tables": [table]}}
+    names = (*indexes.CREATED_WITH_TABLE, indexes.ADDED)
+    dumps = [{"name": name, "local": False, "hash": ["g"], "items": items()} for name in names]
+    events = [{"event": "note", "t": 5, "text": indexes.ADDED_NOTE}]
+    table = {"name": "load", "key": ["pk"], "types": {"pk": "S", "g": "S"}, "items": items(), "indexes": dumps}
+    return {"plan": plan(load={"profile": "indexed"}), "indexes": {"tables": [table]}, "events": events}
 
 
 def streamed() -> Evidence:
@@ -240,8 +242,11 @@ TABLE: dict[Any, tuple[Callable[[], Evidence], list[tuple[str, Mutation, str]]]]
     indexes.check_run: (indexed, [
         ("no file", drop("indexes"), "unknown"),
         ("drop the table", drop("indexes.tables.0"), "unknown"),
-        ("drop the index", drop(INDEX), "unknown"),
-        ("no items", lambda it: [alter(f"{of}.items", [])(it) for of in (INDEX, "indexes.tables.0")], "unknown"),
+        ("drop an index", drop(INDEX), "unknown"),
+        ("drop the added index", drop("indexes.tables.0.indexes.3"), "unknown"),
+        ("harmless: no index was added", lambda it: [drop("indexes.tables.0.indexes.3")(it), it.pop("events")], "ok"),
+        ("no items",
+         lambda it: [of["items"].clear() for t in it["indexes"]["tables"] for of in (t, *t["indexes"])], "unknown"),
         ("changes are late", alter("indexes.tables.0.waiting", 1), "unknown"),
         ("drop a row", drop(f"{INDEX}.items.0"), "failed"),
         ("drop an item", drop("indexes.tables.0.items.0"), "failed"),

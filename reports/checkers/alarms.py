@@ -5,6 +5,9 @@ The windows are counted again from the probes, by code of its own that shares no
 clear, a window without data argues for nothing. The region is every canary through every endpoint; a zone is its
 endpoint as the middle one of the canaries sees it, of two the worse one.
 
+Standalone canaries with long windows also fire early, between two windows, once every probe has failed for
+``outage_s``. Good windows from before the end of such an outage need not clear the alarm.
+
 Answers that came after their window was judged may or may not have been counted: a window that they could turn over is
 taken for what the alarm makes of it. A probe that was overdue is on record as failed, like any other.
 
@@ -24,7 +27,7 @@ from reports.phrases import counted
 from reports.rundir import CheckResult, Event, Finding, Probe, RunDir, read_events, read_probes
 
 NAME = "alarms"
-REGIONAL, ZONAL = "cfa-availability", "cfa-zone-"
+REGIONAL = "cfa-availability"
 NEEDED, OF = 2, 3
 READ_S = 1.0
 """How long a record may wait to be read by whoever raises the alarms."""
@@ -40,20 +43,27 @@ class RecordedRule(NamedTuple):
     grace_s: float
     threshold: float
     zones: tuple[str, ...]
+    prefix: str
+    """Of the alarms of single zones or endpoints."""
+    outage_s: float
 
 
 class DueChange(NamedTuple):
-    """An alarm that fired or cleared at the end of a window (its number)."""
+    """An alarm that fired or cleared at the end of a window (its number), or fired ``early``, before it."""
 
     name: str
     state: str
     window: int
+    early: bool = False
+    boot: float = 0.0
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
     events = read_events(run.events)[0]
     if run.read_plan().extra.get("canaries") and not any(event.get("event") == "canaries" for event in events):
         return CheckResult(name=NAME, result="unknown", why="the run was to have alarms, and they were never started")
+    if any(run.canaries.glob("*.1.jsonl")):
+        return CheckResult(name=NAME, result="unknown", why="the oldest probes may no longer be on record")
     return check(read_probes(run.canaries)[0], events, run.start_boot_s)
 
 
@@ -66,8 +76,8 @@ def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float)
         return CheckResult(name=NAME, result="skipped", why="this run had no alarms")
     if any(e.get("alarms") for e in events if e.get("event") == "canaries"):
         return CheckResult(name=NAME, result="skipped", why="the alarms followed rules of the user's own")
-    if "outage_s" in begin:
-        return CheckResult(name=NAME, result="skipped", why="the alarms could also fire between two windows")
+    if any(e.get("resumed") for e in events if e.get("event") == "canaries"):
+        return CheckResult(name=NAME, result="unknown", why="the alarms took over their state from earlier canaries")
     if not probes:
         return CheckResult(name=NAME, result="unknown", why="there is no probe on record to judge the alarms by")
     rule = RecordedRule(
@@ -76,9 +86,13 @@ def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float)
         float(begin["grace_s"]),
         float(begin["threshold"]),
         tuple(str(zone) for zone in begin["zones"]),
+        f"cfa-{begin.get('each', 'zone')}-",
+        float(begin.get("outage_s", math.inf)),
     )
     end = next((e for e in events if e.get("event") == "canaries" and e.get("state") == "end"), None)
     last = float(end["boot"]) if end else max((e["boot"] for e in events if e.get("event") == "window"), default=0.0)
+    if "each" in begin:  # standalone canaries record neither their windows nor their end
+        last = max(probe.boot for probe in probes)
     # The last window that was over, with its grace, and looked at before the alarms ended.
     windows = max(0, math.floor((last - READ_S - rule.grace_s - rule.begin_boot) / rule.window_s))
     watchdogs = begin.get("watchdog_alarms", ())
@@ -87,7 +101,8 @@ def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float)
     findings: list[Finding] = []
     for name in _names(rule):
         own = [change for change in told if change.name == name]
-        findings += _judge(name, rule, probes, own, windows, start_boot_s)
+        early = _judge_early(name, rule, probes, own, last, start_boot_s)
+        findings += early[:1] or _judge(name, rule, probes, own, windows, start_boot_s)
     findings += _impossible(changes, rule, game_day=any(e.get("event") == "window" for e in events))
     if findings:
         result, why = "failed", f"{counted(len(findings), 'alarm')} said what the probes do not, or did not"
@@ -113,14 +128,18 @@ def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float)
 
 
 def _names(rule: RecordedRule) -> list[str]:
-    return [REGIONAL, *(ZONAL + zone for zone in rule.zones)]
+    return [REGIONAL, *(rule.prefix + zone for zone in rule.zones)]
 
 
 def _told(events: Iterable[Event], rule: RecordedRule) -> list[DueChange]:
-    changes = []
+    changes: list[DueChange] = []
     for event in events:
         moment = float(event.get("window_end_boot", event["boot"] - rule.grace_s))
-        changes.append(DueChange(str(event["name"]), str(event["state"]), _number(moment, rule)))
+        name, number = str(event["name"]), _number(moment, rule)
+        if early := (event["state"] == "fired" and "why" in event and not event.get("shares")):
+            unjudged = math.floor((moment - READ_S - rule.grace_s - rule.begin_boot) / rule.window_s)
+            number = max(0, unjudged, *(change.window + 1 for change in changes if change.name == name))
+        changes.append(DueChange(name, str(event["state"]), number, early, moment))
     return changes
 
 
@@ -140,7 +159,7 @@ def _impossible(changes: Sequence[Event], rule: RecordedRule, *, game_day: bool)
             wrong = f"is recorded as {change.state} twice, or out of order"
         elif event["boot"] < float(event.get("window_end_boot", 0.0)) - READ_S:
             wrong = f"{change.state} before its window ended"
-        elif event.get("threshold", rule.threshold) != rule.threshold:
+        elif not change.early and event.get("threshold", rule.threshold) != rule.threshold:
             wrong = f"used the threshold {event['threshold']}, not {rule.threshold}"
         else:
             wrong = ""
@@ -165,7 +184,7 @@ def _gaps(
     shares = {name: _shares(name, rule, probes, max(windows, len(recorded)), late=True) for name in _names(rule)}
     sent = Counter(math.floor((probe.boot - rule.begin_boot) / rule.window_s) for probe in probes)
     for number, event in enumerate(recorded):
-        said = {REGIONAL: event["region"], **{ZONAL + zone: share for zone, share in event["zones"].items()}}
+        said = {REGIONAL: event["region"], **{rule.prefix + zone: share for zone, share in event["zones"].items()}}
         found = {name: None if (share := own[number]) is None else round(share, 4) for name, own in shares.items()}
         # A window that was judged with fewer probes did not have the late ones.
         if event["sent"] > sent[number] or (event["sent"] == sent[number] and said != found):
@@ -180,14 +199,16 @@ def _judge(
 ) -> list[Finding]:
     """Walk through the windows with the alarm as it was told; each step must be one that the probes allow."""
     views = [_shares(name, rule, probes, windows, late) for late in (False, True)]
-    said = {change.window: change.state for change in told}
+    said = {change.window: change.state for change in told if not change.early}
+    early = {change.window for change in told if change.early}
+    outages = _outages(name, rule, probes)
     on = False
     findings: list[Finding] = []
     for number in range(windows):
         recent = [[view[n] for n in range(max(0, number - OF + 1), number + 1)] for view in views]
         lows = [sum(s is not None and s < rule.threshold for s in shares) >= NEEDED for shares in recent]
         fines = [sum(s is not None and s >= rule.threshold for s in shares) >= NEEDED for shares in recent]
-        state = said.get(number)
+        state, on = said.get(number), on or number in early
         if state == "fired":
             wrong = "" if any(lows) and not on else "fired for no reason"
         elif state == "cleared":
@@ -195,13 +216,58 @@ def _judge(
         elif not on:
             wrong = "did not fire" if all(lows) else ""
         else:
-            wrong = "did not clear" if all(fines) else ""
+            end = rule.begin_boot + (number + 1) * rule.window_s
+            held = any(
+                since <= end + rule.grace_s + READ_S and until > end - OF * rule.window_s for since, until in outages
+            )
+            wrong = "did not clear" if all(fines) and not held else ""
         if wrong:
             findings.append(_finding(name, rule, wrong, number, recent[0], start_boot_s))
             # One finding for each alarm: what follows from the first wrong step is no news.
             return findings
         on = state == "fired" if state else on
     return findings
+
+
+def _judge_early(
+    name: str, rule: RecordedRule, probes: Sequence[Probe], told: Sequence[DueChange], last: float, start_boot_s: float
+) -> list[Finding]:
+    """An alarm fires early only in a total outage, and is on in each one that lasted long enough to be noticed."""
+    wrong = []
+    for at in (change.boot for change in told if change.early):
+        seen = [probe for probe in probes if probe.boot + (probe.ms / 1000 + READ_S if probe.good else 0) <= at]
+        if not any(until == math.inf for _, until in _outages(name, rule, seen)):
+            wrong.append((at, "fired early without a total outage"))
+    delay_s = rule.grace_s + READ_S
+    for since, until in _outages(name, rule, probes, delay_s):
+        states = [change.state for change in told if change.boot <= since + delay_s]
+        if since + delay_s < min(until, last) and states[-1:] != ["fired"]:
+            wrong.append((since, "did not fire in a total outage"))
+    return [{"what": f"{name} {what} at {at - start_boot_s:.1f} s", "alarm": name} for at, what in wrong]
+
+
+def _outages(name: str, rule: RecordedRule, probes: Sequence[Probe], delay_s: float = 0.0) -> list[tuple[float, float]]:
+    """From when until when this alarm had a total outage to fire for; ``probes`` are in the order they were sent.
+
+    Failures within ``delay_s`` after a good probe are left out, because they may have been read before it.
+    """
+    if rule.outage_s == math.inf or (name != REGIONAL and len(rule.zones) > 1):
+        return []
+    found: list[tuple[float, float]] = []
+    first: dict[str, float] = {}
+    down: dict[str, float] = {}
+    good = -math.inf
+    for probe in [*probes, None]:
+        if probe is None or probe.good:
+            good = probe.boot if probe else math.inf
+            if len(down) == len(rule.zones):
+                found.append((max(down.values()), good))
+            first, down = {}, {}
+        elif probe.boot >= good + delay_s:
+            failing_s = probe.boot - first.setdefault(probe.endpoint_az, probe.boot)
+            if failing_s >= rule.outage_s:
+                down.setdefault(probe.endpoint_az, probe.boot)
+    return found
 
 
 def _shares(name: str, rule: RecordedRule, probes: Sequence[Probe], windows: int, late: bool) -> list[float | None]:
@@ -219,7 +285,7 @@ def _shares(name: str, rule: RecordedRule, probes: Sequence[Probe], windows: int
         cell[1] += probe.good
     if name == REGIONAL:
         return [_share(cells.values()) for cells in counts]
-    zone = name.removeprefix(ZONAL)
+    zone = name.removeprefix(rule.prefix)
     return [_middle([cell for (_, where), cell in sorted(cells.items()) if where == zone]) for cells in counts]
 
 

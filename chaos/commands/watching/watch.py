@@ -127,7 +127,8 @@ class CanaryWatch:
         endpoints = self.fleet.endpoints
         warnings = [*(denial_of(one, self.operations) for one in endpoints if one.denied), *dead.values(), *others]
         limits = {"warnings": warnings, "never_firing": list(dead), "read_only": self.read_only}
-        self.canary_run.emit("canaries", state="begin", **self.board.described(), **limits)
+        standalone = {"each": self.board.each, "resumed": not self.canary_run.first}
+        self.canary_run.emit("canaries", state="begin", **self.board.described(), **standalone, **limits)
         for text in warnings:
             self.console.print(f"warning: {text}", style="yellow", highlight=False, markup=False, soft_wrap=True)
         return warnings

@@ -34,14 +34,14 @@ class CanaryRig:
         self.run, self.now = run, 1000.0
         self.watch: CanaryWatch
         self._pending: list[Probe] = []
-        self._sent: list[Probe] = []
+        self.sent: list[Probe] = []
         self.fleet: Any = SimpleNamespace(
             zones=("here",), endpoints=endpoints, interval_s=1.0, grace_s=3.5, probes=self._take, died=lambda: None
         )
 
     def _take(self) -> list[Probe]:
         taken, self._pending = self._pending, []
-        self._sent += taken
+        self.sent += taken
         return taken
 
     def play(self, seconds: int, answer: int | Answer | None, late_s: float = 0.0) -> None:
@@ -70,7 +70,7 @@ class CanaryRig:
         state = PageState("canaries")
         for event in read_events(self.run.run.events)[0]:
             state.take_event(event)
-        for probe in self._sent:
+        for probe in self.sent:
             state.take_probe(probe, 1000.0)
         return view.page(state, view.FileSigns(self.now - 1000.0, 0.1, True, 0))
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,8 +12,9 @@ from msgspec.structs import replace
 
 from reports.checkers import alarms, canaries
 from reports.checkers.evidence import History
-from reports.rundir import Event, Plan, Probe
+from reports.rundir import Event, Plan, Probe, read_events
 from tests.helpers.alarms.evidence import END_S, canary_evidence
+from tests.helpers.alarms.rig import canary_rig
 
 PROBES, EVENTS = canary_evidence()
 CHECKS: dict[str, Callable[[list[Probe], list[Event]], str]] = {
@@ -102,3 +104,21 @@ def test_alarms_without_their_settings_or_their_judge_prove_nothing() -> None:
 @pytest.mark.parametrize("check", CHECKS)
 def test_canaries_that_fell_silent_prove_nothing(check: str) -> None:
     assert CHECKS[check](*canary_evidence(lambda second: second > 5)) == "unknown"
+
+
+@pytest.mark.parametrize("window_s", [15, 60, 300])
+def test_standalone_canaries_with_an_early_alarm(tmp_path: Path, window_s: int) -> None:
+    with canary_rig(tmp_path, window_s) as rig:
+        for seconds, status in ((2 * window_s - 1, 200), (45, 500), (4 * window_s, 200)):
+            rig.play(seconds, status)
+    # The log is not on the rig's clock.
+    events = [{**event, "boot": rig.now} for event in read_events(rig.run.run.events)[0]]
+    assert CHECKS["alarms"](rig.sent, events) == "ok"
+    for state in ("fired", "cleared"):
+        assert (
+            CHECKS["alarms"](rig.sent, [it for it in events if it.get("state") not in (state, "cleared")]) == "failed"
+        )
+    no_outage = mutated(rig.sent, 2 * window_s + 20, OF_PROBES["alter"])
+    assert CHECKS["alarms"](no_outage, events) == "failed"
+    with canary_rig(tmp_path, window_s):
+        assert CHECKS["alarms"](rig.sent, read_events(rig.run.run.events)[0]) == "unknown"

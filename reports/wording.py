@@ -21,6 +21,7 @@ from reports.phrases import (
     whole_percent,
 )
 from reports.rundir import Chain, CheckResult, Expectation, FaultRecord, NodeInfo, Plan, Recovery, Verdict
+from reports.rundir.history import REQUEST
 
 _VERBS = {
     "power-off": "lost power",
@@ -230,16 +231,28 @@ def _fault(fault: FaultRecord, plan: Plan) -> str:
     return f"{told} for {span(fault.healed_s - fault.injected_s)}"
 
 
+def declared_zones(nodes: Sequence[NodeInfo]) -> set[str]:
+    """The zones that the user named. An external node without one is recorded with its own name as its zone."""
+    return {node.az for node in nodes if node.az not in ("", node.name)}
+
+
+def has_routes(verdict: Verdict) -> bool:
+    """Whether the load was a locustfile. Its keys are routes, and every failure is recorded as an unknown outcome."""
+    return REQUEST in verdict.availability.by_operation
+
+
 def place(targets: Sequence[str], nodes: Sequence[NodeInfo]) -> str:
     """Targets as a person would say them: regions, zones or racks where the targets are all of one, else names."""
     members = [node for node in nodes if node.role != "client"]
-    wanted = set(targets)
+    wanted, zones = set(targets), declared_zones(members)
     if not any(node.name in wanted for node in members):
         return shortened(targets) or "nothing"
     if all(node.name in wanted for node in members):
-        return "all zones" if len(members) > 1 else members[0].name
+        return members[0].name if len(members) == 1 else "all zones" if zones else "all nodes"
     for kind, word in (("region", "region"), ("az", "zone"), ("rack", "rack")):
         places = sorted({getattr(node, kind) for node in members if node.name in wanted})
+        if kind == "az" and not zones.issuperset(places):
+            continue
         # What stands in no zone has no place to be called by.
         if all(places) and all(node.name in wanted for node in members if getattr(node, kind) in places):
             return named(word, places)
@@ -340,13 +353,21 @@ def details(verdict: Verdict) -> list[str]:
         wrong = counted(verdict.canaries.wrong, "answer to a canary", "answers to canaries")
         sentences.append(f"{wrong} said what cannot be.")
     if verdict.availability.overall is not None:
-        load = verdict.load
-        sentences.append(
-            f"{percent(verdict.availability.overall)} of the load's {counted(load.operations, 'operation')} succeeded; "
-            f"{load.failed:,} {'was' if load.failed == 1 else 'were'} refused, {load.unknown:,} got no clear answer, "
-            f"{counted(load.skipped, 'arrival was', 'arrivals were')} never sent."
-        )
+        sent = counted(verdict.load.operations, "request" if has_routes(verdict) else "operation")
+        succeeded = f"{percent(verdict.availability.overall)} of the load's {sent} succeeded"
+        sentences.append("; ".join(filter(None, [succeeded, failures(verdict)])) + ".")
     return sentences
+
+
+def failures(verdict: Verdict) -> str:
+    """The load's unsuccessful operations by outcome; empty if there were none."""
+    load = verdict.load
+    outcomes = (
+        (load.failed, counted(load.failed, "was", "were") + " refused"),
+        (load.unknown, f"{load.unknown:,} {'failed' if has_routes(verdict) else 'got no clear answer'}"),
+        (load.skipped, counted(load.skipped, "more was", "more were") + " never sent"),
+    )
+    return ", ".join(text for count, text in outcomes if count)
 
 
 def key_in_words(key: str) -> str:

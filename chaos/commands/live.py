@@ -178,11 +178,12 @@ class Display:
 
     def _zones(self) -> Table:
         table = Table.grid(padding=(0, 2))
+        declared = {node.az for node in self.prepared.plan.nodes if node.az != node.name}
         for az, lines in sorted(self.state.zones.items()):
             last = lines[-1]
             p99 = last.get("p99_ms")
             table.add_row(
-                f"zone {az}",
+                f"zone {az}" if az in declared else az,
                 Text(spark([line["ok"] for line in lines]), style="green"),
                 f"{last['ok']:>4} ok/s",
                 Text(f"{last['unknown']:>3} unanswered", style="red" if last["unknown"] else "dim"),

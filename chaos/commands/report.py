@@ -60,7 +60,7 @@ def recheck(
         evidence = gather(directory)
         verdict = judge(evidence, also=unrepeatable(directory))
     before = directory.read_verdict()
-    show_verdict(verdict, beside_json=as_json)
+    show_verdict(verdict.for_display(), beside_json=as_json)
     took = time.perf_counter() - began
     judged = f"{len(evidence.history.operations):,} operations of {directory.path.name} judged in {took:.1f} s"
     out.print(f"[dim]{judged}[/dim]", soft_wrap=True)

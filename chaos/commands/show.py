@@ -79,20 +79,24 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
     if playbook.description:
         out.print(escape(" ".join(playbook.description.split())), style="dim")
     budget = playbook.safety.budget
-    zones = ", ".join(sorted({node.az for node in plan.nodes if node.az}))
-    members = sum(1 for node in plan.nodes if node.role != "client")
+    # An external node without a declared zone has its own name as its zone.
+    zones = ", ".join(sorted({node.az for node in plan.nodes if node.az not in ("", node.name)}))
+    unzoned = [node.name for node in plan.nodes if node.az == node.name]
+    members = sum(1 for node in plan.nodes if node.role != "client") - len(unzoned)
+    zoned = [f"{members} nodes in zones {zones}"] if zones else []
     facts = [
         ("seed", f"{prepared.seed}{f', by chance: --seed {prepared.seed} plays this plan' if prepared.drawn else ''}"),
         *([("variables", ", ".join(map("=".join, prepared.variables.items())))] if prepared.variables else []),
         (
             "targets" if isinstance(prepared.subject, Foreign) else "topology",
-            f"{prepared.subject.name}: {members} nodes in zones {zones}",
+            f"{prepared.subject.name}: {', '.join(zoned + unzoned)}",
         ),
         ("load", load_text(prepared)),
         ("canaries", canary_text(playbook.canaries, foreign=isinstance(prepared.subject, Foreign))),
         (
             "budget",
-            f"{budget.az} zone{'s' if budget.az != 1 else ''}; groups losing quorum: {budget.quorum_loss}; "
+            f"{budget.az} {'zone' if zones else 'node'}{'s' if budget.az != 1 else ''}; "
+            f"groups losing quorum: {budget.quorum_loss}; "
             f"losing all copies: {budget.total_loss}" + ("; UNSAFE: not enforced" if playbook.safety.unsafe else ""),
         ),
         (

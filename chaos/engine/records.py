@@ -26,22 +26,19 @@ if TYPE_CHECKING:
 
 ROOT = Path(__file__).resolve().parents[2]
 KINDS = {
-    "power-off": "power-off that loses unsynced data",
-    "partition": "partitions",
-    "bit-rot": "disks that rot",
-    "disk-full": "disks that fill up",
-    "slow-disk": "disks that are slow",
-    "disk-error": "disks that fail",
-    "clock-skew": "clocks that jump",
-    "clock-drift": "clocks that drift",
-    "latency": "slow networks",
-    "packet-loss": "lossy links",
-    "restart": "restarts as for maintenance",
-    "deploy": "deployments",
-    "drain": "drained nodes",
-    "api-fault": "answers that are errors, come late or get lost",
+    "power-off": "power loss",
+    "partition": "network partitions",
+    "bit-rot": "disk corruption",
+    "disk-full": "full disks",
+    "slow-disk": "slow disks",
+    "disk-error": "disk errors",
+    "clock-skew": "clock jumps",
+    "clock-drift": "clock drift",
+    "latency": "network latency",
+    "packet-loss": "packet loss",
+    "restart": "graceful restarts",
 }
-NEVER = ("disks that lie about syncing",)
+DATABASE_KINDS = {"deploy": "deployments", "drain": "drained nodes", "api-fault": "API faults"}
 
 
 def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptions) -> Plan:
@@ -93,7 +90,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
         expect=playbook.expect.model_dump(exclude_none=True),
         checks=required_checks(prepared, about, options),
         shared=list(about.shared),
-        not_tested=not_tested({fault.kind for fault in faults}),
+        not_tested=not_tested({fault.kind for fault in faults}, external=isinstance(prepared.subject, Foreign)),
         plant=options.plant,
         extra={
             "verbs": {fault.kind: all_faults()[fault.kind].verb for fault in faults if fault.kind in all_faults()},
@@ -153,10 +150,11 @@ def required_checks(prepared: Prepared, about: About, options: RunOptions) -> li
     return [check for check in CHECKS if check not in without] + list(dict.fromkeys(verify.checks))
 
 
-def not_tested(tried: set[str]) -> list[str]:
+def not_tested(tried: set[str], *, external: bool) -> list[str]:
     """What this run says nothing about, in sentences."""
-    missing = [text for kind, text in KINDS.items() if kind not in tried]
-    return [f"This run did not try {text}." for text in (*missing, *NEVER)]
+    available = KINDS if external else KINDS | DATABASE_KINDS
+    missing = [text for kind, text in available.items() if kind not in tried]
+    return [f"Faults that were not injected: {', '.join([*missing, 'disks that ignore fsync'])}."]
 
 
 def write_resolved(prepared: Prepared, run: RunDir) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from html import escape
 
@@ -120,8 +120,12 @@ def timeline(
     *,
     apart: bool = False,
     host: Sequence[HostSample] = (),
+    labels: Mapping[str, str] | None = None,
 ) -> str:
-    """The whole drawing. ``apart``: the zones are endpoints that have nothing to do with each other."""
+    """The whole drawing. ``apart``: the zones are endpoints that have nothing to do with each other.
+
+    ``labels`` names the row of each zone of an external system, which has no routers and no clients in zones.
+    """
     top = 42 + LABEL_ROW * _rows(faults, axis)
     parts: list[str] = []
     plots: list[tuple[float, float]] = []
@@ -141,12 +145,12 @@ def timeline(
     if host:
         panel(_host(host, axis, y, 60), 60, 34)
     if loaded:
-        panel(_zones(columns, axis, y, zones), _strips(len(zones)), 34)
+        panel(_zones(columns, axis, y, zones, labels), _strips(len(zones)), 34)
     if any(column.canaries for column in columns):
         # The names of alarms stand in their own rows, where no fault's line may cross them.
         firing = len(_alarm_names(alarms)) * (STRIP + 3)
-        panel(_canaries(columns, axis, y, zones, alarms, apart=apart), _strips(len(zones)), 34, firing)
-    if not apart:
+        panel(_canaries(columns, axis, y, zones, alarms, apart=apart or bool(labels)), _strips(len(zones)), 34, firing)
+    if not apart and (redundancy or leaders):
         panel(_redundancy(redundancy, leaders, axis, y), STRIP, 10)
     height = y + 26
     return (
@@ -315,17 +319,17 @@ def share_class(share: float | None) -> str:
     return "s-dead"
 
 
-def _zones(columns: Sequence[Bin], axis: Axis, y: float, zones: Sequence[str]) -> str:
+def _zones(columns: Sequence[Bin], axis: Axis, y: float, zones: Sequence[str], labels: Mapping[str, str] | None) -> str:
     out = [
         _title(
             y,
-            "Success by zone of the client",
+            "Success rate" if labels else "Success by zone of the client",
             "full colour: all operations good; hatched: no operation, which is not the same as zero",
         )
     ]
     for row, zone in enumerate(zones):
         line = y + row * (STRIP + 3)
-        name = f"zone {zone}"
+        name = labels[zone] if labels else f"zone {zone}"
         out.append(_row_name(line, name if len(name) <= ROW_LETTERS else zone))
         out.append(_strip([(c.begin_s, share_class(c.zones.get(zone))) for c in columns], axis, line))
     return "".join(out)

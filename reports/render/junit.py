@@ -16,6 +16,7 @@ _FORBIDDEN = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 
 def junit(verdict: Verdict) -> bytes:
     """The document, UTF-8 with declaration."""
+    verdict = verdict.for_display()
     cases = [
         ("checks", check.name, check.result, check.why, check.seconds, _evidence(check.findings))
         for check in verdict.checks

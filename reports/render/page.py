@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cache
@@ -27,6 +28,9 @@ from reports.rundir import CheckResult, Event, FaultRecord, Finding, NodeInfo, P
 
 EVENTS_MAX = 400
 """Rows of the event log in the page; the file beside it has all."""
+
+ROUTES_MAX = 20
+"""Rows of the availability table: a locustfile with ids in its URLs has thousands of routes."""
 
 TEMPLATES = Path(__file__).parent / "templates"
 
@@ -139,6 +143,8 @@ def environment() -> Environment:
 def render(evidence: Evidence, verdict: Verdict) -> str:
     """The page as text."""
     plan = evidence.plan
+    skipped = [c for c in verdict.checks if c.result == "skipped" and (c.name in plan.checks or not plan.foreign)]
+    verdict = verdict.for_display()
     each = metrics.timeline(evidence.load, evidence.skipped, evidence.start_ns)
     drawing, columns, axis = _drawing(evidence, verdict, each)
     return (
@@ -165,8 +171,10 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             ledger=ledger.rows(verdict.damage),
             ledger_figure=Markup(ledger.figure(verdict.damage, evidence.seconds)),
             checks=[_check(check) for check in verdict.checks if check.result != "skipped"],
-            skipped=[check for check in verdict.checks if check.result == "skipped"],
-            through=_through(evidence, verdict),
+            skipped=skipped,
+            routes=wording.has_routes(verdict),
+            zone_label=lambda az: _zone_label(az, plan),
+            availability=_availability(evidence, verdict),
             words=WORDS,
             scrub=scrubbed(evidence.run),
             places=_places(plan, verdict.faults),
@@ -189,10 +197,29 @@ def style(*files: str) -> Markup:
     return Markup("".join((TEMPLATES / name).read_text() for name in ("base.css", *files)))
 
 
-def _through(evidence: Evidence, verdict: Verdict) -> list[tuple[str, float]]:
-    """The share of good operations by endpoint, in the order of zones where a canary knows whose endpoint it is."""
-    zone_of = {probe.endpoint: f"the router of zone {probe.endpoint_az}" for probe in evidence.probes}
-    return sorted((zone_of.get(url, url), share) for url, share in verdict.availability.by_endpoint.items())
+def _zone_label(az: str, plan: Plan) -> str:
+    return az if plan.foreign and az not in wording.declared_zones(plan.nodes) else f"zone {az}"
+
+
+def _availability(evidence: Evidence, verdict: Verdict) -> list[tuple[str, float]]:
+    """Rows of the availability table: by route, worst first, or else by zone, operation and endpoint."""
+    if wording.has_routes(verdict):
+        sent = Counter(request.key for request in evidence.load)
+        good = Counter(request.key for request in evidence.load if metrics.is_good(request))
+        routes = sorted(sent, key=lambda route: (good[route] / sent[route], route))
+        rows = [(route, good[route] / sent[route]) for route in routes[:ROUTES_MAX]]
+        if rest := routes[ROUTES_MAX:]:
+            rows.append((counted(len(rest), "other route"), sum(good[r] for r in rest) / sum(sent[r] for r in rest)))
+        return rows
+    shares, routers = verdict.availability, {}
+    if evidence.plan.foreign:
+        declared = wording.declared_zones(evidence.plan.nodes)
+        rows = [(f"through zone {az}", share) for az, share in shares.by_az.items() if az in declared]
+    else:
+        routers = {probe.endpoint: f"the router of zone {probe.endpoint_az}" for probe in evidence.probes}
+        rows = [(f"clients in zone {az}", share) for az, share in shares.by_az.items()]
+    rows += [(WORDS.get(name, name), share) for name, share in shares.by_operation.items()]
+    return rows + sorted((f"through {routers.get(url, url)}", share) for url, share in shares.by_endpoint.items())
 
 
 def _seconds(value: float | None) -> str:
@@ -211,7 +238,11 @@ def _wrappable(text: str) -> Markup:
 def _drawing(
     evidence: Evidence, verdict: Verdict, each: Sequence[metrics.Second]
 ) -> tuple[str, list[dict[str, Any]], Axis]:
-    zones = sorted({node.az for node in evidence.plan.nodes if node.az} | {o.az for o in evidence.load})
+    plan = evidence.plan
+    # Most services of an external system get no requests from the load, so their rows would be empty.
+    served = {p.endpoint_az for p in evidence.probes} if plan.foreign else {node.az for node in plan.nodes if node.az}
+    zones = sorted(served | {o.az for o in evidence.load})
+    labels = {az: "all routes" if wording.has_routes(verdict) else _zone_label(az, plan) for az in zones}
     first = next((n for n, second in enumerate(each) if second.sent or second.skipped), 0)
     begin, end = max(0, first - 2), max(len(each) + 2, first + 10)
     if not each and not evidence.probes:
@@ -230,14 +261,17 @@ def _drawing(
     drawing = charts.timeline(
         columns,
         axis,
-        _fault_windows(verdict.faults, evidence.plan, evidence.seconds),
+        _fault_windows(verdict.faults, plan, evidence.seconds),
         _phases(evidence, axis.end_s),
         _redundancy(evidence.events, evidence.seconds),
         _leader_changes(evidence.events),
         zones,
         _alarms(verdict, evidence.seconds),
         host=evidence.host,
+        labels=labels if plan.foreign else None,
     )
+    for column in columns:  # the tooltip prints these keys
+        column.zones = {labels[az]: share for az, share in column.zones.items()}
     return drawing, [msgspec.to_builtins(column) for column in columns], axis
 
 
@@ -297,7 +331,7 @@ def _leader_changes(events: Sequence[Event]) -> list[float]:
 
 
 def _tiles(verdict: Verdict, plan: Plan) -> list[Tile]:
-    load = verdict.load
+    load, noun = verdict.load, "requests" if wording.has_routes(verdict) else "operations"
     durability = next((c for c in verdict.checks if c.name == "durability"), None)
     tiles = []
     regions = next((c for c in verdict.checks if c.name == "regions" and c.result in ("ok", "failed")), None)
@@ -316,26 +350,16 @@ def _tiles(verdict: Verdict, plan: Plan) -> list[Tile]:
             )
         )
     if verdict.availability.overall is not None:
-        tiles.append(
-            Tile(
-                "Operations of the load that succeeded",
-                percent(verdict.availability.overall),
-                f"{load.failed:,} refused, {load.unknown:,} without a clear answer",
-            )
-        )
-    tiles.append(
-        _worst(
-            "Longest time without writes",
-            "in any part of the key space",
-            [r.writes_stopped_s for r in verdict.recovery],
-        )
-    )
+        tiles.append(Tile(f"Successful {noun}", percent(verdict.availability.overall), wording.failures(verdict)))
+    stopped = [r.writes_stopped_s for r in verdict.recovery if r.writes_stopped_s is not None]
+    if stopped or not plan.foreign:
+        tiles.append(_worst("Longest time without writes", "in any part of the key space", stopped))
     if not plan.foreign:
         tiles.append(_worst("Redundancy back after", "from injection", [r.redundancy_s for r in verdict.recovery]))
     if load.per_second is not None:
         tiles.append(
             Tile(
-                "Good operations per second",
+                f"Successful {noun} per second",
                 f"{load.per_second:,.0f}",
                 f"{load.offered_per_second or 0:,.0f} offered, {load.skipped:,} not sent",
             )
@@ -382,8 +406,10 @@ def _places(plan: Plan, faults: Sequence[FaultRecord]) -> list[dict[str, Any]]:
     """Zones with their racks with their nodes; nodes that a fault hit are marked."""
     hit = {target for fault in faults if fault.injected_s is not None for target in fault.targets}
     zones: dict[str, dict[str, list[NodeInfo]]] = {}
+    declared = wording.declared_zones(plan.nodes)
     for node in plan.nodes:
-        zones.setdefault(node.az, {}).setdefault(node.rack or ("" if plan.foreign else "outside"), []).append(node)
+        az = node.az if node.az in declared else ""
+        zones.setdefault(az, {}).setdefault(node.rack or ("" if plan.foreign else "outside"), []).append(node)
     return [
         {
             "az": az,

@@ -23,7 +23,8 @@ def review(evidence: Evidence, verdict: Verdict, seconds: Sequence[Second]) -> d
     if not faults or not evidence.load:
         return {"alarms": reviewed(verdict), "impact": None, "aftermath": None}
     since_s = min(fault.injected_s or 0.0 for fault in faults)
-    felt = impact(evidence.load, partitions.places(evidence.events), evidence.start_ns, since_s)
+    places = partitions.places(evidence.events)
+    felt = impact(evidence.load, places, evidence.start_ns, since_s, has_tables=not evidence.plan.foreign)
     return {
         "alarms": reviewed(verdict),
         "impact": felt,

@@ -47,7 +47,12 @@ class CustomerImpact(NamedTuple):
 
 
 def impact(
-    load: Iterable[Operation], places: Mapping[str, PartitionRange], start_ns: int, since_s: float
+    load: Iterable[Operation],
+    places: Mapping[str, PartitionRange],
+    start_ns: int,
+    since_s: float,
+    *,
+    has_tables: bool = True,
 ) -> CustomerImpact:
     """Of the operations that were not over by ``since_s``, when the first fault began."""
     found = CustomerImpact(Felt(), defaultdict(Felt), defaultdict(Felt), defaultdict(Felt), defaultdict(Felt))
@@ -63,7 +68,7 @@ def impact(
             found.zones[operation.az],
             found.tables[table],
             *(found.partitions[name] for name in partitions),
-            *(found.keys[f"{key} in {table}"] for key in keys),
+            *(found.keys[f"{key} in {table}" if has_tables else key] for key in keys),
         ):
             felt.add(due_s, failed=failed, slow=slow)
     return found

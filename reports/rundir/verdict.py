@@ -10,6 +10,7 @@ from typing import Any, Literal
 import msgspec
 
 from reports.rundir.ledger import DamageEntry
+from reports.rundir.records import CHECKS
 
 Result = Literal["ok", "failed", "unknown", "skipped"]
 Judgement = Literal["passed", "failed", "aborted", "interrupted", "invalid"]
@@ -228,3 +229,12 @@ class Verdict(msgspec.Struct, kw_only=True, frozen=True):
     def exit_code(self) -> int:
         """What ``blackstart run`` exits with."""
         return EXIT_CODES[self.verdict]
+
+    def for_display(self) -> Verdict:
+        """The verdict without the database checks that an external system skipped. ``verdict.json`` keeps them."""
+        if self.runtime != "targets":
+            return self
+        checks = [check for check in self.checks if check.result != "skipped" or check.name not in CHECKS]
+        # Every playbook has data.lost by default, even if its load writes nothing.
+        expect = [one for one in self.expect if one.result != "skipped" or one.name != "data.lost"]
+        return msgspec.structs.replace(self, checks=checks, expect=expect)

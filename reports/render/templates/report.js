@@ -11,16 +11,17 @@
   var columns = JSON.parse(document.getElementById("columns").textContent), cursor = svg.querySelector(".cursor");
   var begin = +svg.dataset.begin, end = +svg.dataset.end, left = +svg.dataset.left, right = +svg.dataset.right;
   var width = columns.length > 1 ? columns[1].begin_s - columns[0].begin_s : 1;
+  var unknown = document.querySelector(".legend .unknown").parentNode.textContent;
   function ms(value) { return value === null ? "no answer" : value >= 1000 ? (value / 1000).toFixed(2) + " s" : value.toFixed(1) + " ms"; }
   function text(c) {
     var lines = [c.begin_s + " s", Math.round(c.good) + " good/s"];
     if (c.failed) { lines.push(c.failed.toFixed(c.failed < 10 ? 1 : 0) + " refused/s"); }
-    if (c.unknown) { lines.push(c.unknown.toFixed(c.unknown < 10 ? 1 : 0) + " no clear answer/s"); }
+    if (c.unknown) { lines.push(c.unknown.toFixed(c.unknown < 10 ? 1 : 0) + " " + unknown + "/s"); }
     if (c.skipped) { lines.push(c.skipped.toFixed(c.skipped < 10 ? 1 : 0) + " not sent/s"); }
     lines.push("median " + ms(c.p50), "p99 " + ms(c.p99));
     Object.keys(c.zones).forEach(function (zone) {
       var share = c.zones[zone];
-      lines.push("zone " + zone + " " + (share === null ? "no operation" : (Math.floor(share * 10000) / 100) + " %"));
+      lines.push(zone + " " + (share === null ? "no operation" : (Math.floor(share * 10000) / 100) + " %"));
     });
     Object.keys(c.canaries).forEach(function (zone) {
       lines.push("canaries through " + zone + " " + (Math.floor(c.canaries[zone] * 10000) / 100) + " %");

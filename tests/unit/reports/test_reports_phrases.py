@@ -70,9 +70,9 @@ def test_a_headline_of_four_faults_is_a_sentence() -> None:
 
 def test_all_zones_of_a_region_are_called_by_it() -> None:
     regions = {"a": "near", "b": "near", "c": "far", "d": "far"}
-    nodes = [NodeInfo(name=az, role="storage", az=az, region=region) for az, region in regions.items()]
-    assert place(["c", "d"], nodes) == "region far"
-    assert place(["b", "c", "d"], nodes) == "zones b, c and d"
+    nodes = [NodeInfo(name=f"{az}1", role="storage", az=az, region=region) for az, region in regions.items()]
+    assert place(["c1", "d1"], nodes) == "region far"
+    assert place(["b1", "c1", "d1"], nodes) == "zones b, c and d"
 
 
 def test_a_headline_tells_of_a_faulty_job_and_what_was_restored() -> None:

@@ -1,0 +1,69 @@
+"""Reports on an external system name its services and routes, and omit what only the database has."""
+
+import json
+import re
+from xml.etree import ElementTree
+
+import pytest
+from markupsafe import Markup
+
+from chaos import cli
+from reports.conclude import conclude
+from reports.rundir import CHECKS, CheckResult, NodeInfo, Plan, RunDir
+from reports.wording import place
+from tests.helpers.report_synth import operation, write_history
+
+SERVICES = [NodeInfo(name=name, role=name, az=name) for name in ("db", "web")]
+
+
+def shop_run(out, routes=("GET /", "GET /products")):
+    """Ten seconds of Locust requests. The last route fails for the two seconds in which db is paused."""
+    run = RunDir.create(out, "shop", 1)
+    run.write_plan(Plan(playbook="shop", runtime="targets", nodes=SERVICES, checks=[], extra={"targets": "t.yaml"}))
+    requests = []
+    for second in range(10):
+        at = round((run.start_boot_s + second + 0.5) * 1e9)
+        for route in routes:
+            outcome = "unknown" if route == routes[-1] and second in (4, 5) else "ok"
+            requests.append(operation("request", len(requests), at, at + 1, key=route, az="outside", outcome=outcome))
+    write_history(run.history, requests)
+    fault = {"event": "fault", "name": "freeze", "fault_kind": "pause", "targets": ["db"]}
+    states = {"injected": 4, "confirmed": 4, "healed": 6}
+    run.events.write_text("".join(json.dumps(fault | {"state": state, "t": t}) + "\n" for state, t in states.items()))
+    conclude(run, ended="completed", also=[CheckResult(name="recovered", result="ok", why="all nodes are healthy")])
+    return run
+
+
+def visible_text(run):
+    page = re.sub(r"(?s)<(style|script|pre).*?</\1>", "", run.report.read_text())
+    return Markup(page.replace("<", " <")).striptags()
+
+
+def test_the_page_names_services_and_routes(tmp_path):
+    text = visible_text(shop_run(tmp_path))
+    assert "when db was frozen" in text
+    assert "20 requests succeeded; 2 failed." in text
+    assert "1 of 2 routes" in text
+    assert "GET /products 80.00 % GET / 100 %" in text
+    assert re.findall(r"(?i)\b(?:zone|key|table|leaders|write|cluster|outside|skipped)", text) == []
+
+
+def test_routes_beyond_the_limit_share_a_row(tmp_path):
+    text = visible_text(shop_run(tmp_path, [f"GET /item/{n}" for n in range(30)]))
+    assert "GET /item/29 80.00 %" in text
+    assert "10 other routes 100 %" in text
+
+
+def test_database_checks_appear_only_in_the_stored_verdict(tmp_path, capsys):
+    run = shop_run(tmp_path)
+    assert {check.name for check in run.read_verdict().checks} == {*CHECKS, "recovered"}
+    assert [case.get("name") for case in ElementTree.parse(run.junit).iter("testcase")] == ["recovered"]
+    cli.run(["recheck", str(run.path)])
+    printed = capsys.readouterr().out
+    assert "recovered" in printed
+    assert "skipped" not in printed
+
+
+@pytest.mark.parametrize(("targets", "text"), [(["db"], "db"), (["etcd"], "zone a"), (["db", "etcd"], "db and etcd")])
+def test_only_declared_zones_are_called_zones(targets, text):
+    assert place(targets, [*SERVICES, NodeInfo(name="etcd", role="etcd", az="a")]) == text

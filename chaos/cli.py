@@ -21,47 +21,56 @@ from chaos.exits import exit_code_of
 
 
 class Registered(NamedTuple):
-    """Where a command lives: ``module:attribute``, and its line in ``--help``."""
+    """A command's module, its summary in ``--help``, and the name of its Typer application."""
 
     module: str
-    attribute: str
     help: str
+    attribute: str = "app"
 
 
-COMMANDS: dict[str, Registered] = {
-    "run": Registered("chaos.commands.run", "app", "Play a game day from a playbook and write its report."),
-    "plan": Registered("chaos.commands.plan", "app", "Print what a playbook would do, touching nothing."),
-    "suite": Registered("chaos.commands.operating.suite", "app", "Play several playbooks, once or on a schedule."),
-    "pause": Registered("chaos.commands.operating.pause", "app", "Let a running game day begin no further action."),
-    "resume": Registered("chaos.commands.operating.pause", "resume_app", "Let a paused game day go on."),
-    "experiment": Registered("chaos.commands.operating.experiment", "app", "Run a Chaos Toolkit experiment."),
-    "recheck": Registered("chaos.commands.report", "recheck_app", "Judge a stored run again with today's checkers."),
-    "report": Registered("chaos.commands.report", "app", "Render the report of a run again."),
-    "compare": Registered("chaos.commands.compare", "app", "Say what got worse from one run to another."),
-    "trend": Registered("chaos.commands.trend", "app", "Draw a playbook's recovery and availability over its runs."),
-    "cluster": Registered("chaos.commands.cluster.group", "app", "Start, inspect and stop a cluster."),
-    "access": Registered("chaos.commands.access", "app", "Users, their policies, and the keys of encrypted tables."),
-    "serve": Registered("chaos.commands.serve", "app", "Serve DynamoDB from this process, for applications and tests."),
-    "fault": Registered("chaos.commands.fault", "app", "List, inject and heal faults on a running cluster."),
-    "stop": Registered("chaos.commands.stop", "app", "Lift all your faults at once, and lock new ones out."),
-    "load": Registered("chaos.commands.load", "app", "Drive load at a cluster."),
-    "scrub": Registered("chaos.commands.scrub", "app", "Hold every replica against its peers and the archive; mend."),
-    "backup": Registered("chaos.commands.backups.backup", "app", "Back a table up; switch point-in-time recovery on."),
-    "restore": Registered("chaos.commands.backups.restore", "app", "Get a table back as it was at any second."),
-    "export": Registered("chaos.commands.backups.export_table", "app", "Write a table, or its changes, to files."),
-    "import": Registered("chaos.commands.backups.import_table", "app", "Make a table from DynamoDB JSON, Ion or CSV."),
-    "bucket": Registered("chaos.commands.backups.bucket", "app", "Copy the files of imports and exports by SDKs."),
-    "stream": Registered("chaos.commands.stream", "app", "Print the changes of a table as they happen."),
-    "explore": Registered("chaos.commands.explore", "app", "Play thousands of simulated game days, each from a seed."),
-    "canaries": Registered("chaos.commands.watching.canaries", "app", "Watch a cluster from every zone; raise alarms."),
-    "alarms": Registered("chaos.commands.watching.alarms", "app", "Try alarm rules, or take them to Prometheus."),
-    "dashboard": Registered("chaos.commands.watching.dashboard", "app", "A live page over a run or over canaries."),
-    "plants": Registered("chaos.commands.plants", "app", "The planted bugs, and which check catches each."),
-    "schema": Registered(
-        "chaos.commands.schema", "app", "How playbooks and topologies are written: schema, tables, example."
-    ),
-    "doctor": Registered("chaos.commands.doctor", "app", "Say what works on this machine, and what is missing."),
+SECTIONS: dict[str, dict[str, Registered]] = {
+    "Game days": {
+        "run": Registered("chaos.commands.run", "Run a game day from a playbook and write its report."),
+        "plan": Registered("chaos.commands.plan", "Show what a playbook would do, without running it."),
+        "suite": Registered("chaos.commands.operating.suite", "Run several playbooks, once or on a schedule."),
+        "pause": Registered("chaos.commands.operating.pause", "Pause a running game day before its next action."),
+        "resume": Registered("chaos.commands.operating.pause", "Resume a paused game day.", "resume_app"),
+        "stop": Registered("chaos.commands.stop", "Revert all your active faults and block new ones."),
+        "report": Registered("chaos.commands.report", "Render the report of a stored run again."),
+        "recheck": Registered("chaos.commands.report", "Run the checkers on a stored run again.", "recheck_app"),
+        "compare": Registered("chaos.commands.compare", "Show regressions between two runs."),
+        "trend": Registered("chaos.commands.trend", "Chart a playbook's recovery and availability across runs."),
+        "doctor": Registered("chaos.commands.doctor", "Check what works on this machine and what is missing."),
+    },
+    "Your system": {
+        "schema": Registered("chaos.commands.schema", "Print the format of target files, playbooks and other files."),
+        "fault": Registered("chaos.commands.fault", "List, inject and revert faults without a playbook."),
+        "experiment": Registered("chaos.commands.operating.experiment", "Run a Chaos Toolkit experiment."),
+        "serve": Registered("chaos.commands.serve", "Serve a local DynamoDB for testing your application."),
+    },
+    "Monitoring": {
+        "canaries": Registered("chaos.commands.watching.canaries", "Probe a cluster and raise alarms."),
+        "alarms": Registered("chaos.commands.watching.alarms", "Test alarm rules, or export them to Prometheus."),
+        "dashboard": Registered("chaos.commands.watching.dashboard", "Serve a live dashboard of a run or canaries."),
+    },
+    "The database": {
+        "cluster": Registered("chaos.commands.cluster.group", "Start, inspect and stop a cluster."),
+        "load": Registered("chaos.commands.load", "Generate load against a cluster."),
+        "access": Registered("chaos.commands.access", "Manage users, policies and encryption keys."),
+        "scrub": Registered("chaos.commands.scrub", "Find and repair replicas that differ."),
+        "backup": Registered("chaos.commands.backups.backup", "Manage backups and point-in-time recovery."),
+        "restore": Registered("chaos.commands.backups.restore", "Restore a table to a backup or a point in time."),
+        "export": Registered("chaos.commands.backups.export_table", "Export a table, or its changes, to files."),
+        "import": Registered("chaos.commands.backups.import_table", "Import a table from JSON, Ion or CSV files."),
+        "bucket": Registered("chaos.commands.backups.bucket", "Copy files to and from import and export buckets."),
+        "stream": Registered("chaos.commands.stream", "Print the changes of a table as they happen."),
+    },
+    "Development": {
+        "explore": Registered("chaos.commands.explore", "Search for database bugs with random simulated game days."),
+        "plants": Registered("chaos.commands.plants", "List the seeded bugs and the check that catches each."),
+    },
 }
+COMMANDS = {name: registered for commands in SECTIONS.values() for name, registered in commands.items()}
 
 
 class LazyGroup(TyperGroup):
@@ -69,8 +78,9 @@ class LazyGroup(TyperGroup):
 
     def __init__(self, **settings: Any) -> None:
         super().__init__(**settings)
-        for name, registered in COMMANDS.items():
-            self.commands[name] = TyperCommand(name=name, help=registered.help, callback=None)
+        for section, commands in SECTIONS.items():
+            for name, registered in commands.items():
+                self.commands[name] = TyperCommand(name=name, help=registered.help, rich_help_panel=section)
 
     def list_commands(self, ctx: Any) -> list[str]:
         return list(COMMANDS)
@@ -145,8 +155,10 @@ def root(
 ) -> None:
     """Game days for a DynamoDB-architecture database: pull the plug, and prove what survived."""
     if ctx.invoked_subcommand is None:
-        listing = "\n".join(f"  {name:<12}{registered.help}" for name, registered in COMMANDS.items())
-        typer.echo(f"{ctx.get_usage()}\n\n{listing}", err=True)
+        lines = [ctx.get_usage()]
+        for section, commands in SECTIONS.items():
+            lines += ["", f"{section}:", *(f"  {name:<12}{command.help}" for name, command in commands.items())]
+        typer.echo("\n".join(lines), err=True)
         raise typer.Exit(ExitCode.INPUT)
 
 

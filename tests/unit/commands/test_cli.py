@@ -76,6 +76,14 @@ def test_a_dry_run_as_json_is_the_plan(capfd: pytest.CaptureFixture[str]) -> Non
     assert dry == json.loads(capfd.readouterr().out)
 
 
+@pytest.mark.parametrize("argv", [[], ["--help"]])
+def test_commands_are_listed_by_section(argv: list[str], capfd: pytest.CaptureFixture[str]) -> None:
+    cli.run(argv)
+    text = "".join(capfd.readouterr()).rpartition("Game days")[2]
+    order = ["recheck", "Your system", "schema", "Monitoring", "dashboard", "The database", "Development", "plants"]
+    assert sorted(order, key=text.index) == order
+
+
 def test_a_group_without_a_command_is_answered_with_its_help(capfd: pytest.CaptureFixture[str]) -> None:
     assert cli.run(["cluster"]) == 2
     out, err = capfd.readouterr()

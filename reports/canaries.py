@@ -183,7 +183,7 @@ def _fired(
         expected=expected,
         measured=f"after {after:.1f} s",
         result="ok" if kept else "failed",
-        why="" if kept else f"it fired after {after:.1f} s, promised were {limit:g} s",
+        why="" if kept else f"it fired after {after:.1f} s, expected at most {limit:g} s",
     )
 
 
@@ -224,7 +224,7 @@ def _cleared(
         expected=expected,
         measured=f"after {after:.1f} s",
         result="ok" if kept else "failed",
-        why="" if kept else f"it cleared after {after:.1f} s, promised were {within:g} s",
+        why="" if kept else f"it cleared after {after:.1f} s, expected at most {within:g} s",
     )
 
 

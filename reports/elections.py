@@ -35,8 +35,8 @@ AFTERMATH_S = 5.0
 WORDS = {
     causes.SILENT: "the lease ran out: the leader was silent",
     causes.LEASE_LOST: "the leader could not renew its lease",
-    causes.LEADERLESS: "all members had begun anew",
-    causes.LEFT: "the leader had begun anew",
+    causes.LEADERLESS: "all members had restarted",
+    causes.LEFT: "the leader had restarted",
     causes.GONE: "the leader's replica was lost",
     causes.OUTBID: "a member had turned to another candidate",
     causes.REMOVED: "the leader was replaced",
@@ -44,7 +44,7 @@ WORDS = {
     causes.DISK: "the leader's disk was in trouble",
     causes.DAMAGED: "the leader's rows were damaged",
     causes.DRAIN: "the leader's node was drained",
-    causes.DEPLOYMENT: "a deployment moved the lead",
+    causes.DEPLOYMENT: "a deployment transferred leadership",
     causes.SPREAD: "leaders were spread evenly",
     causes.ASKED: "the leader was asked to hand over",
 }

@@ -92,7 +92,7 @@ def _recovery(what: str, limit: float, recovery: Recovery, measured: Measurement
     attribute, words = _RECOVERY[what]
     expected, took_s = f"at most {limit:g} s", getattr(recovery, attribute)
     if took_s is not None:
-        why = "" if took_s <= limit else f"{took_s:.1f} s {words}, promised were {limit:g} s"
+        why = "" if took_s <= limit else f"{took_s:.1f} s {words}, expected at most {limit:g} s"
         result: Result = "failed" if why else "ok"
         return Expectation(name=name, expected=expected, measured=f"{took_s:.1f} s", result=result, why=why)
     if what == "writes":
@@ -103,7 +103,7 @@ def _recovery(what: str, limit: float, recovery: Recovery, measured: Measurement
     if lost == "kept":
         return Expectation(name=name, expected=expected, measured="never lost", result="ok")
     if lost == "unknown":
-        why = "an earlier fault had taken it already, and is held to the promise"
+        why = "an earlier fault had already caused this, and the expectation applies to that fault"
         return Expectation(name=name, expected=expected, measured="not known", result="skipped", why=why)
     result = "failed" if what != "detect" and measured.ended == "completed" else "unknown"
     why = f"it was never seen in this run ({words})"

@@ -47,5 +47,5 @@ def _grade(promise: Mapping[str, Any], load: Sequence[Operation], began_ns: floa
         )
     if least <= throttled / len(sent) <= most:
         return Expectation(name=name, expected=expected, measured=measured, result="ok")
-    why = f"{measured} of the operations were throttled, promised were {expected}"
+    why = f"{measured} of the operations were throttled, expected {expected}"
     return Expectation(name=name, expected=expected, measured=measured, result="failed", why=why)

@@ -37,7 +37,7 @@ _VERBS = {
     "grow": "was added",
     "restore": "was restored",
     "surge": "had a surge of traffic",
-    "api-fault": "answered badly",
+    "api-fault": "returned faulty responses",
 }
 
 
@@ -47,7 +47,7 @@ def headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
     A planted bug is named before it: whoever reads only this must not take it for a finding.
     """
     told = _headline(verdict, plan, reasons)
-    return f"With the bug '{plan.plant}' planted: {told}" if plan.plant else told
+    return f"With the seeded bug '{plan.plant}': {told}" if plan.plant else told
 
 
 def _headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
@@ -61,7 +61,7 @@ def _headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
         if failed and not broken and all(promise.name.startswith("alarm ") for promise in failed):
             told = listed([_alarm(promise) for promise in failed])
             return f"The alarms were not as the playbook expects: {story}, {told}."
-        who = f"{subject} broke its promises" if failed or broken != ["leftovers"] else "The run failed"
+        who = f"{subject} failed" if failed or broken != ["leftovers"] else "The run failed"
         return f"{who}: {story}, {_broken(verdict)}."
     if verdict.verdict == "invalid":
         return f"This run proves nothing either way: {reasons[0] if reasons else 'the evidence does not suffice'}."
@@ -84,11 +84,11 @@ def _redundant(verdict: Verdict, plan: Plan) -> str:
 
 
 def meanwhile(recovery: Recovery, verdict: Verdict, plan: Plan) -> str:
-    """How it was while a fault was in: ``with zone b still dark``."""
+    """How it was while a fault was in: ``with zone b still down``."""
     fault = next((fault for fault in verdict.faults if fault.name == recovery.fault), None)
     if fault is None or fault.kind != "power-off":
-        return "with the fault still in"
-    return f"with {place(fault.targets, plan.nodes)} still dark"
+        return "with the fault still active"
+    return f"with {place(fault.targets, plan.nodes)} still down"
 
 
 def _passed(verdict: Verdict) -> dict[str, CheckResult]:
@@ -143,27 +143,27 @@ _PROVED = {
     "linearizability": "no strong read was wrong",
     "transactions": "no transaction showed an anomaly",
     "regions": "the regions ended equal, each item with its last write",
-    "restores": "what was restored was exactly as of its moment",
-    "stream": "the stream told every change once and in order",
+    "restores": "what was restored was exactly as of its restore time",
+    "stream": "the stream delivered every change once and in order",
 }
 """A satisfied check in words."""
 
 _FAILED = {
     "linearizability": "reads or writes gave wrong answers",
     "eventual_reads": "reads or writes gave wrong answers",
-    "transactions": "transactions were not all or nothing, or not in one order",
+    "transactions": "transactions were not atomic or not strictly serializable",
     "replicas_agree": "replicas of the same data differ",
     "archive_agrees": "the archived log does not give the same data",
-    "fair_share": "requests were throttled within what their table pays for",
+    "fair_share": "requests were throttled within their table's provisioned capacity",
     "indexes": "indexes do not match their tables",
     "dependencies": "requests depended on a service more, or less, than they should",
-    "restores": "a table did not come back as it had been at that moment, or not in time",
-    "stream": "the stream did not tell every change once and in order",
+    "restores": "a table was restored incorrectly or too slowly",
+    "stream": "the stream did not deliver every change once and in order",
     "regions": "regions differ, or an older write won",
-    "corruption": "damage on disks was not found or not mended",
-    "deployments": "a deployment did not go as promised",
-    "canaries": "canaries told what cannot be",
-    "alarms": "alarms did not say what was measured",
+    "corruption": "damage on disks was not found or not repaired",
+    "deployments": "a deployment did not go as expected",
+    "canaries": "canary results contradict the other evidence",
+    "alarms": "alarms did not match the measurements",
     "recovered": "not every node was healthy again at the end",
     "leftovers": "the run left things behind on the host",
     "invariants": "a rule of the database's protocol was broken",
@@ -171,13 +171,13 @@ _FAILED = {
 """A failed check in words; durability has a count besides."""
 
 _PROMISES = (
-    ("recovery.writes", "writes were refused for longer than promised"),
-    ("recovery.redundancy", "writes were not on three disks again in the time promised"),
-    ("recovery.whole", "the data did not have all its storage replicas again in the time promised"),
-    ("recovery.detect", "the trouble was noticed later than promised"),
-    ("throttled", "requests were not throttled as promised"),
-    ("steady state", "it was less healthy than promised"),
-    ("alarm", "alarms did not fire, clear or stay quiet as promised"),
+    ("recovery.writes", "writes were refused for longer than expected"),
+    ("recovery.redundancy", "writes were not on three disks again in the expected time"),
+    ("recovery.whole", "the data did not have all its storage replicas again in the expected time"),
+    ("recovery.detect", "the fault was detected later than expected"),
+    ("throttled", "requests were not throttled as expected"),
+    ("steady state", "it was less healthy than expected"),
+    ("alarm", "alarms did not fire, clear or stay quiet as expected"),
 )
 """How the name of a promise begins, and what it means to have broken it."""
 
@@ -193,14 +193,14 @@ def _broken(verdict: Verdict) -> str:
     for promise in verdict.expect:
         if promise.result == "failed" and not (promise.name == "data.lost" and failed):
             words = (words for begin, words in _PROMISES if promise.name.startswith(begin))
-            parts.append(next(words, f"{promise.name} was not kept"))
-    return listed(list(dict.fromkeys(parts))) or "a promise was not kept"
+            parts.append(next(words, f"{promise.name} was not met"))
+    return listed(list(dict.fromkeys(parts))) or "an expectation was not met"
 
 
 def _alarm(promise: Expectation) -> str:
     """Which alarm did what. The promise is called ``alarm NAME fires``, ``clears`` or ``stays quiet``."""
     name = promise.name.split(" ")[1]
-    wanted = ", where it was to stay quiet" if promise.name.endswith("quiet") else ""
+    wanted = ", but was expected to stay quiet" if promise.name.endswith("quiet") else ""
     return f"{name} {promise.why.removeprefix('it ')}{wanted}"
 
 
@@ -213,7 +213,7 @@ def _story(verdict: Verdict, plan: Plan) -> str:
     told = [_fault(fault, plan) for fault in injected[:3]]
     told = [text for at, text in enumerate(told) if injected[at].kind != "restore" or text not in told[:at]]
     if len(injected) > 3:
-        told.append(counted(len(injected) - 3, "more fault") + " struck")
+        told.append(counted(len(injected) - 3, "more fault") + " occurred")
     return " ".join(filter(None, ["when", listed(told), under]))
 
 
@@ -267,7 +267,7 @@ _STEPS = {
         "three durable copies all along",
         "fewer than three durable copies to the end",
     ),
-    "whole": ("whole again {}", "whole all along", "not whole again"),
+    "whole": ("fully replicated {}", "fully replicated all along", "under-replicated to the end"),
 }
 """The links of a chain in words: reached again after so long, never lost, never reached again."""
 
@@ -294,7 +294,7 @@ def chain(recovery: Recovery, worst: Chain) -> str:
     elif not worst.partition:
         which = f"each the worst of {recovery.struck:,} partitions"
     elif recovery.struck == 1:
-        which = f"{worst.partition}, the only partition that it struck"
+        which = f"{worst.partition}, the only partition affected"
     else:
         which = f"{worst.partition}, the worst of {recovery.struck:,} partitions"
     return f"{' → '.join(filter(None, told))} ({which})"
@@ -310,7 +310,7 @@ def alarms(verdict: Verdict) -> list[str]:
         late = ""
         if healed and all(moment is not None and moment < first.fired_s for moment in healed):
             after = first.fired_s - max(moment for moment in healed if moment is not None)
-            late = f", {seconds(after)} after the last fault was lifted (two windows had been bad by then),"
+            late = f", {seconds(after)} after the last fault was reverted (two windows had been bad by then),"
         if again:
             lasted = "was still on at the end" if cleared is None else f"cleared for good at {seconds(cleared)}"
             fired = f"fired {len(firings)} times, first at {seconds(first.fired_s)}"
@@ -331,27 +331,27 @@ def details(verdict: Verdict) -> list[str]:
             continue
         parts = []
         if recovery.detected_s is not None:
-            parts.append(f"noticed after {seconds(recovery.detected_s)}")
+            parts.append(f"detected after {seconds(recovery.detected_s)}")
         if recovery.writes_stopped_s is not None:
             parts.append(f"at most {seconds(recovery.writes_stopped_s)} without writes in any part of the key space")
         if recovery.redundancy_s is not None:
             parts.append(f"every write on three disks again after {seconds(recovery.redundancy_s)}")
         if recovery.whole_s is not None:
             after = recovery.whole_after_heal_s
-            heal = f", {seconds(after)} after the fault was lifted" if after is not None else ""
+            heal = f", {seconds(after)} after the fault was reverted" if after is not None else ""
             parts.append(f"all storage replicas back after {seconds(recovery.whole_s)}{heal}")
         if parts:
             sentences.append(f"{recovery.fault}: " + "; ".join(parts) + ".")
     needless = sum(election.needless for election in verdict.elections or ())
     if needless:
-        changed = counted(needless, "change of a leader has", "changes of leaders have")
+        changed = counted(needless, "leader change has", "leader changes have")
         sentences.append(
             f"{changed} no fault that explains it." if needless == 1 else f"{changed} no fault to explain them."
         )
     sentences += alarms(verdict)
     if verdict.canaries is not None and verdict.canaries.wrong:
-        wrong = counted(verdict.canaries.wrong, "answer to a canary", "answers to canaries")
-        sentences.append(f"{wrong} said what cannot be.")
+        wrong = counted(verdict.canaries.wrong, "answer to a canary was", "answers to canaries were")
+        sentences.append(f"{wrong} wrong.")
     if verdict.availability.overall is not None:
         sent = counted(verdict.load.operations, "request" if has_routes(verdict) else "operation")
         succeeded = f"{percent(verdict.availability.overall)} of the load's {sent} succeeded"

@@ -78,7 +78,7 @@ def _swarm(
 
     jobs = jobs or workers.cores()
     people.print(f"seeds {seeds.start} to {seeds.stop - 1}, commit {commit() or 'unknown'}, {jobs} processes"
-                 + (f", planted bug {plant}" if plant else "") + (f", with {', '.join(wanted)}" if wanted else ""),
+                 + (f", seeded bug {plant}" if plant else "") + (f", with {', '.join(wanted)}" if wanted else ""),
                  highlight=False)  # fmt: skip
     coverage, outcomes, began = Coverage(), [], time.monotonic()
     failing: list[ScenarioOutcome] = []
@@ -113,7 +113,7 @@ def _survey(seeds: int | None, jobs: int, *, as_json: bool) -> int:
 
     found = []
     out = sys.stdout  # which a status at the terminal would take for itself
-    with working("exploring with planted bugs"):
+    with working("exploring with seeded bugs"):
         for one in survey(seeds or ENOUGH, jobs or workers.cores()):
             found.append(one)
             if not as_json:

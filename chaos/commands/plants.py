@@ -72,7 +72,7 @@ def for_game_days(name: str) -> Plant:
         if name not in {plant.name for plant in only_explored()}:
             raise
         hint = f"blackstart explore --plant {name}"
-        raise InputError(f"no game day shows the planted bug '{name}', but exploring does", hint=hint) from None
+        raise InputError(f"no game day shows the seeded bug '{name}', but exploring does", hint=hint) from None
 
 
 def for_exploring(name: str) -> Planted:
@@ -87,4 +87,4 @@ def for_exploring(name: str) -> Planted:
         if known is None:
             raise
         hint = f"blackstart run {known.playbook} --plant {name} --seed {known.seed}"
-        raise InputError(f"exploring cannot show the planted bug '{name}', but a game day does", hint=hint) from None
+        raise InputError(f"exploring cannot show the seeded bug '{name}', but a game day does", hint=hint) from None

@@ -88,8 +88,8 @@ def show_verdict(verdict: Verdict, *, beside_json: bool = False) -> None:
     for reason in verdict.why[1:]:
         out.print(f"  {escape(reason)}", soft_wrap=True)
     table = Table(box=None, padding=(0, 2, 0, 0), header_style="dim")
-    for title in ("check", "result", "looked at", "why"):
-        table.add_column(title, justify="right" if title == "looked at" else "left")
+    for title in ("check", "result", "checked", "why"):
+        table.add_column(title, justify="right" if title == "checked" else "left")
     for check in verdict.checks:
         table.add_row(
             check.name,

@@ -81,7 +81,7 @@ def run(
         return
     show_plan(prepared, people)
     if planted is not None:
-        people.print(f"  [yellow]planted bug[/yellow] {planted.name}: {planted.breaks}")
+        people.print(f"  [yellow]seeded bug[/yellow] {planted.name}: {planted.breaks}")
     if dry:
         return
     if out.exists() and not out.is_dir():

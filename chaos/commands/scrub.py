@@ -181,7 +181,7 @@ def show(
     for damage in found:
         out.print(f"  {in_words(damage)}", markup=False)
     if found:
-        out.print("  The nodes mend this by themselves; the next scrub shows whether they did.")
+        out.print("  The nodes repair this by themselves; the next scrub shows whether they did.")
     for check in checks:
         out.print(f"{check.name}: {check.result}: {check.why}", markup=False)
     if not done.groups:

@@ -85,7 +85,7 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
     members = sum(1 for node in plan.nodes if node.role != "client") - len(unzoned)
     zoned = [f"{members} nodes in zones {zones}"] if zones else []
     facts = [
-        ("seed", f"{prepared.seed}{f', by chance: --seed {prepared.seed} plays this plan' if prepared.drawn else ''}"),
+        ("seed", f"{prepared.seed}{f', random: --seed {prepared.seed} repeats this plan' if prepared.drawn else ''}"),
         *([("variables", ", ".join(map("=".join, prepared.variables.items())))] if prepared.variables else []),
         (
             "targets" if isinstance(prepared.subject, Foreign) else "topology",
@@ -105,8 +105,8 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
             f"{format_duration(plan.after_s)} after{' and until alarms clear' if playbook.expect.alarms else ''}; "
             f"at most {format_duration(playbook.safety.max_duration)} in all",
         ),
-        ("lease", f"{format_duration(playbook.safety.lease)}: faults outlive a dead controller by no more"),
-        *(("asks", f"{it.asks()} ({it.name})") for it in playbook.steady_state_hypothesis.probes if it.outside),
+        ("lease", f"{format_duration(playbook.safety.lease)}: faults expire within this time if the controller dies"),
+        *(("probe", f"{it.asks()} ({it.name})") for it in playbook.steady_state_hypothesis.probes if it.outside),
         *(("stops if", stop_text(condition)) for condition in playbook.safety.stop_conditions),
     ]
     for name, text in facts:

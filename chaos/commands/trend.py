@@ -24,7 +24,7 @@ ROWS = 20
 """Runs in the terminal unless somebody asks for another number; the page has all."""
 WIDTH = 6
 """Letters of the longest bar."""
-SHOWN = {"availability": "load\nanswered", "writes": "writes\nback", "whole": "whole\nagain"}
+SHOWN = {"availability": "load\nanswered", "writes": "writes\nback", "whole": "fully\nreplicated"}
 """The figures of the table, and their titles."""
 
 

@@ -16,10 +16,10 @@ from reports.review.failover import Failover, failovers
 from reports.rundir import Chain, Event, FaultRecord, Plan, Recovery, Step, Verdict
 
 STEPS = (
-    ("detected", "Detected", "always well"),
+    ("detected", "Detected", "always healthy"),
     ("writes", "Writes back", "never stopped"),
     ("copies", "Three durable copies", "never fewer"),
-    ("whole", "Whole again", "always whole"),
+    ("whole", "Fully replicated", "all along"),
 )
 """The links of a chain: their field, their title, and what is said where the partition never lost it."""
 
@@ -94,7 +94,7 @@ def _picture(recovery: Recovery, worst: Chain, fault: FaultRecord, plan: Plan, l
         told += f". Leader suspected: {suspected[0].figure}; new leader: {elected[0].figure}"
     rows = tuple((which, chain.partition or "of each step") for which, chain in shown)
     place = f"{fault.kind} on {wording.place(fault.targets, plan.nodes)}"
-    note = f"{counted(recovery.struck or 0, 'partition was', 'partitions were')} struck."
+    note = f"{counted(recovery.struck or 0, 'partition was', 'partitions were')} affected."
     if recovery.struck is None:
         note = "This run recorded the cluster as a whole."
     if led:
@@ -122,4 +122,4 @@ def _cell(step: Step, kept: str, fault: FaultRecord) -> StepCell:
     if late is None or late <= 0:
         figure, first = seconds(step.after_s), seconds(step.lost_s + step.after_s)
         return StepCell(figure, "" if first == figure else f"first write {first} after the fault began", "again", True)
-    return StepCell(seconds(step.after_s), f"{seconds(late)} after the fault was lifted", "again", False)
+    return StepCell(seconds(step.after_s), f"{seconds(late)} after the fault was reverted", "again", False)

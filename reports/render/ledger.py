@@ -41,7 +41,7 @@ def fate(entry: DamageEntry) -> str:
     if not entry.live:
         return "free space: nothing need read it"
     if entry.found_s is not None:
-        return f"found by {entry.found_by}" + ("" if entry.repaired_s is not None else ", never mended")
+        return f"found by {entry.found_by}" + ("" if entry.repaired_s is not None else ", never repaired")
     return "rewritten before anything read it" if entry.gone_s is not None else "never found"
 
 
@@ -77,7 +77,7 @@ def figure(entries: Sequence[DamageEntry], end_s: float) -> str:
         parts.append(f'<text class="tick" x="{LABEL - 10}" y="{y + BAR - 2}" text-anchor="end">{escape(label)}</text>')
         parts.append(_bar("rot-hidden", 0.0, found, scale, y, "not found yet"))
         if end > found:
-            parts.append(_bar("rot-found", found, end, scale, y, "found, not mended yet"))
+            parts.append(_bar("rot-found", found, end, scale, y, "found, not repaired yet"))
         words = seconds(found) if entry.found_s is not None else fate(entry)
         parts.append(
             f'<text class="tick" x="{round(LABEL + end * scale + 6, 1)}" y="{y + BAR - 2}">{escape(words)}</text>'

@@ -40,7 +40,7 @@ CHECK_TITLES = {
         "Every acknowledged write is present at the end, or a later write replaced it.",
     ),
     "linearizability": (
-        "Strong answers fit one order",
+        "Strongly consistent operations are linearizable",
         "For each item there is an order of all strong operations, "
         "consistent with real time, that explains every answer.",
     ),
@@ -49,16 +49,16 @@ CHECK_TITLES = {
         "Each consumer was given every acknowledged change exactly once, and those of an item in order.",
     ),
     "regions": (
-        "The regions met",
-        "Once all was quiet every region had the same items, and no write won against a later one.",
+        "The regions converged",
+        "After the writes stopped, every region had the same items, and no write won against a later one.",
     ),
     "eventual_reads": (
-        "Eventual reads invent nothing",
+        "Eventual reads return only written values",
         "An eventual read may be stale, but what it returns was written to that item before.",
     ),
     "transactions": (
-        "Transactions are as if one at a time",
-        "What was read of lists fits one order of all transactions that respects real time. Accounts keep their "
+        "Transactions are strictly serializable",
+        "The lists that were read fit one order of all transactions that respects real time. Accounts keep their "
         "total, and each has a balance that the transfers allow.",
     ),
     "replicas_agree": (
@@ -66,12 +66,12 @@ CHECK_TITLES = {
         "At a barrier in each partition's log all replicas hold the same items, compared by digest.",
     ),
     "archive_agrees": (
-        "The archived log gives the same",
+        "The archived log matches the replicas",
         "A copy of each partition, built from its archived log alone, holds what its replicas hold at one barrier.",
     ),
     "corruption": (
-        "Every damage was found",
-        "What was changed on the disks in bytes that live was found by the database itself, and mended.",
+        "All corruption was detected",
+        "The database itself detected and repaired all corruption of live data on its disks.",
     ),
     "fair_share": (
         "Every table gets its share",
@@ -79,24 +79,24 @@ CHECK_TITLES = {
     ),
     "dependencies": (
         "Services may fail, and caches may be cold",
-        "MemDS does one look-up for each request at all times, and warm routers serve while services are away.",
+        "MemDS does one look-up for each request at all times, and warm routers serve while services are down.",
     ),
     "canaries": (
-        "Canaries tell what they met",
-        "What they recorded is held against the faults (a router without power answers nobody), against their own "
-        "turns (no endpoint is left out) and against the load.",
+        "Canary results are consistent",
+        "Their records are checked against the faults (a router without power answers nobody), against their own "
+        "schedule (no endpoint is left out) and against the load.",
     ),
     "alarms": (
-        "Alarms say what the probes say",
+        "Alarms match the probes",
         "Every window is counted again from the probes: each alarm fired and cleared when it had to, "
         "and at no other time.",
     ),
     "recovered": (
-        "The system came back",
+        "The system recovered",
         "Every node runs and passes its health check, if it has one, and every group has a leader.",
     ),
     "leftovers": (
-        "The host is as before",
+        "Nothing was left on the host",
         "Firewall rules, mounts, loop devices, namespaces, containers and processes are compared before and after.",
     ),
 }
@@ -147,6 +147,8 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
     verdict = verdict.for_display()
     each = metrics.timeline(evidence.load, evidence.skipped, evidence.start_ns)
     drawing, columns, axis = _drawing(evidence, verdict, each)
+    # The chains are drawn. They are also matched by prefix, because older verdicts word them differently.
+    drawn = (*wording.chains(verdict), *(f"{recovery.fault} → " for recovery in verdict.recovery))
     return (
         environment()
         .get_template("report.html.j2")
@@ -155,8 +157,7 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             verdict=verdict,
             word=VERDICT_WORDS[verdict.verdict],
             headline=(verdict.why or [""])[0],
-            # The chains are drawn.
-            reasons=[why for why in verdict.why[1:] if why not in wording.chains(verdict)],
+            reasons=[why for why in verdict.why[1:] if not why.startswith(drawn)],
             tiles=_tiles(verdict, plan),
             chains=chain.pictures(verdict, plan, evidence.said),
             review=review(evidence, verdict, each),

@@ -82,4 +82,4 @@ def _reviewed(name: str, wrong: list[Mistake], verdict: Verdict) -> Reviewed:
 def _told(promise: Expectation) -> str:
     verb = {"fires": "fire", "clears": "clear"}.get(promise.name.rpartition(" ")[2])
     wanted = f"{verb} {promise.expected}" if verb else "stay quiet"
-    return f"Was to {wanted}: {promise.why if promise.result == 'unknown' else promise.measured}."
+    return f"Expected to {wanted}: {promise.why if promise.result == 'unknown' else promise.measured}."

@@ -134,7 +134,7 @@ def _lines(place: UserFiles, names: list[str], written: FileFormat, table: Json,
             except UnreadableFile as error:
                 raise InputError(f"{name}: {error}") from error
     if invalid and not skip:
-        hint = "Mend these, or give --skip-invalid."
+        hint = "Fix these, or give --skip-invalid."
         if not count and all("Missing the key" in problem for problem in problems):
             hint = "Do --key and --sort-key name attributes that the items have?"
         raise InputError(f"nothing was imported:{''.join(problems)}", hint=hint)

@@ -120,7 +120,7 @@ def check(cluster: str, standing: Survivors, found: Inventory, *, gaps: str) -> 
         lines = [f"{table}: {', '.join(groups)}" for table, groups in standing.living.items()]
         raise InputError(
             "\n  ".join([f"{living} partitions of cluster {cluster} still have a majority:", *lines]),
-            hint="Nothing was changed. All partitions begin anew together. --despite-living does it, and of these, "
+            hint="Nothing was changed. All partitions are rebuilt together. --despite-living does it, and of these, "
             "too, only what is archived comes back.",
         )
     holes = lost_writes(found, standing, past_gaps=True)

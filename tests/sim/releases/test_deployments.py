@@ -58,7 +58,7 @@ def test_nobody_notices_an_upgrade_from_the_last_release(play: Play) -> None:
     assert {*story.told[0]["runs"].values()} == {LAST}
     assert 0 < story.last["longest_pause_s"] < 0.1
     assert story.slowest_write_ms < 100
-    assert "No client felt it" in report
+    assert "No client was affected" in report
     page = PageState("run")
     page.take_event(story.restarts[1])
     assert "v2 on 1 node" in releases(page)

@@ -89,7 +89,11 @@ def test_a_scenario_is_known_however_it_was_saved(tmp_path: Path, capsys: pytest
 @pytest.mark.parametrize(
     ("name", "why", "told"),
     [
-        ("alarm cfa-zone-b stays quiet", "it fired at 9.1 s", "cfa-zone-b fired at 9.1 s, where it was to stay quiet"),
+        (
+            "alarm cfa-zone-b stays quiet",
+            "it fired at 9.1 s",
+            "cfa-zone-b fired at 9.1 s, but was expected to stay quiet",
+        ),
         ("alarm cfa-zone-a fires", "it never fired", "cfa-zone-a never fired"),
     ],
 )

@@ -64,7 +64,7 @@ def test_a_plan_by_chance_names_the_seed_that_plays_it(tmp_path: Path, capfd: py
     day = tmp_path / "day.yaml"
     day.write_text("title: x\nmethod: [{action: human, prompt: look}]\n")
     assert cli.run(["plan", str(day)]) == 0
-    assert re.search(r"seed  (\d+), by chance: --seed \1 plays this plan\n", capfd.readouterr().out)
+    assert re.search(r"seed  (\d+), random: --seed \1 repeats this plan\n", capfd.readouterr().out)
     assert cli.run(["plan", str(day), "--seed", "5"]) == 0
     assert "seed  5\n" in capfd.readouterr().out
 

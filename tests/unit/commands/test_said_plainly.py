@@ -32,4 +32,4 @@ def test_a_planted_bug_stands_before_the_verdict(tmp_path: Path) -> None:
     """Its losses are no finding about the database."""
     judged = judge(gather(make_run(tmp_path / "run", Shape(rate=60, lose=1, plant="no-fsync"))))
     assert judged.verdict == "failed"
-    assert judged.why[0].startswith("With the bug 'no-fsync' planted: The database broke its promises")
+    assert judged.why[0].startswith("With the seeded bug 'no-fsync': The database failed")

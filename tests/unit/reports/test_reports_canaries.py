@@ -48,7 +48,7 @@ def test_an_alarm_after_the_outage_is_explained(run: RunDir) -> None:
     assert "after the last fault" not in sentence
     fault = msgspec.structs.replace(verdict.faults[0], healed_s=verdict.alarms[1].fired_s - 2.5)
     (sentence,) = [why for why in details(msgspec.structs.replace(verdict, faults=[fault])) if "cfa-zone-b" in why]
-    assert "2.5 s after the last fault was lifted (two windows had been bad by then)" in sentence
+    assert "2.5 s after the last fault was reverted (two windows had been bad by then)" in sentence
 
 
 def test_an_alarm_that_flaps_has_one_sentence(run: RunDir) -> None:

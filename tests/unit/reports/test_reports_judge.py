@@ -129,9 +129,9 @@ def test_what_was_broken_is_told_in_words() -> None:
         verdict="failed", playbook="p", runtime="docker", seed=1, checks=[lost, check("ok")], expect=promises
     )
     assert wording.headline(draft, PLAN, []) == (
-        "The database broke its promises: with no fault injected, 3 acknowledged writes were lost, "
-        "writes were refused for longer than promised, writes were not on three disks again in the time promised "
-        "and alarms did not fire, clear or stay quiet as promised."
+        "The database failed: with no fault injected, 3 acknowledged writes were lost, "
+        "writes were refused for longer than expected, writes were not on three disks again in the expected time "
+        "and alarms did not fire, clear or stay quiet as expected."
     )
 
 

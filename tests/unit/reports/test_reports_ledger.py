@@ -23,7 +23,7 @@ def changed(**fields: object) -> object:
     [
         (FOUND, "found by scrub", "ok"),
         (MISSED, "never found", "failed"),
-        (changed(found_by="read", found_s=40.0), "found by read, never mended", "failed"),
+        (changed(found_by="read", found_s=40.0), "found by read, never repaired", "failed"),
         (changed(gone_s=40.0), "rewritten before anything read it", "unknown"),
         (changed(live=False), "free space: nothing need read it", "unknown"),
     ],
@@ -52,7 +52,7 @@ def test_verdict_and_report_carry_the_ledger(tmp_path: Path) -> None:
     verdict = conclude(run)
     assert [entry.found_by for entry in verdict.damage] == ["scrub"]
     page = run.report.read_text()
-    assert "Damage done to disks, and what found it" in page
+    assert "Disk corruption and its detection" in page
     assert "found by scrub" in page
     bad = conclude(make_run(tmp_path, Shape(rate=60, rot="missed", seed=2)))
     assert bad.verdict == "failed"

@@ -69,7 +69,7 @@ def test_each_partition_has_its_own_way_back() -> None:
     assert (typical.partition, typical.detected, typical.writes) == ("t/1", again(0.9), KEPT)
     assert (recovery.struck, recovery.redundancy_s, recovery.redundancy_after_heal_s) == (2, 2.5, 0.0)
     assert (recovery.whole_s, recovery.whole_after_heal_s) == (20.4, pytest.approx(0.4))
-    told = "dark → detected 0.9 s → writes back 1.5 s → three durable copies 2.5 s → whole again 20.4 s"
+    told = "dark → detected 0.9 s → writes back 1.5 s → three durable copies 2.5 s → fully replicated 20.4 s"
     assert told_of(recovery) == f"{told} (each the worst of 2 partitions)"
 
 
@@ -88,7 +88,9 @@ def test_what_never_came_back_is_said_and_not_measured() -> None:
     recovery = chain_of(events, writes(KEYS[0], (10.0, 99.0)))
     assert recovery.worst is not None
     assert (recovery.worst.writes, recovery.worst.copies, recovery.redundancy_s) == (NEVER, NEVER, None)
-    assert "writes not back → fewer than three durable copies to the end → not whole again" in told_of(recovery)
+    assert "writes not back → fewer than three durable copies to the end → under-replicated to the end" in told_of(
+        recovery
+    )
 
 
 def test_a_voter_that_catches_up_is_no_lost_copy() -> None:
@@ -240,7 +242,7 @@ def test_a_run_from_before_partitions_were_recorded_says_what_it_said(tmp_path: 
     old, new = (conclude(make_run(tmp_path / name, Shape(rate=120, old=name == "old"))) for name in ("old", "new"))
     assert (old.recovery[0].struck, old.recovery[0].worst) == (None, None)
     assert old.recovery[0].redundancy_s == new.recovery[0].redundancy_s == pytest.approx(HEAL + 4.9 - FAULT, abs=0.01)
-    assert any("noticed after 0.9 s" in why for why in old.why)
+    assert any("detected after 0.9 s" in why for why in old.why)
     pages = {name: next((tmp_path / name).glob("*/report.html")).read_text() for name in ("old", "new")}
     assert ("the cluster as a whole" in pages["old"], "Longest without writes" in pages["old"]) == (True, True)
     assert ('<figure class="chain"' in pages["new"], "Longest without writes" in pages["new"]) == (True, False)

@@ -63,7 +63,7 @@ def test_a_headline_of_four_faults_is_a_sentence() -> None:
     )  # fmt: skip
     assert (
         "when zone a lost power for 18 s, zones a and b lost power for 18 s, zone c lost power for 18 s and "
-        "1 more fault struck"
+        "1 more fault occurred"
     ) in headline(verdict, Plan(playbook="p", nodes=nodes), [])
     assert place(["storage-a", "storage-c"], nodes) == "zones a and c"
 
@@ -82,5 +82,5 @@ def test_a_headline_tells_of_a_faulty_job_and_what_was_restored() -> None:
     verdict = Verdict(verdict="passed", playbook="p", runtime="local", seed=1, faults=faults, checks=checks)
     assert headline(verdict, Plan(playbook="p", faults=[job]), []) == (
         "The database passed: when a job overwrote and deleted items of table load for 5 s, "
-        "what was restored was exactly as of its moment."
+        "what was restored was exactly as of its restore time."
     )

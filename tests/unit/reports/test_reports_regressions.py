@@ -48,7 +48,7 @@ def compared(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Compared:
         ({"writes": 3.1}, "writes", "writes back 3.1 s (was 1.4 s)"),
         ({"writes": None}, "writes", "writes back not in this run (was 1.4 s)"),
         ({"copies": 9.0}, "copies", "three durable copies 9.0 s (was 2.3 s)"),
-        ({"whole": 31.0}, "whole", "whole again 31.0 s (was 20.3 s)"),
+        ({"whole": 31.0}, "whole", "fully replicated 31.0 s (was 20.3 s)"),
         ({"elections": 40}, "elections", "elections 40 (was 3)"),
     ],
 )

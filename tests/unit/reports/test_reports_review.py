@@ -136,4 +136,4 @@ def test_a_run_of_the_first_release_has_its_chain_and_its_review(tmp_path: Path)
         "4.6 s",
         "4.6 s",
     ]
-    assert "Who felt it" in render(evidence, verdict)
+    assert "Client impact" in render(evidence, verdict)

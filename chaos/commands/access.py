@@ -21,11 +21,11 @@ CALL_TIMEOUT_S = 8.0
 ACTING_TIMEOUT_S = 20.0
 RETRY_S = 0.5
 
-app = typer.Typer(add_completion=False, no_args_is_help=True, help="Users, their policies, and the keys of tables.")
+app = typer.Typer(add_completion=False, no_args_is_help=True, help="Manage users, policies and encryption keys.")
 
 User = Annotated[str, typer.Argument(help="NAME, or ACCOUNT/NAME for a user of another account than the cluster's.")]
-Region = Annotated[str | None, typer.Option(help="Each has its own users and keys; by default the first.")]
-Key = Annotated[str, typer.Argument(help="As the table's KMSMasterKeyId has it, or its ARN.")]
+Region = Annotated[str | None, typer.Option(help="The region to manage; by default the first.")]
+Key = Annotated[str, typer.Argument(help="The table's KMSMasterKeyId, or the key's ARN.")]
 
 
 def ask(cluster: Cluster, region: str | None, request: dict[str, str]) -> dict[str, Any]:
@@ -106,7 +106,7 @@ def create_access_key(
     force: ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
-    """Give a user, who may be new, an access key. The secret is shown only this once."""
+    """Create an access key, and the user if necessary. The secret is shown only once."""
     from cluster.core.access.directory import USER_KEY_PREFIX
 
     name = USER_KEY_PREFIX + secrets.token_hex(8).upper()
@@ -143,7 +143,7 @@ def delete_access_key(
 def put_policy(
     user: User,
     file: Annotated[Path, typer.Argument(help="An IAM policy in JSON.")],
-    name: Annotated[str | None, typer.Option(help="Of the policy; by default the file's, without its ending.")] = None,
+    name: Annotated[str | None, typer.Option(help="Policy name; by default the file name without its suffix.")] = None,
     cluster: ClusterOption = None,
     region: Region = None,
     force: ForceOption = False,
@@ -219,7 +219,7 @@ def delete_policy(
     force: ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
-    """Take a policy from a user."""
+    """Remove a policy from a user."""
     change(
         cluster,
         region,

@@ -37,10 +37,10 @@ class ComparedRuns(NamedTuple):
 @app.command()
 def compare(
     before: Annotated[str, typer.Argument(metavar="RUN", help=HELP)],
-    after: Annotated[str, typer.Argument(metavar="RUN", help="The run that may be worse, named likewise.")],
+    after: Annotated[str, typer.Argument(metavar="RUN", help="The run to compare with the first.")],
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
 ) -> None:
-    """Say what got worse from the first run to the second. The exit code is 1 if something did."""
+    """Show regressions from the first run to the second. Exit code 1 if there are any."""
     import msgspec
 
     found = hold_against(before, after, beside_json=as_json)

@@ -171,7 +171,7 @@ def install_line(findings: list[Diagnosis]) -> str | None:
 
 @app.command()
 def doctor(as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False) -> None:
-    """Say what works on this machine, and what is missing. Exit code 4 when nodes cannot have machines of their own."""
+    """Check what works on this machine. Exit code 4 if neither the docker nor the local runtime does."""
     from rich.markup import escape
 
     from chaos.commands.show import results

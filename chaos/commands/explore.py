@@ -29,14 +29,12 @@ def explore(
     seeds: Annotated[int | None, typer.Option(min=1, help="How many seeds to play: 300, with --plants 2000.")] = None,
     start: Annotated[int, typer.Option(min=0, help="The first seed.")] = 0,
     plant: Annotated[
-        str | None, typer.Option(help="With a planted bug; stops at the first seed that finds it.")
+        str | None, typer.Option(help="Enable a seeded bug; stop at the first seed that finds it.")
     ] = None,
     wanted: Annotated[
         list[str] | None, typer.Option("--with", metavar="FEATURE", help="A feature that every seed has; repeatable.")
     ] = None,
-    plants: Annotated[
-        bool, typer.Option("--plants", help="How soon each planted bug is found, as rows of a table.")
-    ] = False,
+    plants: Annotated[bool, typer.Option("--plants", help="Measure how soon each seeded bug is found.")] = False,
     shrink: Annotated[int | None, typer.Option(min=0, metavar="SEED", help="Reduce this failing seed.")] = None,
     replay: Annotated[Path | None, typer.Option(help="Play a scenario that --shrink saved.")] = None,
     out: Annotated[Path, typer.Option(help="Where --shrink puts what it found.")] = Path("runs/explore"),

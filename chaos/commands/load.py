@@ -39,13 +39,13 @@ def load(
     keys: Annotated[int | None, typer.Option(min=1, help="Keys in use; by default the profile's.")] = None,
     item_bytes: Annotated[int | None, typer.Option(help="Item size; by default the profile's.")] = None,
     table: Annotated[str, typer.Option(help="Table to use; created where missing.")] = "blackstart-load",
-    workers: Annotated[int, typer.Option(min=0, help="Processes a zone, by Locust's distributed mode.")] = 0,
+    workers: Annotated[int, typer.Option(min=0, help="Locust worker processes per zone.")] = 0,
     seed: Annotated[int, typer.Option(help="The same seed gives the same operations and arrivals.")] = 1,
     out: Annotated[Path, typer.Option(help="Where histories and statistics go.")] = Path("runs"),
     force: ForceOption = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
 ) -> None:
-    """Drive load at a cluster from every zone, record every operation, show what comes back."""
+    """Generate load against a cluster from every zone, record every operation, and show the results."""
     from loadgen.fleet import LoadFleet
     from loadgen.profiles import profile_named
     from loadgen.table import Admin

@@ -17,11 +17,11 @@ app = typer.Typer(add_completion=False)
 def plan(
     playbook: Annotated[str, typer.Argument(help="A playbook file, or the name of one that comes with Blackstart.")],
     runtime: Annotated[
-        str | None, typer.Option(help="Refuse what docker, local, embedded or simulated cannot play.")
+        str | None, typer.Option(help="Validate for this runtime: docker, local, embedded or simulated.")
     ] = None,
     cluster: RunningOption = None,
     targets: TargetsOption = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="Instead of the playbook's seed.")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Override the playbook's seed.")] = None,
     values: Annotated[
         list[str] | None,
         typer.Option("--set", metavar="NAME=VALUE", help="A value for ${NAME} in the playbook; repeatable."),

@@ -21,7 +21,7 @@ app = typer.Typer(add_completion=False)
 
 @app.command()
 def plants(as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False) -> None:
-    """List the planted bugs: what each breaks, and what catches it: a check of game days, or exploring."""
+    """List the seeded bugs, what each breaks, and what catches it: a game day's check or 'blackstart explore'."""
     from chaos.commands.show import console, results
     from chaos.plants import catalogue
 

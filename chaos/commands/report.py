@@ -28,7 +28,7 @@ def report(
     ],
     as_json: Annotated[bool, typer.Option("--json", help="Print the verdict, or the comparison, on stdout.")] = False,
 ) -> None:
-    """Draw the report of a run again from what it stored, or compare two runs. Nothing is judged anew."""
+    """Render the report of a stored run again, or compare two runs. The verdict does not change."""
     if arguments[0] == "compare":
         if len(arguments) != 3:
             raise InputError("compare takes two run directories: blackstart report compare A B")
@@ -45,7 +45,7 @@ def recheck(
     as_json: Annotated[bool, typer.Option("--json", help="Print the new verdict on stdout.")] = False,
     write: Annotated[bool, typer.Option("--write", help="Replace the stored verdict, report and junit.xml.")] = False,
 ) -> None:
-    """Judge a stored run again, offline, with today's checkers. The exit code is the new verdict's."""
+    """Check a stored run again, offline, with the current checkers. The exit code is the new verdict's."""
     import msgspec
 
     from chaos.commands.progress import working

@@ -41,7 +41,7 @@ def run(
     cluster: RunningOption = None,
     targets: TargetsOption = None,
     force: ForceOption = False,
-    seed: Annotated[int | None, typer.Option(min=0, help="Instead of the playbook's seed.")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Override the playbook's seed.")] = None,
     values: Annotated[
         list[str] | None,
         typer.Option("--set", metavar="NAME=VALUE", help="A value for ${NAME} in the playbook; repeatable."),
@@ -51,17 +51,17 @@ def run(
         bool, typer.Option("--json", help="Print verdict.json on stdout; with --dry, the plan.")
     ] = False,
     dry: Annotated[bool, typer.Option("--dry", help="Print the plan and stop: nothing is touched.")] = False,
-    plant: Annotated[str | None, typer.Option(help="Run with a planted bug; blackstart plants lists them.")] = None,
-    no_human: Annotated[bool, typer.Option("--no-human", help="Ask nobody anything.")] = False,
+    plant: Annotated[str | None, typer.Option(help="Run with a seeded bug; blackstart plants lists them.")] = None,
+    no_human: Annotated[bool, typer.Option("--no-human", help="Never prompt for input.")] = False,
     keep: Annotated[bool, typer.Option("--keep", help="Leave the cluster up at the end.")] = False,
     notify: Annotated[
-        str | None, typer.Option(metavar="FILE", help="Who hears of alarms and faults; see 'blackstart schema notify'.")
+        str | None, typer.Option(metavar="FILE", help="Notification receivers; see 'blackstart schema notify'.")
     ] = None,
     silence: Annotated[
         bool, typer.Option("--silence", help="Silence the expected alarms in the Alertmanagers of --notify.")
     ] = False,
 ) -> None:
-    """Play a game day: deploy, load, break, heal, verify, and write a report that proves what survived."""
+    """Run a game day: deploy, start the load, inject and revert faults, verify, and write a report."""
     from chaos.commands.plants import for_game_days
     from chaos.commands.show import console, results, show_plan
 

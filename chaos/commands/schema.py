@@ -29,12 +29,10 @@ class SchemaKind(StrEnum):
 @app.command()
 def schema(
     what: Annotated[SchemaKind, typer.Argument(help="Which kind of file.")] = SchemaKind.PLAYBOOKS,
-    fields: Annotated[bool, typer.Option("--fields", help="All fields as tables in Markdown instead.")] = False,
-    example: Annotated[
-        bool, typer.Option("--example", help="One that comes with Blackstart instead, to begin with.")
-    ] = False,
+    fields: Annotated[bool, typer.Option("--fields", help="Print all fields as Markdown tables.")] = False,
+    example: Annotated[bool, typer.Option("--example", help="Print an example file to start from.")] = False,
 ) -> None:
-    """Print the JSON Schema of playbooks, or of another kind of file; editors complete and check with it."""
+    """Print the JSON Schema of playbooks, or of another kind of file; editors use it for completion and validation."""
     from canaries.notify import file as notify_file
     from canaries.rules import file as rules_file
     from canaries.watch import file as watch_file

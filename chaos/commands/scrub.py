@@ -31,13 +31,13 @@ TOLD = "scrubbed.json"
 def scrub(
     cluster: ClusterOption = None,
     heal: Annotated[bool, typer.Option(help="Rebuild replicas that differ from those that agree.")] = True,
-    disks: Annotated[bool, typer.Option(help="Read every node's disk past its caches, too.")] = True,
+    disks: Annotated[bool, typer.Option(help="Also read every disk, bypassing caches.")] = True,
     force: ForceOption = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
 ) -> None:
-    """Scrub every partition of every table at one barrier each; exit code 1 where anything was found.
+    """Compare the replicas of every partition at one log position. Exit code 1 if a problem is found.
 
-    A partition's rows are its items and what it keeps beside them, so their number differs from region to region.
+    A partition's rows are its items and its system keys, so their number differs from region to region.
     """
     import msgspec
 

@@ -16,7 +16,7 @@ app = typer.Typer(add_completion=False, rich_markup_mode=None)  # its boxes woul
 @app.command()
 def serve(
     port: Annotated[
-        int, typer.Option(min=0, max=PORT_MAX - 2, help="Zone a's; b and c have the next two. 0 takes free ones.")
+        int, typer.Option(min=0, max=PORT_MAX - 2, help="Port of zone a; b and c use the next two. 0 picks free ports.")
     ] = FIRST_PORT,
     topology: Annotated[
         str | None,
@@ -24,14 +24,13 @@ def serve(
     ] = None,
     data: DataOption = None,
     anybody: AnybodyOption = False,
-    listen: Annotated[
-        str, typer.Option(help="The address that clients may come by; 0.0.0.0 lets other machines in.")
-    ] = LOOPBACK,
+    listen: Annotated[str, typer.Option(help="The address to listen on; 0.0.0.0 lets other machines in.")] = LOOPBACK,
     region_port: Annotated[
-        int, typer.Option(min=0, max=PORT_MAX, help="The region's, which any living zone answers. 0 takes a free one.")
+        int,
+        typer.Option(min=0, max=PORT_MAX, help="Regional port, served by any zone that is up. 0 picks a free port."),
     ] = 0,
     control_port: Annotated[
-        int | None, typer.Option(min=0, max=PORT_MAX, help="For faults over HTTP; 0 takes a free one.")
+        int | None, typer.Option(min=0, max=PORT_MAX, help="Port of the HTTP fault API. 0 picks a free port.")
     ] = None,
     with_parent: Annotated[
         bool,

@@ -32,10 +32,10 @@ def stream() -> None:
 def tail(
     table: Annotated[str, typer.Argument(metavar="TABLE", help=TABLE_HELP)],
     cluster: ClusterOption = None,
-    region: Annotated[str | None, typer.Option(help="In a cluster of several; by default the first.")] = None,
+    region: Annotated[str | None, typer.Option(help="The region to use; by default the first.")] = None,
     from_start: Annotated[bool, typer.Option("--from-start", help="Begin with the oldest record, not now.")] = False,
-    count: Annotated[int | None, typer.Option("--count", "-n", min=1, help="End after so many records.")] = None,
-    as_json: Annotated[bool, typer.Option("--json", help="Print each record as GetRecords has it, on a line.")] = False,
+    count: Annotated[int | None, typer.Option("--count", "-n", min=1, help="Stop after this many records.")] = None,
+    as_json: Annotated[bool, typer.Option("--json", help="Print one record per line, in GetRecords format.")] = False,
 ) -> None:
     """Print a table's changes, those of each item in order, until Ctrl-C or the end of the stream."""
     from chaos.engine.streams.reading import calls_to

@@ -34,7 +34,7 @@ def trend(
     out: Annotated[Path, typer.Option(help="Where its runs are.")] = Path("runs"),
     last: Annotated[int | None, typer.Option(min=1, metavar="N", help="Only the last N runs.")] = None,
 ) -> None:
-    """Draw a playbook's recovery and availability over its runs: a table here, and a page that opens offline."""
+    """Show a playbook's recovery and availability across runs, as a table and as an HTML page."""
     from rich.markup import escape
 
     from chaos.commands.show import console, results

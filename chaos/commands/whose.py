@@ -18,14 +18,14 @@ if TYPE_CHECKING:
     from cluster.runtime.claims import Claim
 
 ClusterOption = Annotated[
-    str | None, typer.Option("--cluster", help="Cluster id; by default the one that you started by hand.")
+    str | None, typer.Option("--cluster", help="Cluster id; by default the one that you started yourself.")
 ]
 ClusterId = Annotated[
     str | None,
-    typer.Argument(metavar="[CLUSTER]", help="The cluster's id; by default the one that you started by hand."),
+    typer.Argument(metavar="[CLUSTER]", help="The cluster's id; by default the one that you started yourself."),
 ]
 ForceOption = Annotated[
-    bool, typer.Option("--force", help="Without a question, also where a game day or another user has the cluster.")
+    bool, typer.Option("--force", help="Do not prompt, even if a game day or another user owns the cluster.")
 ]
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")]
 UNKNOWN = "nothing here says whose it is"

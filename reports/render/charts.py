@@ -387,7 +387,9 @@ def _alarm_names(alarms: Sequence[LabelledSpan]) -> list[str]:
 
 
 def _redundancy(states: Sequence[LabelledSpan], leaders: Sequence[float], axis: Axis, y: float) -> str:
-    out = [_title(y, "Redundancy", "do all partitions have three durable replicas? Ticks: a partition got a new leader")]
+    out = [
+        _title(y, "Redundancy", "do all partitions have three durable replicas? Ticks: a partition got a new leader")
+    ]
     if not states:
         out = [_title(y, "Leaders", "a tick for each new one; redundancy was not observed")]
     out.append(f'<rect class="s-none" x="{LEFT}" y="{y}" width="{WIDTH - LEFT - RIGHT}" height="{STRIP}"/>')

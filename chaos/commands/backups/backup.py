@@ -16,7 +16,7 @@ from cluster.core.backups.records import DAYS_MAX
 from cluster.runtime import attach
 from reports.phrases import counted
 
-app = typer.Typer(add_completion=False, no_args_is_help=True, help="Back tables up; blackstart restore gets them back.")
+app = typer.Typer(add_completion=False, no_args_is_help=True, help="Manage backups; see also 'blackstart restore'.")
 
 
 def _available(api: ApiClient, table: str, arn: str) -> Json:
@@ -37,7 +37,7 @@ def _available(api: ApiClient, table: str, arn: str) -> Json:
 @app.command()
 def create(
     table: TableName,
-    name: Annotated[str | None, typer.Option(help="By default the date and time.")] = None,
+    name: Annotated[str | None, typer.Option(help="Backup name; by default the date and time.")] = None,
     cluster: ClusterOption = None,
     region: RegionOption = None,
     force: ForceOption = False,
@@ -92,8 +92,8 @@ def delete(
 @app.command()
 def recovery(
     table: TableName,
-    on: Annotated[bool | None, typer.Option("--on/--off", help="Switch it; off forgets the window.")] = None,
-    days: Annotated[int | None, typer.Option(min=1, max=DAYS_MAX, help="How far back it reaches: 35.")] = None,
+    on: Annotated[bool | None, typer.Option("--on/--off", help="Disabling discards the history.")] = None,
+    days: Annotated[int | None, typer.Option(min=1, max=DAYS_MAX, help="Retention; 35 by default.")] = None,
     cluster: ClusterOption = None,
     region: RegionOption = None,
     force: ForceOption = False,

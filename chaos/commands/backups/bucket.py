@@ -22,8 +22,8 @@ from reports.phrases import counted
 FILE_BYTES_MAX = 15 << 20
 """A file travels in one request."""
 
-Inside = Annotated[str, typer.Argument(metavar="BUCKET[/FOLDER]", help="As in the requests of the application.")]
-AccountOption = Annotated[str, typer.Option(help="The twelve digits in its tables' ARNs.")]
+Inside = Annotated[str, typer.Argument(metavar="BUCKET[/FOLDER]", help="The location that the application uses.")]
+AccountOption = Annotated[str, typer.Option(help="The 12-digit account id in table ARNs.")]
 
 app = typer.Typer(add_completion=False, no_args_is_help=True)
 
@@ -63,7 +63,7 @@ def put(
 @app.command()
 def get(
     inside: Inside,
-    to: Annotated[Path, typer.Argument(metavar="TO", help="A directory. Files keep their whole keys below it.")],
+    to: Annotated[Path, typer.Argument(metavar="TO", help="A directory. Each file is saved under its full key.")],
     account: AccountOption = ACCOUNT,
     cluster: ClusterOption = None,
     region: RegionOption = None,

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 Json = dict[str, Any]
 TableName = Annotated[str, typer.Argument(metavar="TABLE", help="The table's name.")]
-RegionOption = Annotated[str | None, typer.Option("--region", help="In a cluster of several; by default the first.")]
+RegionOption = Annotated[str | None, typer.Option("--region", help="The region to use; by default the first.")]
 TIMES = "'10m ago', 14:05:30 (today) or 2026-01-31T14:05:30Z; without a zone, local time"
 LOOK_S = 0.2
 SILENCE_S = 30.0

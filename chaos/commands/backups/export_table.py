@@ -36,7 +36,7 @@ def export(
     table: TableName,
     to: Annotated[str, typer.Argument(metavar="TO", help="A directory, or s3://bucket/prefix.")],
     at: Annotated[str | None, typer.Option(metavar="TIME", help=f"{TIMES}. By default now.")] = None,
-    since: Annotated[str | None, typer.Option(metavar="TIME", help="Only what changed since, within 24 hours.")] = None,
+    since: Annotated[str | None, typer.Option(metavar="TIME", help="Only changes since TIME, up to 24 hours.")] = None,
     format: Annotated[Literal["json", "ion"], typer.Option(help="DynamoDB JSON, or Amazon Ion.")] = "json",
     cluster: ClusterOption = None,
     region: RegionOption = None,

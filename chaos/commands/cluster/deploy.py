@@ -37,15 +37,15 @@ def deploy(
     bake: Annotated[str | None, _option("TIME", "How long to watch after each wave.", "30s")] = None,
     error_rate: Annotated[float | None, _option("SHARE", "Server errors at a router, at most.", "0.005")] = None,
     latency: Annotated[str | None, _option("TIME", "95th percentile at a router, at most.", "250ms")] = None,
-    patience: Annotated[str | None, _option("TIME", "How long to wait for a cluster that is not whole.", "2m")] = None,
-    previous: Annotated[str | None, _option("RELEASE", "What the cluster was started with, if that is gone.")] = None,
-    pause: Annotated[bool, typer.Option("--pause", help="Let the deployment under way go no further.")] = False,
-    resume: Annotated[bool, typer.Option("--resume", help="Let it go on.")] = False,
-    abort: Annotated[bool, typer.Option("--abort", help="Take it back.")] = False,
+    patience: Annotated[str | None, _option("TIME", "How long to wait for full replication.", "2m")] = None,
+    previous: Annotated[str | None, _option("RELEASE", "The cluster's original release, if it is missing.")] = None,
+    pause: Annotated[bool, typer.Option("--pause", help="Pause the current deployment.")] = False,
+    resume: Annotated[bool, typer.Option("--resume", help="Resume a paused deployment.")] = False,
+    abort: Annotated[bool, typer.Option("--abort", help="Roll back the current deployment.")] = False,
     force: whose.ForceOption = False,
     as_json: whose.AsJson = False,
 ) -> None:
-    """Deploy a release: one node, one zone, then the others. Exit code 1 when it had to be taken back."""
+    """Deploy a release: one node, one zone, then the others. Exit code 1 if it was rolled back."""
     from chaos.releases.deployer import plan
     from chaos.releases.ledger import Ledger
     from chaos.releases.real import RealFleet

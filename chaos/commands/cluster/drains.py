@@ -26,7 +26,7 @@ def drain(
     force: whose.ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
-    """Have leaders and replicas leave nodes, so that these can be stopped. Exit code 1 while they cannot."""
+    """Move leaders and replicas off nodes so that they can be stopped. Exit code 1 if the drain is incomplete."""
     from chaos.commands.progress import working
     from chaos.machines.cluster import ClusterMachine
     from chaos.systems.dynamo.faults.drain import draining_of
@@ -73,7 +73,7 @@ def undrain(
     force: whose.ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
-    """Take drained nodes back: leaders and replicas return by themselves."""
+    """Return drained nodes to service. Leaders and replicas move back automatically."""
     from chaos.commands.show import results
     from chaos.machines.cluster import ClusterMachine
     from chaos.systems.dynamo.faults.drain import draining_of

@@ -32,7 +32,7 @@ def list_all(as_json: AsJson = False) -> None:
 def down(
     cluster: ClusterId = None,
     option: whose.ClusterOption = None,
-    everything: Annotated[bool, typer.Option("--all", help="Take down every cluster that is yours alone.")] = False,
+    everything: Annotated[bool, typer.Option("--all", help="Remove every cluster that only you use.")] = False,
     force: whose.ForceOption = False,
     as_json: AsJson = False,
 ) -> None:

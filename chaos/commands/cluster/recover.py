@@ -358,14 +358,14 @@ def follow(control: Control, admins: Sequence[str], tell: Tell) -> None:
 
 def recover(
     cluster: Annotated[str | None, typer.Argument(help="The cluster's id, which must be given.")] = None,
-    option: Annotated[str | None, typer.Option("--cluster", help="The same.")] = None,
+    option: Annotated[str | None, typer.Option("--cluster", help="Same as the argument.")] = None,
     gaps: Annotated[
         str, typer.Option(help="Where log is missing in the archive: refuse, stop before it, or skip it.")
     ] = REFUSE,
     despite_living: Annotated[
-        bool, typer.Option("--despite-living", help="Also where partitions live: what is not archived is lost.")
+        bool, typer.Option("--despite-living", help="Also overwrite live partitions; unarchived data is lost.")
     ] = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only say what would come back.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show what would be recovered.")] = False,
     force: whose.ForceOption = False,
     as_json: whose.AsJson = False,
 ) -> None:

@@ -50,7 +50,7 @@ LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage")
 
 
 def status(cluster: ClusterId = None, option: whose.ClusterOption = None, as_json: AsJson = False) -> None:
-    """Show zones, racks, nodes and who leads what. Exit code 1 when a node is off or stands aside."""
+    """Show zones, racks, nodes and leaders. Exit code 1 if a node is down or its disk is failing."""
     from chaos.commands.show import results
     from chaos.engine.watch import placement
     from cluster.runtime import attach

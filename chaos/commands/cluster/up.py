@@ -24,7 +24,7 @@ CALL_TIMEOUT_S = 2.0
 SERVING_TIMEOUT_S = 60.0
 
 DataOption = Annotated[
-    Path | None, typer.Option(help="Keep an embedded cluster in this directory, and go on with what is there.")
+    Path | None, typer.Option(help="Keep an embedded cluster in this directory, reusing any data there.")
 ]
 AnybodyOption = Annotated[
     bool, typer.Option("--accept-any-credentials", help="Each access key is an account with tables of its own.")
@@ -38,7 +38,7 @@ def up(
     runtime: Annotated[
         str | None, typer.Option(help="docker, local or embedded; by default the first that works here.")
     ] = None,
-    plant: Annotated[str | None, typer.Option(help="Start with this planted bug (see 'blackstart plants').")] = None,
+    plant: Annotated[str | None, typer.Option(help="Start with this seeded bug (see 'blackstart plants').")] = None,
     data: DataOption = None,
     anybody: AnybodyOption = False,
     observe: Annotated[

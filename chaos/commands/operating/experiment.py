@@ -36,10 +36,10 @@ def experiment(
         list[str] | None, typer.Option("--set", "--var", metavar="NAME=VALUE", help="A value for its configuration.")
     ] = None,
     journal_path: Annotated[Path, typer.Option(dir_okay=False, help="Where its journal goes.")] = Path("journal.json"),
-    rollback_strategy: Annotated[RollbackStrategy | None, typer.Option(help="When rollbacks are played.")] = None,
+    rollback_strategy: Annotated[RollbackStrategy | None, typer.Option(help="When to run rollbacks.")] = None,
     dry: Annotated[bool, typer.Option("--dry", help="Validate it and stop.")] = False,
 ) -> None:
-    """Run a Chaos Toolkit experiment as it is. Its activities run with your rights, outside any damage budget."""
+    """Run a Chaos Toolkit experiment as it is. Its activities run with your privileges and no blast radius limit."""
     if importlib.util.find_spec("chaoslib") is None:
         raise InputError("experiments need Chaos Toolkit's library", hint="pip install 'blackstart[chaostoolkit]'")
     if not os.access(journal_path.parent, os.W_OK):

@@ -13,12 +13,12 @@ from chaos.engine.operating.pause import PAUSED
 
 app = typer.Typer(add_completion=False)
 resume_app = typer.Typer(add_completion=False)
-Where = Annotated[Path, typer.Argument(help="A run's directory, or one in which a single run is being played.")]
+Where = Annotated[Path, typer.Argument(help="A run's directory, or a directory with exactly one active run.")]
 
 
 @app.command()
 def pause(run: Where = RUNS) -> None:
-    """Let a running game day begin no further action. Faults that are in end on time; load and probes go on."""
+    """Pause a running game day before its next action. Active faults end on time; load and probes continue."""
     found = being_played(run)
     (found / PAUSED).touch()
     print(f"{found} is paused; its safety.max-duration still counts. To go on: blackstart resume {found}")
@@ -26,7 +26,7 @@ def pause(run: Where = RUNS) -> None:
 
 @resume_app.command()
 def resume(run: Where = RUNS) -> None:
-    """Let a paused game day go on; what is left of its schedule moves back by the length of the pause."""
+    """Resume a paused game day. The remaining actions are delayed by the length of the pause."""
     found = being_played(run)
     if not (found / PAUSED).exists():
         raise InputError(f"{found} is not paused")

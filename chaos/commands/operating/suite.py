@@ -44,20 +44,22 @@ def suite(
     runtime: Annotated[str | None, typer.Option(help="docker, local, embedded or simulated.")] = None,
     cluster: RunningOption = None,
     targets: TargetsOption = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="Instead of the playbooks' seeds.")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Override the playbooks' seeds.")] = None,
     values: Annotated[
         list[str] | None, typer.Option("--set", metavar="NAME=VALUE", help="A value for ${NAME}; repeatable.")
     ] = None,
-    keep_going: Annotated[bool, typer.Option("--keep-going", help="Also after a game day that did not pass.")] = False,
-    every: Annotated[str | None, typer.Option(help="Repeat it, beginning a round this often, such as 2h.")] = None,
-    rounds: Annotated[int | None, typer.Option(min=1, help="So many rounds; with --every, no end by default.")] = None,
-    hours: Annotated[str | None, typer.Option(help="Only then, such as 'Mon-Fri 09:00-17:00 Europe/Berlin'.")] = None,
+    keep_going: Annotated[bool, typer.Option("--keep-going", help="Continue if a game day does not pass.")] = False,
+    every: Annotated[str | None, typer.Option(help="Start a new round at this interval, such as 2h.")] = None,
+    rounds: Annotated[
+        int | None, typer.Option(min=1, help="Number of rounds; with --every, unlimited by default.")
+    ] = None,
+    hours: Annotated[str | None, typer.Option(help="When to run, such as 'Mon-Fri 09:00-17:00 Europe/Berlin'.")] = None,
     out: Annotated[Path, typer.Option(help="Where the suite's directory goes.")] = Path("runs"),
     dry: Annotated[bool, typer.Option("--dry", help="Print the plans and stop: nothing is touched.")] = False,
     force: ForceOption = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print suite.json on stdout, a line each round.")] = False,
 ) -> None:
-    """Play playbooks one after the other on one deployment. All are checked first; nobody is asked anything."""
+    """Run playbooks in sequence on one deployment, without prompting. All are validated first."""
     venue = Venue(runtime, cluster, targets)
     venue.check()
     try:

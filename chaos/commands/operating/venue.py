@@ -15,10 +15,12 @@ if TYPE_CHECKING:
 
 TargetsOption = Annotated[
     Path | None,
-    typer.Option("--targets", metavar="FILE", help="On your own system; see 'blackstart schema targets --example'."),
+    typer.Option(
+        "--targets", metavar="FILE", help="Target your own system; see 'blackstart schema targets --example'."
+    ),
 ]
 RunningOption = Annotated[
-    str | None, typer.Option("--cluster", metavar="ID", help="On this running cluster, which stays up.")
+    str | None, typer.Option("--cluster", metavar="ID", help="Use this running cluster, which stays up.")
 ]
 
 

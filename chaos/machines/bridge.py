@@ -9,6 +9,8 @@ first silenced on the bridge and frozen, then its file system is shut down witho
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import signal
 import time
 from abc import abstractmethod
@@ -225,9 +227,14 @@ class Bridged(Linux):
 
     def remove_file(self, nodes: Sequence[str], file: str) -> None:
         """Undo step: remove a file from the data directories. Fails while a node is down, so it is tried again."""
-        for_each(
-            nodes, lambda node: self.host_of(node).call("run", argv=["rm", "-f", f"{self.data_path(node)}/{file}"])
-        )
+
+        def remove(node: str) -> None:
+            host, directory = self.host_of(node), self.data_path(node)
+            host.call("run", argv=["rm", "-f", f"{directory}/{file}"])
+            with suppress(HostError):  # the agent of a cluster that an earlier release started lacks this operation
+                host.call("sync_directory", path=directory)
+
+        for_each(nodes, remove)
 
 
 def _writable(host: Host, data: str | None) -> bool:

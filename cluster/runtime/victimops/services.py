@@ -158,10 +158,22 @@ def leave_mark(path: str) -> None:
 
 @op
 def take_file(path: str) -> int:
-    """Remove a file; how long it was."""
+    """Remove a file durably; returns its size."""
     try:
         size = os.lstat(path).st_size
         os.unlink(path)
     except FileNotFoundError:
         return 0
+    sync_directory(os.path.dirname(path))
     return size
+
+
+@op
+def sync_directory(path: str) -> None:
+    """Make a removal durable, or a later power-off would bring the file back. A broken disk is left as it is."""
+    with contextlib.suppress(OSError):
+        directory = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            os.fsync(directory)
+        finally:
+            os.close(directory)

@@ -32,7 +32,10 @@ class Host:
     def free(self) -> int:
         return DISK_BYTES - OTHERS_BYTES - sum(self.taken.get(str(file), 0) for file in self.directory.iterdir())
 
-    def call(self, operation: str, argv: list[str]) -> str:
+    def call(self, operation: str, argv: Any = (), path: str = "") -> str:
+        if operation == "sync_directory":
+            self.synced = list(Path(path).iterdir())
+            return ""
         assert operation == "run"
         if argv[0] == "stat":
             assert argv[-1] == str(self.directory)
@@ -73,7 +76,7 @@ def test_the_disk_is_full_but_for_what_is_to_be_left_until_it_is_undone(
     assert 0 <= machine.host_of("storage-a1").free() - (left_mib << 20) < ACCOUNT_BYTES + 2 * 4096
     fault.heal()
     fault.heal()
-    assert list(tmp_path.iterdir()) == []
+    assert list(tmp_path.iterdir()) == machine.host_of("storage-a1").synced == []
 
 
 def test_a_disk_that_is_not_mounted_is_neither_filled_nor_taken_for_emptied(machine: Any) -> None:

@@ -228,7 +228,7 @@ def inject(
 
 def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, Any]:
     """Resolve, guard, journal, inject and verify one fault whose lease is its whole length."""
-    from chaos.engine.by_hand import inject_by_hand
+    from chaos.systems.dynamo.ad_hoc import inject_by_hand
 
     if isinstance(it, Path):
         from chaos.targets.by_hand import inject_on_targets

@@ -1,4 +1,4 @@
-"""How soon each planted bug is found: the table of ``docs/explore.md``."""
+"""How soon each planted bug is found: the table of ``tests/helpers/plant_seeds.md``."""
 
 from __future__ import annotations
 

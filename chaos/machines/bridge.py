@@ -9,12 +9,11 @@ first silenced on the bridge and frozen, then its file system is shut down witho
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 import signal
 import time
 from abc import abstractmethod
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from blackstart.capabilities import CutMode, Link

@@ -31,6 +31,7 @@ from loadgen.schema import LATER_S, later_body, table_body
 from loadgen.stats import LoadSecond
 from loadgen.surges import Mix, Surge, divided, shape_of
 from loadgen.translate import API, RecordedOutcome, body_of, outcome_of, teach
+from reports.checkers.indexes import ADDED_NOTE
 from reports.rundir import HistoryWriter, RunDir
 
 ANSWER_S: Final = 3.0
@@ -207,7 +208,7 @@ class SimTraffic:
             except (NoConnection, NoAnswer):
                 await asyncio.sleep(RETRY_S)
                 continue
-            self._emit("note", text="a global index is being added to the load's table")
+            self._emit("note", text=ADDED_NOTE)
             return
 
     async def _user(self, zone: ZoneLoad, arrivals: Arrivals, began: float) -> None:

@@ -1,7 +1,7 @@
 """Strict serializability of the load's transactions, by what their reads prove about who came before whom.
 
-Transactions of the ``list-append`` load make a graph of dependencies (:mod:`.transactions_lists`) in which a cycle is
-an anomaly (:mod:`.transactions_graph`). Those of the ``bank`` load are held to invariants (:mod:`.transactions_bank`).
+Transactions of the ``list-append`` load make a graph of dependencies (:mod:`.isolation.lists`) in which a cycle is
+an anomaly (:mod:`.isolation.graph`). Those of the ``bank`` load are held to invariants (:mod:`.isolation.bank`).
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from collections.abc import Sequence
 import msgspec
 
 from reports.checkers.evidence import History, conclude, finding
+from reports.checkers.isolation.bank import violations
+from reports.checkers.isolation.graph import Cycle, cycles
+from reports.checkers.isolation.lists import Anomaly, Dependencies, Step
+from reports.checkers.isolation.search import search_order
 from reports.checkers.search import Exhausted
-from reports.checkers.transactions_bank import violations
-from reports.checkers.transactions_graph import Cycle, cycles
-from reports.checkers.transactions_lists import Anomaly, Dependencies, Step
-from reports.checkers.transactions_search import search_order
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding
 from reports.rundir.history import TRANSACTIONS, Operation

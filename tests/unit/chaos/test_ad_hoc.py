@@ -11,13 +11,13 @@ import pytest
 
 from blackstart.change import Change, Effect
 from blackstart.errors import InputError
-from chaos.engine.by_hand import inject_by_hand
 from chaos.faults.registry import faults
 from chaos.nemesis import reaper
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.one_fault import one_action_playbook
 from chaos.planning.guard import BeyondBudget
 from chaos.playbook import parse
+from chaos.systems.dynamo.ad_hoc import inject_by_hand
 from reports.rundir.clock import boot_s
 from tests.helpers.platform.machines import paper_node
 

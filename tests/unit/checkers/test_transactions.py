@@ -2,8 +2,9 @@
 
 import pytest
 
-from reports.checkers import History, transactions, transactions_search
-from reports.checkers.transactions_graph import Graph, cycles
+from reports.checkers import History, transactions
+from reports.checkers.isolation import search
+from reports.checkers.isolation.graph import Graph, cycles
 from reports.rundir import Operation
 from tests.helpers.oracles.histories import transaction
 
@@ -125,6 +126,6 @@ def test_repeated_ids_are_searched_and_unknown_beyond_the_limit(monkeypatch: pyt
     twice = [txn("t1", a={"x": "1"}, t=(0, 1)), txn("t2", a={"x": "1"}, t=(2, 3))]
     assert anomalies(*twice, txn("r", r={"x": "11"}, t=(4, 5))) == []
     assert anomalies(*twice, txn("r", r={"x": "1"}, t=(4, 5))) == ["no-order"]
-    monkeypatch.setattr(transactions_search, "CELLS_MAX", 1)
+    monkeypatch.setattr(search, "CELLS_MAX", 1)
     result = transactions.check(History([*twice, txn("r", r={"x": "11"}, t=(4, 5))]), at_least=0)
     assert (result.result, "gave up" in result.why) == ("unknown", True)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from reports.checkers.isolation.lists import Anomaly, Dependencies, Step
 from reports.checkers.search import STEPS_MAX, Exhausted, find_order
-from reports.checkers.transactions_lists import Anomaly, Dependencies, Step
 from reports.rundir.history import Operation
 
 CELLS_MAX = 2_000_000

@@ -3,7 +3,7 @@
 Where every append to a key has its own id, a list tells the whole history of the key: who wrote what before whom, and
 which version a read saw. Every read is a prefix of the key's longest read, so only its length is kept. The history is
 then strictly serializable exactly if none of the anomalies below occurs and the graph has no cycle. Keys with repeated
-ids add no edges; :mod:`reports.checkers.transactions_search` decides those.
+ids add no edges; :mod:`reports.checkers.isolation.search` decides those.
 
 A transaction without an answer counts as committed once one of its appends was read. From then on its conditions are
 reads, and its other appends are owed, like those of an acknowledged one.
@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from reports.checkers.transactions_graph import RW, WR, WW, Graph
+from reports.checkers.isolation.graph import RW, WR, WW, Graph
 from reports.rundir.history import Operation
 
 Step = list[Any]

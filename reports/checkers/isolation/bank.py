@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 
-from reports.checkers.transactions_lists import Anomaly, Step
+from reports.checkers.isolation.lists import Anomaly, Step
 from reports.rundir.history import Operation
 
 _BEGUN, _READ_BEGUN, _READ_ENDED, _ACKNOWLEDGED = range(4)

@@ -231,8 +231,8 @@ class Database:
     # Faults.
 
     def start_fault(self, action: str, select: str | Sequence[str] = "all", **more: Any) -> str:
-        """Bring in a fault, in the words of playbooks (``docs/reference/playbooks.md``), and return its id once its effect was
-        seen. Its options are keywords: ``lag="200ms"``. :meth:`end_fault` lifts it."""
+        """Inject a fault by its action in playbooks, and return its id once its effect was observed. Its options are
+        keywords: ``lag="200ms"``. :meth:`end_fault` reverts it."""
         options = {name: more.pop(name) for name in list(more) if name not in ("mode", "seed", "unsafe", "for", "with")}
         selectors = several(select)
         wanted = {"action": action, "select": selectors, "for": LASTING, "unsafe": True, "with": options, **more}

@@ -64,7 +64,8 @@ class FaultDescription(ABC, Generic[OptionsT]):
     needs_disk: ClassVar[bool] = False
     """Whether each target's data must be on a file system of its own."""
     ends_process: ClassVar[bool] = False
-    """Whether targets may die of it. Those that do stay down, and are started when the fault ends."""
+    """Whether targets may die of it. They then stay down until it ends. In Blackstart's own database, the undo of a
+    :class:`Fault` has to start them; elsewhere, and for a ``Kind``, that is automatic."""
     occupies: ClassVar[str] = ""
     """Faults with the same value here cannot be active on one node at the same time."""
 

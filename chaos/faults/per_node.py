@@ -83,14 +83,15 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
             self._each(lambda target: target.kind.inject(target.victim))
             return f"{self.name} on {', '.join(spec.targets)} within {(time.monotonic() - began) * 1000:.0f} ms"
 
-        def renew() -> None:
-            escaped = self._escaped()
-            active = [node for node in renewals if node not in escaped]
-            for_each(active, lambda node: carry_out(machine.host_of(node), renewals[node], lease_s=lease.seconds))
-            if escaped:
-                raise PlatformError(f"{', '.join(escaped)} ended or restarted, and no longer has the fault")
+        def renew(target: _Target) -> None:
+            if self._has_escaped(target.victim):
+                raise PlatformError(f"{target.victim.name} ended or restarted, and no longer has the fault")
+            carry_out(target.victim.host, renewals[target.victim.name], lease_s=lease.seconds)
 
-        return Change(inject, [step("on_nodes", steps={node: it.undo for node, it in self._targets.items()})], renew)
+        undo = [step("on_nodes", steps={node: target.undo for node, target in self._targets.items()})]
+        if self.ends_process and not machine.external:
+            undo.append(step("revive", nodes=spec.targets))
+        return Change(inject, undo, lambda: self._each(renew))
 
     def verify(self, machine: Machine, spec: Spec, lease: Lease) -> Effect:
         def verify(target: _Target) -> Effect:

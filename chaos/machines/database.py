@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from typing import Any
 
+from blackstart.change import Change
 from blackstart.machine import Machine
 
 PAGES, LOG, OBJECTS = "pages/", "log/", "objects/"
@@ -27,3 +28,7 @@ class Database(Machine):
 
     @abstractmethod
     def region_of(self, node: str) -> str: ...
+
+    def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
+        """Only a fault's own undo starts these nodes: any other exit is a bug that must stay visible."""
+        return Change()

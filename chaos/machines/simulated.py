@@ -116,10 +116,6 @@ class SimulatedMachine(Database, Kill, Power, Network, Disk):
         for node in self.running(nodes):
             self.sim.crash(node, lose_unsynced=False)
 
-    def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
-        """Only faults that stop a simulated node start it again: any other exit is a bug that must stay visible."""
-        return Change()
-
     def control(self) -> AbstractContextManager[Call]:
         return nullcontext(self.sim.call)
 

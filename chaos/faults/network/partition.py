@@ -84,7 +84,7 @@ class Partition(Fault[PartitionOptions, Network]):
         return machine.cut(lease, spec.pairs, self.options.how)
 
     def verify(self, machine: Network, spec: Spec, lease: Lease) -> Effect:
-        cut = list(islice((link for pair in sorted(spec.pairs) for link in machine.links(*pair)), PROBES_MAX))
+        cut = _sample(machine, spec.pairs)
         # Links to load drivers cannot be probed; the counter decides about those.
         if not cut and all(_has_down_end(machine, pair) for pair in spec.pairs):
             return Effect("not-confirmed", "the cut separates no two nodes that are running")
@@ -100,6 +100,16 @@ class Partition(Fault[PartitionOptions, Network]):
             return Effect("not-confirmed", "no packet met the cut")
         seen = [f"{expected}: {_shown(cut)}" if cut else "", f"{stopped} packets stopped so far" if stopped else ""]
         return Effect("confirmed", "; ".join(filter(None, seen)))
+
+
+def _sample(machine: Network, pairs: frozenset[Pair]) -> list[Link]:
+    """The cut links to probe. External nodes may each have their own rules, so each is a source and a target."""
+    links = (link for pair in sorted(pairs) for link in machine.links(*pair))
+    chosen = list(islice(links, PROBES_MAX))
+    for link in links if machine.external else ():
+        if all(it.source != link.source for it in chosen) or all(it.target != link.target for it in chosen):
+            chosen.append(link)
+    return chosen
 
 
 def _has_down_end(machine: Machine, pair: Pair) -> bool:

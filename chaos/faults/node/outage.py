@@ -19,6 +19,10 @@ class Outage(Fault[OptionsT, MachineT]):
     ends_process = True
     occupies = "process"
 
+    def check(self, machine: MachineT, spec: Spec) -> None:
+        if machine.external:  # the undo would start a node that its owner has stopped
+            self.refuse_down(machine, spec)
+
     def refuse_down(self, machine: Machine, spec: Spec) -> None:
         if down := [node for node in spec.targets if machine.process(node) is None]:
             raise FaultRefused(f"{down[0]} cannot have {self.name}: it is off")

@@ -44,6 +44,7 @@ class PowerOff(Outage[PowerOffOptions, Power]):
         if self.options.boot_stagger and not machine.staggers:
             raise FaultRefused("each of these nodes starts by itself", hint="Leave 'boot-stagger' out.")
         self._check_disks(machine, spec)
+        super().check(machine, spec)
         if isinstance(machine, Network):
             machine.check_cut(spec.targets)
 
@@ -53,8 +54,7 @@ class PowerOff(Outage[PowerOffOptions, Power]):
             machine.require_own_disks(self.name, stateful, OR_KEEP)
 
     def prepare(self, machine: Power, spec: Spec, lease: Lease) -> Change:
-        if machine.external:
-            self.refuse_down(machine, spec)
+        super().check(machine, spec)
         self._check_disks(machine, spec)
         zones = self.isolated_canaries = machine.isolated_canaries(spec.targets)
         lose, stagger_s = self.options.unsynced == "lose", self.options.boot_stagger

@@ -16,4 +16,5 @@ class Restart(Outage[NoOptions, Machine]):
     overrides = True
 
     def prepare(self, machine: Machine, spec: Spec, lease: Lease) -> Change:
+        self.check(machine, spec)
         return Change(lambda: machine.stop(spec.targets), [step("start", nodes=spec.targets)])

@@ -139,8 +139,12 @@ class DockerMachine(Containers, Bridged):
 
     def remove_filler(self, nodes: Sequence[str], file: str) -> list[Step]:
         """A program that died of a full disk cannot start before there is space, so the file is first emptied."""
-        remove = super().remove_filler(nodes, file)
-        return [*remove, step("revive", nodes=nodes), *remove]
+        finish = step("finish_removal", nodes=nodes, file=file)
+        return [*super().remove_filler(nodes, file), step("revive", nodes=nodes), finish]
+
+    def finish_removal(self, nodes: Sequence[str], file: str) -> None:
+        """Undo step: fails while a container is down, so that the emptied file is not forgotten."""
+        super().remove_file(list(filter(self.inspect, nodes)), file)
 
     def remove_file(self, nodes: Sequence[str], file: str) -> None:
         """In a container that is down, the file can only be emptied."""

@@ -206,7 +206,8 @@ class SshMachine(Linux):
         def count(node: str) -> int:
             return int(self.host_of(node).call("counters", network=None, table=f"inet {self.tag(lease, node)}")["hit"])
 
-        return sum(for_each(self._sides(pairs, how), count).values())
+        counts = for_each(self._sides(pairs, how), count).values()
+        return sum(counts) if all(counts) else 0  # one host's count says nothing about another's rules
 
     # Power.
 

@@ -12,6 +12,7 @@ from blackstart.errors import FaultRefused, PlatformError, TargetChanged
 from blackstart.fault import Spec
 from blackstart.machine import OPERATIONS
 from chaos.faults.registry import faults
+from chaos.machines.cluster import ClusterMachine
 from chaos.machines.database import Database
 from chaos.machines.docker.machine import DockerMachine
 from chaos.machines.simulated import SimulatedMachine
@@ -108,11 +109,23 @@ def test_a_node_that_its_owner_starts_during_an_outage_is_a_mismatch(machine):
     assert fault.heal() == ("mismatch", "a restarted in the middle of the fault")
 
 
+def test_a_node_that_its_owner_has_stopped_is_not_restarted(machine):
+    machine.stop("a")
+    with pytest.raises(FaultRefused, match="it is off"):
+        Nemesis(machine).prepare("restart", "f0", SPEC)
+
+
+def test_the_undo_of_an_outage_starts_a_node_of_the_database_only_once():
+    """A second start could end the next outage of that node."""
+    cluster = ClusterMachine(Mock(nodes={}, state_dir=None))
+    assert [name for name, _ in Nemesis(cluster).prepare("restart", "f0", SPEC).entry().undo["steps"]] == ["start"]
+
+
 def test_conflicting_faults_do_not_overlap(machine, monkeypatch):
     monkeypatch.setattr("chaos.nemesis.nemesis.REVERT_WAIT_S", 0.0)
     inject(machine, "restart", SPEC)
     with pytest.raises(BeyondBudget, match="while 'a restart' is active"):
-        inject(machine, "restart", SPEC, fault_id="f1")
+        Nemesis(machine).prepare("restart", "f1", SPEC)
 
 
 def test_a_failed_step_does_not_skip_the_others_and_a_node_that_is_kept_down_stays_down(machine):

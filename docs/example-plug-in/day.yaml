@@ -4,5 +4,6 @@ targets:
   b: {select: az=b}
 method:
   - {action: acme.cascade, targets: b, for: 4s, with: {gap-ms: 100}}
+canaries: {enabled: false}
 verify: {checks: [acme.prompt]}
 report: {before: 2s, after: 3s}

@@ -107,10 +107,7 @@ class CanaryWatch:
         recent = series.since(wall_s - self.board.look_back_s, window_s)
         self.board.resume([window.moved(now_s - wall_s) for window in recent], canary_run.firing, dead)
         self.console = console()
-        for name in sorted(canary_run.firing - set(self.board.firing())):
-            why = "its rule can never fire" if name in dead else "its rule has gone"
-            canary_run.emit("alarm", name=name, state="cleared", why=why)
-            self.console.print(f"{clock()} alarm {name} cleared: {why}", style="green", highlight=False)
+        self._clear_unresumed(dead)
         self.warnings = self._begin(dead, warnings)
         self.changes: deque[AlarmChange] = deque(maxlen=CHANGES_MAX)
         self.probes = 0
@@ -121,6 +118,13 @@ class CanaryWatch:
         self.meter = Meter(fleet.zones, self.board.zones, probing.operations)
         self.meter.read_only = self.read_only
         self._shown: Window | None = None
+
+    def _clear_unresumed(self, dead: Mapping[str, str]) -> None:
+        """Clear the alarms of earlier canaries that nothing else would ever clear."""
+        for name in sorted(self.canary_run.firing - set(self.board.firing())):
+            why = "its rule can never fire" if name in dead else "its rule has gone"
+            self.canary_run.emit("alarm", name=name, state="cleared", why=why)
+            self.console.print(f"{clock()} alarm {name} cleared: {why}", style="green", highlight=False)
 
     def _begin(self, dead: Mapping[str, str], others: Sequence[str]) -> list[str]:
         """Record the start, and warn of what these canaries cannot see; returns the warnings."""

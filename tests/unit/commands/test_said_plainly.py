@@ -7,15 +7,15 @@ from pathlib import Path
 import pytest
 
 from chaos import cli
-from chaos.engine import by_hand
 from chaos.engine.watch import View
 from chaos.playbook.load import find
+from chaos.systems.dynamo import ad_hoc
 from reports.judge import gather, judge
 from tests.helpers.report_runs import Shape, make_run
 
 
 def test_a_cluster_that_is_not_well_says_so() -> None:
-    assert "0 of its 0 groups" in by_hand.unwell(View(frozenset(), ()))
+    assert "0 of its 0 groups" in ad_hoc.unwell(View(frozenset(), ()))
 
 
 def test_a_shipped_path_is_found_from_anywhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

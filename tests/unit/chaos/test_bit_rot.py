@@ -257,7 +257,7 @@ def test_by_hand_only_what_still_is_damaged_counts(tmp_path: Path, off: bool) ->
     }
     for name, event in told.items():
         (tmp_path / name).write_text(json.dumps({**event, "group": "g0"}) + "\n")
-    nodes = {name: paper_node(name, events=tmp_path / name) for name in told}
+    nodes = {name: paper_node(name, events=tmp_path / name, disk=SimpleNamespace(device="d")) for name in told}
     host = SimpleNamespace(call=lambda name, **_: {"list_files": {}}[name])
     cluster: Any = SimpleNamespace(nodes=nodes, host_of=lambda name: host, id="bs1", state_dir=None)
     cluster.process = lambda _: None if off else SimpleNamespace(pid=1)

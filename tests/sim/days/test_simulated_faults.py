@@ -177,7 +177,8 @@ def test_a_zone_without_power_or_cut_off_leaves_its_canary_no_path_and_its_load_
     events = [json.loads(line) for line in (run / "events.jsonl").read_text().splitlines()]
     faults = {(e["name"], e["state"]): e for e in events if e["event"] == "fault"}
     assert faults["dark", "injected"]["no_path"] == ["b"]
-    assert faults["dark", "confirmed"]["detail"].endswith("; no path for the canaries of zone b")
+    assert faults["dark", "injected"]["detail"].endswith("; no path for the canaries of zone b")
+    assert faults["dark", "confirmed"]["detail"].endswith("; silence from them and the canaries of zone b")
     assert not any("no_path" in e for (name, _), e in faults.items() if name != "dark")
     probes = read_probes(run / "canaries")[0]
 

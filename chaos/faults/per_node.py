@@ -86,7 +86,9 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
         def renew(target: _Target) -> None:
             if self._has_escaped(target.victim):
                 raise PlatformError(f"{target.victim.name} ended or restarted, and no longer has the fault")
-            carry_out(target.victim.host, renewals[target.victim.name], lease_s=lease.seconds)
+            # After the undo, these steps could restore a fault that the host would not revert again.
+            if (steps := renewals[target.victim.name]) and machine.extend(lease, target.victim.name):
+                carry_out(target.victim.host, steps, lease_s=lease.seconds)
 
         undo = [step("on_nodes", steps={node: target.undo for node, target in self._targets.items()})]
         if self.ends_process and not machine.external:

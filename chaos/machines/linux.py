@@ -102,6 +102,10 @@ class Linux(Kill, Power, Network, Disk):
         """The name of whatever a fault creates for this node."""
         return f"{self.id}_{lease.id}_{list(self.nodes).index(node)}"
 
+    def extend(self, lease: Lease, node: str) -> bool:
+        """Extend the node's own lease, if it has one. False if its host has already reverted the fault."""
+        return True
+
     def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
         """The node for a single-node fault that affects its links to ``peers``, or to ``everybody``."""
         process = self.identity(node)

@@ -22,7 +22,7 @@ from cluster.runtime.swarm.cluster import SwarmCluster
 GRACE_S = 5.0
 """Agents wait this long beyond the lease. The reaper should come first, because it records the outcome."""
 REVERT_S = 60.0
-EXPIRED = "an engine lifted the fault early: it had not heard from the controller for longer than the lease"
+EXPIRED = "an engine reverted the fault early: it had not heard from the controller for longer than the lease"
 
 
 class SwarmMachine(ClusterMachine):

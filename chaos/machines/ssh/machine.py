@@ -24,7 +24,7 @@ from cluster.runtime.base import Process, RuntimeFailed
 from cluster.runtime.host import HostError
 from cluster.runtime.hostops import EXT4_GOING_FLAGS_NOLOGFLUSH
 
-EXPIRED = "{} lifted the fault early: the connection was lost, or silent for longer than the lease"
+EXPIRED = "{} reverted the fault early: the connection was lost, or silent for longer than the lease"
 DROP = "counter name hit drop"
 CUT_RULES: dict[CutMode, dict[str, list[str]]] = {
     "drop": {"input": [DROP]},  # at the receiver, because the sender's kernel would report the drop
@@ -128,12 +128,11 @@ class SshMachine(Linux):
             )
             yield
 
-    def _extend(self, lease: Lease, node: str) -> bool:
-        """Whether the fault is still active on the host."""
+    def extend(self, lease: Lease, node: str) -> bool:
         return bool(self.host_of(node).call("extend", tag=self.tag(lease, node), lease_s=lease.seconds))
 
     def renew(self, lease: Lease, undo: Sequence[Step]) -> None:
-        held = for_each(self._by_node(undo), lambda node: self._extend(lease, node))
+        held = for_each(self._by_node(undo), lambda node: self.extend(lease, node))
         if expired := [node for node in held if not held[node]]:
             raise PlatformError(EXPIRED.format(", ".join(expired)))
 
@@ -141,7 +140,7 @@ class SshMachine(Linux):
         parts = self._by_node(sparing(undo, kept_down))
 
         def revert(node: str) -> Effect | None:
-            host, steps, held = self.host_of(node), parts.get(node, []), self._extend(lease, node)
+            host, steps, held = self.host_of(node), parts.get(node, []), self.extend(lease, node)
             results = host.call("lift", undo=steps)
             host.call("disarm", tag=self.tag(lease, node))
             if not held:

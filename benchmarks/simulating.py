@@ -30,7 +30,7 @@ from chaos.explore.cluster import ExploredCluster
 from chaos.explore.scenario import Scenario
 from chaos.explore.workers import explore_one
 from chaos.planning.prepare import prepare
-from chaos.simulated.day import SimulatedDay
+from chaos.systems.dynamo.simulated.day import SimulatedDay
 from cluster import topology
 from cluster.sim.collector import rare_collections
 from cluster.sim.simulation import Simulation

@@ -16,8 +16,8 @@ from pathlib import Path
 
 from canaries.config import EXIT_FAILED, EXIT_OK, CanaryConfig, load
 from canaries.plan import Round, Rounds
-from loadgen.own.plugin import ClientThread, PluginCall, load_client
-from loadgen.own.recorder import ORDERS_VARIABLE, read_orders
+from loadgen.custom.plugin import ClientThread, PluginCall, load_client
+from loadgen.custom.recorder import ORDERS_VARIABLE, read_orders
 from loadgen.translate import RecordedOutcome
 from reports.rundir.clock import boot_s
 from reports.rundir.history import UNTOLD

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from typing import TextIO, cast
 
 from blackstart.errors import ExitCode
-from chaos.unheard import WhileHeard
+from chaos.broken_pipe import WhileHeard
 
 NO_ROOM = (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
 """What the machine says where it is no defect of ours that a file cannot be written."""

@@ -23,10 +23,10 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from reports import canaries, elections, expectations, metrics, partitions, replacements, splits, throttling, wording
+from reports import canaries, expectations, metrics, wording
 from reports.checkers import History, run_checks
+from reports.dynamo import elections, failover, partitions, replacements, splits, throttling
 from reports.pressure import HostPressure
-from reports.review import failover
 from reports.rundir import (
     CheckResult,
     DamageEntry,

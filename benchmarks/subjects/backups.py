@@ -20,7 +20,7 @@ from benchmarks.closed_loop import TIMEOUTS
 from benchmarks.requests import REQUESTS, Items
 from chaos.commands.backups.client import ApiClient
 from chaos.commands.backups.import_table import define
-from chaos.engine.scrub import reader_of
+from chaos.systems.dynamo.evidence.scrub import reader_of
 from cluster import topology
 from cluster.core import archive
 from cluster.core.backups.tasks import copy_prefix

@@ -7,10 +7,10 @@ import sys
 import tempfile
 from pathlib import Path
 
+from reports.dynamo.throttling import THROTTLES
 from reports.judge import gather
 from reports.metrics import fault_records
 from reports.rundir import RunDir
-from reports.throttling import THROTTLES
 
 
 def figures(runtime: str | None) -> dict[str, str]:

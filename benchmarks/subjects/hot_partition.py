@@ -7,10 +7,10 @@ import sys
 import tempfile
 from pathlib import Path
 
+from reports.dynamo.splits import splits
+from reports.dynamo.throttling import THROTTLES
 from reports.judge import gather
 from reports.rundir import RunDir
-from reports.splits import splits
-from reports.throttling import THROTTLES
 
 
 def figures(runtime: str | None) -> dict[str, str]:

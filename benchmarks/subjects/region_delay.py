@@ -8,8 +8,8 @@ from collections.abc import Callable, Mapping
 
 from benchmarks.subjects.stream_delay import percentiles
 from benchmarks.targets import Blackstart
-from chaos.engine.streams.reading import calls_to
-from chaos.simulated.stream_reading import calls_by
+from chaos.systems.dynamo.evidence.stream import calls_to
+from chaos.systems.dynamo.simulated.stream_reading import calls_by
 from cluster import topology
 from cluster.node.config import Peer
 from cluster.node.process import Node

@@ -11,9 +11,9 @@ from benchmarks.cell import closed_loop, say
 from benchmarks.subjects.table_size import fill
 from benchmarks.targets import Blackstart
 from cluster.runtime.control import Control, ControlError
+from reports.dynamo.splits import DECIDED
 from reports.metrics import percentile
 from reports.rundir import read_node_events
-from reports.splits import DECIDED
 
 TABLE, KEYS, PARTITIONS = "growing", 8_000, 8
 SPLITS, SECONDS, CLIENTS = 100, 34.0, 2

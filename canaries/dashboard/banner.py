@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from canaries.alarms import ZONE
-from canaries.dashboard.lately import Lately
+from canaries.dashboard.recent import Lately
 from canaries.dashboard.state import AlarmState, PageState, ShownFault
 from canaries.dashboard.words import (
     PATIENCE_S,

@@ -6,7 +6,7 @@ import math
 from typing import Any, Final
 
 from canaries.dashboard.drawings import SHOWN_S, Counts, by_pair, pace_s, share_of
-from canaries.dashboard.lately import Lately
+from canaries.dashboard.recent import Lately
 from canaries.dashboard.state import PageState
 from canaries.dashboard.words import (
     shown,

@@ -13,7 +13,7 @@ from canaries.dashboard.alarms import alarms, history
 from canaries.dashboard.banner import banner
 from canaries.dashboard.budgets import budget_rows, source_rows
 from canaries.dashboard.heat import heat
-from canaries.dashboard.lately import Lately, lately_of
+from canaries.dashboard.recent import Lately, lately_of
 from canaries.dashboard.state import PageState, percentile_of
 from canaries.dashboard.words import (
     FileSigns,

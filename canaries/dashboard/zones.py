@@ -6,7 +6,7 @@ import math
 from typing import Any, Final
 
 from canaries.availability import Window
-from canaries.dashboard.lately import Lately
+from canaries.dashboard.recent import Lately
 from canaries.dashboard.state import DARK, PageState
 from canaries.dashboard.words import (
     milliseconds,

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from blackstart.errors import InputError, PlatformError
-from chaos.commands import whose
-from chaos.commands.whose import AsJson, ClusterOption, ForceOption
+from chaos.commands import ownership
+from chaos.commands.ownership import AsJson, ClusterOption, ForceOption
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster
@@ -63,7 +63,7 @@ def change(
 
     if "/" in request.get("user", ""):
         request["account"], request["user"] = request["user"].split("/", 1)
-    made = whose.attach_to_change(cluster, force=force)
+    made = ownership.attach_to_change(cluster, force=force)
     answer = ask(made, region, request)
     subject = answer.get("user") or answer["key"]
     if not answer["changed"] and request["action"].startswith("delete-"):
@@ -83,7 +83,7 @@ def show(cluster: ClusterOption = None, region: Region = None, as_json: AsJson =
     """List users and customer keys; --json has the policies, too."""
     from cluster.runtime import attach
 
-    made = attach(whose.chosen(cluster).id)
+    made = attach(ownership.chosen(cluster).id)
     found = ask(made, region, {"action": "show"})
     if as_json:
         print(json.dumps({"schema": 1, "cluster": made.id, **found}))
@@ -177,7 +177,7 @@ def put_policy(
         policy=text,
     )
     warn_of_unknown_actions(text)
-    warn_of_other_regions(text, region or attach(whose.chosen(cluster).id).region)
+    warn_of_other_regions(text, region or attach(ownership.chosen(cluster).id).region)
 
 
 def warn_of_unknown_actions(policy: str) -> None:

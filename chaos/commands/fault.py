@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 import typer
 
 from blackstart.errors import Deviation, InputError
-from chaos.commands.operating.venue import TargetsOption, Venue
-from chaos.commands.whose import ClusterOption, ForceOption, attach_to_change
+from chaos.commands.operating.environment import Environment, TargetsOption
+from chaos.commands.ownership import ClusterOption, ForceOption, attach_to_change
 
 if TYPE_CHECKING:
     from chaos.playbook import Playbook
@@ -116,12 +116,12 @@ def heal(
     from blackstart.errors import PlatformError
     from chaos.commands.show import results
 
-    Venue(cluster=cluster, targets=targets).check()
+    Environment(cluster=cluster, targets=targets).check()
     if targets is not None:
-        from chaos.targets.by_hand import heal_by_hand
+        from chaos.systems.external.ad_hoc import revert_ad_hoc
 
         what, name, otherwise = "targets", str(targets), ""
-        done = [Undone(e.id, e.kind, e.name, error) for e, _, error in heal_by_hand(targets, force=force)]
+        done = [Undone(e.id, e.kind, e.name, error) for e, _, error in revert_ad_hoc(targets, force=force)]
     else:
         it = attach_to_change(cluster, force=force)
         what, name, otherwise = "cluster", it.id, f", or: blackstart cluster down {it.id}"
@@ -196,7 +196,7 @@ def inject(
     refuse_if_locked()
     select = select or []
     playbook = one_action_playbook(kind, select, mode, lasting, options, unsafe=unsafe)
-    Venue(cluster=cluster, targets=targets).check()
+    Environment(cluster=cluster, targets=targets).check()
     it = targets or attach_to_change(cluster, force=force)
     what, name = ("targets", str(it)) if isinstance(it, Path) else ("cluster", it.id)
     try:
@@ -231,7 +231,7 @@ def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, A
     from chaos.systems.dynamo.ad_hoc import inject_by_hand
 
     if isinstance(it, Path):
-        from chaos.targets.by_hand import inject_on_targets
+        from chaos.systems.external.ad_hoc import inject_on_targets
 
         fault_id, active, effect = inject_on_targets(it, playbook, seed)
     else:

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 import typer
 
 from blackstart.errors import ExitCode, InputError, PlatformError
-from chaos.commands.whose import ClusterOption, ForceOption, attach_to_change
-from chaos.unheard import hangup_interrupts
+from chaos.broken_pipe import hangup_interrupts
+from chaos.commands.ownership import ClusterOption, ForceOption, attach_to_change
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster

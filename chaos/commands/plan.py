@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from blackstart.errors import Deviation
-from chaos.commands.operating.venue import RunningOption, TargetsOption, Venue
+from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
 
 app = typer.Typer(add_completion=False)
 
@@ -31,9 +31,9 @@ def plan(
     """Resolve a playbook: targets, times, what each fault does and how it is undone. Nothing is touched."""
     from chaos.commands.show import show_plan
 
-    venue = Venue(runtime, cluster, targets)
-    venue.check()
-    prepared = venue.prepare(playbook, seed, values or ())
+    environment = Environment(runtime, cluster, targets)
+    environment.check()
+    prepared = environment.prepare(playbook, seed, values or ())
     if as_json:
         print(json.dumps(prepared.plan.to_json(), indent=2))
     else:

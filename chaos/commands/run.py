@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from blackstart.errors import ExitCode, InputError
-from chaos.commands.operating.venue import RunningOption, TargetsOption, Venue
-from chaos.commands.whose import ForceOption
+from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
+from chaos.commands.ownership import ForceOption
 
 if TYPE_CHECKING:
     from rich.console import Console
 
     from chaos.commands.live import Display
-    from chaos.commands.watching.audience import Audience
+    from chaos.commands.watching.receivers import Receivers
     from chaos.engine.game import GameDay, Listener
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import RunOptions
@@ -65,15 +65,15 @@ def run(
     from chaos.commands.plants import for_game_days
     from chaos.commands.show import console, results, show_plan
 
-    venue = Venue(runtime, cluster, targets)
-    venue.check(plant=plant, keep=keep)
+    environment = Environment(runtime, cluster, targets)
+    environment.check(plant=plant, keep=keep)
     scenario = None if cluster or targets else scenario_of(playbook)
     if notify is not None and (scenario is not None or runtime == "simulated"):
         raise InputError("--notify needs the real clock", hint="Play a playbook with --runtime embedded.")
     if scenario is not None:
         raise typer.Exit(run_scenario(scenario, runtime, seed, plant, out, dry=dry, as_json=as_json))
     planted = for_game_days(plant) if plant is not None else None
-    prepared = venue.prepare(playbook, seed, values or ())
+    prepared = environment.prepare(playbook, seed, values or ())
     people = results() if dry else console()
     audience = audience_of(notify, prepared, people, silence=silence)
     if dry and as_json:
@@ -88,26 +88,26 @@ def run(
         raise InputError(f"--out {out} is a file", hint="Give a directory; it is made where it does not exist.")
     from chaos.engine.system import RunOptions
 
-    venue.allow(force=force)
+    environment.allow(force=force)
     options = RunOptions(runtime=runtime, cluster=cluster, out=out, keep=keep)
     if planted is not None:
         options = replace(options, plant=planted.name, plant_path=planted.path)
     finish(*play(prepared, options, people, audience, no_human=no_human), as_json=as_json)
 
 
-def audience_of(notify: str | None, prepared: Prepared, out: Console, *, silence: bool) -> Audience | None:
+def audience_of(notify: str | None, prepared: Prepared, out: Console, *, silence: bool) -> Receivers | None:
     """Whom ``--notify`` names. Raises :class:`InputError`."""
     if notify is None:
         if silence:
             raise InputError("--silence needs an Alertmanager: name a file of receivers with --notify")
         return None
-    from chaos.commands.watching.audience import Audience
+    from chaos.commands.watching.receivers import Receivers
 
-    return Audience(notify, prepared, out, silenced=silence)
+    return Receivers(notify, prepared, out, silenced=silence)
 
 
 def play(
-    prepared: Prepared, options: RunOptions, people: Console, audience: Audience | None, *, no_human: bool
+    prepared: Prepared, options: RunOptions, people: Console, audience: Receivers | None, *, no_human: bool
 ) -> tuple[GameDay, Verdict]:
     """Play the game day before whoever looks on."""
     from chaos.commands.live import Display
@@ -130,33 +130,33 @@ def play(
 def game_on(prepared: Prepared, options: RunOptions, stop: StopRequest, display: Display, tell: Listener) -> GameDay:
     """The game day on the runtime that was asked for, or else the first that works here, shown by ``display``."""
     from chaos.engine.game import GameDay
-    from chaos.planning.prepare import Foreign
+    from chaos.planning.prepare import ExternalTarget
 
-    if isinstance(prepared.subject, Foreign):
-        from chaos.targets.system import ForeignSystem
+    if isinstance(prepared.subject, ExternalTarget):
+        from chaos.systems.external.system import ExternalSystem
 
-        return GameDay(prepared, options, stop, tell, ForeignSystem(prepared, stop))
+        return GameDay(prepared, options, stop, tell, ExternalSystem(prepared, stop))
     if options.cluster is not None:
-        from chaos.engine.operating.running import RunningCluster
+        from chaos.systems.dynamo.running import RunningCluster
         from cluster.runtime import attach
 
         running = RunningCluster(prepared, options, stop, display.progress, attach(options.cluster))
         return GameDay(prepared, options, stop, tell, running)
     if options.runtime == "simulated":
-        from chaos.simulated.day import SimulatedDay
+        from chaos.systems.dynamo.simulated.day import SimulatedDay
 
         simulated = SimulatedDay(prepared, options, stop, tell)
         display.simulated = simulated.clock.now
         return simulated
     if options.runtime == "embedded" or (options.runtime is None and not prepared.topology.engines and only_embedded()):
         from chaos.planning.playable import refuse_unplayable
-        from chaos.simulated.day import SimulatedDay
-        from chaos.simulated.embedded import EmbeddedSystem
+        from chaos.systems.dynamo.simulated.day import SimulatedDay
+        from chaos.systems.dynamo.simulated.embedded import EmbeddedSystem
 
         refuse_unplayable(prepared.plan.actions, "embedded")
         return SimulatedDay(prepared, options, stop, tell, EmbeddedSystem)
-    from chaos.engine.cluster import ClusterSystem
     from chaos.nemesis.availability import refuse_on_machines
+    from chaos.systems.dynamo.deployed import ClusterSystem
 
     refuse_on_machines(prepared.plan.actions, here=not prepared.topology.engines)
     return GameDay(prepared, options, stop, tell, ClusterSystem(prepared, options, stop, display.progress))

@@ -39,7 +39,7 @@ def schema(
     from chaos.playbook import find, json_schema
     from chaos.playbook.load import KIND
     from chaos.playbook.reference import notify_tables, rules_tables, table_of, tables, topology_tables, watch_tables
-    from chaos.targets import file as target_file
+    from chaos.systems.external import file as target_file
     from cluster import topology
 
     if example:

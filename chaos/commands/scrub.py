@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from blackstart.errors import ExitCode, PlatformError
-from chaos.commands.whose import ClusterOption, ForceOption, attach_to_change
+from chaos.commands.ownership import ClusterOption, ForceOption, attach_to_change
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -42,10 +42,10 @@ def scrub(
     import msgspec
 
     from chaos.commands.show import console, results
-    from chaos.engine.regions.compare import RegionScrub
-    from chaos.engine.scrub import scrub as run_scrub
-    from chaos.engine.scrub import scrub_reader_of
-    from chaos.engine.watch import EMPTY, WATCHED
+    from chaos.systems.dynamo.evidence.compare_regions import RegionScrub
+    from chaos.systems.dynamo.evidence.scrub import scrub as run_scrub
+    from chaos.systems.dynamo.evidence.scrub import scrub_reader_of
+    from chaos.systems.dynamo.watch import EMPTY, WATCHED
     from cluster.runtime.claims import Use
     from cluster.runtime.control import Control
 
@@ -85,7 +85,7 @@ def scrub(
 
 def judge(done: Scrub) -> list[CheckResult]:
     """The two checks of a run that a scrub is evidence for; both are idle where there is no table yet."""
-    from reports.checkers import archive_agrees, replicas_agree
+    from reports.checkers.dynamo import archive_agrees, replicas_agree
 
     if not done.groups:
         return []

@@ -71,7 +71,7 @@ class Unpadded:
 
 def show_plan(prepared: Prepared, to: Console | None = None) -> None:
     """Print everything that a run of this playbook would do."""
-    from chaos.planning.prepare import Foreign
+    from chaos.planning.prepare import ExternalTarget
 
     out = to or results()
     plan, playbook = prepared.plan, prepared.playbook
@@ -88,11 +88,11 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
         ("seed", f"{prepared.seed}{f', random: --seed {prepared.seed} repeats this plan' if prepared.drawn else ''}"),
         *([("variables", ", ".join(map("=".join, prepared.variables.items())))] if prepared.variables else []),
         (
-            "targets" if isinstance(prepared.subject, Foreign) else "topology",
+            "targets" if isinstance(prepared.subject, ExternalTarget) else "topology",
             f"{prepared.subject.name}: {', '.join(zoned + unzoned)}",
         ),
         ("load", load_text(prepared)),
-        ("canaries", canary_text(playbook.canaries, foreign=isinstance(prepared.subject, Foreign))),
+        ("canaries", canary_text(playbook.canaries, foreign=isinstance(prepared.subject, ExternalTarget))),
         (
             "budget",
             f"{budget.az} {'zone' if zones else 'node'}{'s' if budget.az != 1 else ''}; "
@@ -129,14 +129,14 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
 
 def load_text(prepared: Prepared) -> str:
     """What the clients do."""
-    from chaos.planning.prepare import Foreign
+    from chaos.planning.prepare import ExternalTarget
 
     load, subject = prepared.playbook.load, prepared.subject
     floor = f" (invalid below {load.floor:g})" if load.floor else ""
     offered = (
         f"{load.profile}, {load.rate:g} operations/s offered{floor}, at most {load.users} in flight, {load.keys} keys"
     )
-    if not isinstance(subject, Foreign):
+    if not isinstance(subject, ExternalTarget):
         return f"{offered} of {load.item_bytes} bytes"
     if subject.locustfile:
         return f"{subject.locustfile} with {load.users} users"

@@ -12,7 +12,7 @@ from typing import Annotated
 import typer
 
 from blackstart.errors import InputError, PlatformError
-from chaos.commands.whose import ClusterOption, chosen
+from chaos.commands.ownership import ClusterOption, chosen
 from loadgen.streams.consumer import Call, CallRefused, Consumer, Json, ask
 
 app = typer.Typer(add_completion=False, no_args_is_help=True)
@@ -38,7 +38,7 @@ def tail(
     as_json: Annotated[bool, typer.Option("--json", help="Print one record per line, in GetRecords format.")] = False,
 ) -> None:
     """Print a table's changes, those of each item in order, until Ctrl-C or the end of the stream."""
-    from chaos.engine.streams.reading import calls_to
+    from chaos.systems.dynamo.evidence.stream import calls_to
     from cluster.runtime import attach
 
     it = attach(chosen(cluster).id)

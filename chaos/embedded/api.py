@@ -16,7 +16,7 @@ from cluster.embedded.web import Text
 from cluster.wire.prometheus import CONTENT_TYPE
 
 if TYPE_CHECKING:
-    from chaos.embedded.by_hand import FaultsByHand
+    from chaos.embedded.ad_hoc import FaultsByHand
     from chaos.embedded.service import Service
     from cluster.embedded.web import WaitingRequest
 
@@ -85,7 +85,7 @@ def _carry_out(service: Service, method: str, route: list[str], body: bytes) -> 
 
 def inject(faults: FaultsByHand, body: bytes) -> Answer:
     """Bring in a fault that the cluster can bear."""
-    from chaos.embedded.by_hand import FaultRequest
+    from chaos.embedded.ad_hoc import FaultRequest
     from chaos.nemesis.one_fault import by_hand
     from chaos.planning.guard import BeyondBudget
 

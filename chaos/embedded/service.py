@@ -23,7 +23,7 @@ from chaos.embedded.api import respond
 from chaos.embedded.condition import LOOK_S as GLANCE_S
 from chaos.embedded.condition import Condition
 from chaos.embedded.witness import Witness
-from chaos.simulated.scrub import SimReader
+from chaos.systems.dynamo.simulated.scrub import SimReader
 from cluster.api.accounts import account_of
 from cluster.embedded.door import Door
 from cluster.embedded.gate import Way
@@ -40,7 +40,7 @@ from cluster.sim.objects import ROLE
 from cluster.sim.simulation import ConditionNotMet, NodeBug
 
 if TYPE_CHECKING:
-    from chaos.embedded.by_hand import FaultsByHand
+    from chaos.embedded.ad_hoc import FaultsByHand
     from chaos.plants import Planted
     from cluster.node.config import NodeConfig
     from cluster.runtime.state import ClusterState
@@ -120,7 +120,7 @@ class Service:
         """Its faults. What they need is loaded for the first one: most clusters in tests never have any."""
         if self._faults is None:
             from blackstart.nodes import NodeRef
-            from chaos.embedded.by_hand import FaultsByHand
+            from chaos.embedded.ad_hoc import FaultsByHand
             from chaos.planning.targets import in_regions
 
             nodes = [NodeRef(n.name, n.role, n.az, n.rack, n.address) for n in self.record.nodes.values()]

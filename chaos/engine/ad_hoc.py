@@ -13,7 +13,7 @@ from chaos.engine.realtime import RealClock
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Targets, Watch
 from chaos.nemesis.nemesis import Nemesis
-from chaos.nemesis.one_fault import found_by_hand
+from chaos.nemesis.one_fault import errors_as_flags
 from chaos.planning.plan import RunPlan, make_plan
 from chaos.playbook import Playbook
 
@@ -33,7 +33,7 @@ def unrecorded(event: str, **fields: object) -> None:
 
 def plan_ad_hoc(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> RunPlan:
     """Plan a playbook that was made from flags. Errors refer to the flags."""
-    with found_by_hand(playbook, nodes):
+    with errors_as_flags(playbook, nodes):
         return make_plan(playbook, nodes, seed)
 
 
@@ -45,7 +45,7 @@ def inject_ad_hoc(
     method = Method(playbook, plan, targets, ledger, RealClock(stop), unrecorded, stop, explain=False)
     method.preflight()
     used = [entry.id.partition(".")[0] for entry in ledger.entries]
-    with nemesis.ad_hoc(used) as fault_id, found_by_hand(playbook, plan.nodes):
+    with nemesis.ad_hoc(used) as fault_id, errors_as_flags(playbook, plan.nodes):
         try:
             active = method.inject(plan.actions[0], fault_id)
         except BaseException:

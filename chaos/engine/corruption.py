@@ -25,7 +25,7 @@ from reports.rundir.ledger import DamageEntry
 from reports.rundir.tail import Tail
 
 if TYPE_CHECKING:
-    from chaos.engine.watch import NodeCalls
+    from chaos.systems.dynamo.watch import NodeCalls
     from cluster.runtime.base import Cluster
 
 Emit = Callable[..., object]

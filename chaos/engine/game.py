@@ -15,21 +15,21 @@ from typing import TYPE_CHECKING, Any
 
 from blackstart.errors import BlackstartError, Deviation, InputError, PlatformError
 from chaos.engine import records
-from chaos.engine.backups.restores import WithRestores
-from chaos.engine.capacity.actions import WithCapacity
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.host_sampler import host_sampled
 from chaos.engine.method import Method
-from chaos.engine.operating.pause import MethodPause
+from chaos.engine.pause import MethodPause
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import Stopped, StopRequest, aborts
 from chaos.engine.system import OnHost, RunRecords, Transparent
-from chaos.engine.verify import verify
 from chaos.nemesis.lockout import LockedOut, why_locked
 from chaos.planning.playable import ONE_PROCESS
 from chaos.plants import module_of
 from chaos.playbook.surges import surges_of
-from chaos.releases.actions import Deployments
+from chaos.systems.dynamo.actions.capacity import WithCapacity
+from chaos.systems.dynamo.actions.restores import WithRestores
+from chaos.systems.dynamo.evidence.inspection import verify
+from chaos.systems.dynamo.releases.actions import Deployments
 
 if TYPE_CHECKING:
     from chaos.engine.system import Ask, Canaries, Parts, RunLog, RunOptions, System
@@ -320,7 +320,7 @@ class GameDay:
         """Judge, and render what people and machines read."""
         from reports.conclude import conclude
 
-        seen = self.system.seen_inside() if isinstance(self.system, Transparent) else []
+        seen = self.system.live_checks() if isinstance(self.system, Transparent) else []
         self.emit("phase", phase="report", state="begin")
         verdict = conclude(self.run, also=seen)
         self.emit("phase", phase="report", state="end")

@@ -17,7 +17,7 @@ from blackstart.change import Effect
 from blackstart.errors import InputError, PlatformError, TargetChanged
 from blackstart.fault import Spec
 from blackstart.nodes import ALL, NOTHING, Disturbance
-from chaos.engine.operating.pause import MethodPause
+from chaos.engine.pause import MethodPause
 from chaos.planning.growth import with_added
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.planning.plan import (
@@ -41,8 +41,8 @@ if TYPE_CHECKING:
     from chaos.engine.corruption import CorruptionLedger
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import Ask, Clock, Emit, Injection, Scheduler, Targets, Work
-    from chaos.engine.watch import View
-    from chaos.releases.actions import Deployments
+    from chaos.systems.dynamo.releases.actions import Deployments
+    from chaos.systems.dynamo.watch import View
 
 BUDGET_POLL_S = 0.4
 ATTEMPTS_MAX = 4

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import yaml
 
 from chaos.faults.registry import faults as all_faults
-from chaos.planning.prepare import Foreign
+from chaos.planning.prepare import ExternalTarget
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.units import format_duration
 from cluster.documents.variables import escape
@@ -71,7 +71,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
         started=datetime.now(UTC).isoformat(timespec="seconds"),
         start_boot_s=run.start_boot_s,
         cluster=about.cluster,
-        region="" if isinstance(prepared.subject, Foreign) else prepared.subject.region,
+        region="" if isinstance(prepared.subject, ExternalTarget) else prepared.subject.region,
         topology=prepared.subject.name,
         nodes=[
             NodeInfo(name=n.name, role=n.role, az=n.az, rack=n.rack, region=n.region)
@@ -90,7 +90,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
         expect=playbook.expect.model_dump(exclude_none=True),
         checks=required_checks(prepared, about, options),
         shared=list(about.shared),
-        not_tested=not_tested({fault.kind for fault in faults}, external=isinstance(prepared.subject, Foreign)),
+        not_tested=not_tested({fault.kind for fault in faults}, external=isinstance(prepared.subject, ExternalTarget)),
         plant=options.plant,
         extra={
             "verbs": {fault.kind: all_faults()[fault.kind].verb for fault in faults if fault.kind in all_faults()},
@@ -106,14 +106,14 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             "after_s": plan.after_s,
             # Such a playbook can be played again by its name, wherever Blackstart is.
             "shipped": prepared.path.resolve().parent == PLAYBOOKS and not prepared.variables,
-            **venue(prepared, options),
+            **environment(prepared, options),
         },
     )
 
 
-def venue(prepared: Prepared, options: RunOptions) -> dict[str, Any]:
+def environment(prepared: Prepared, options: RunOptions) -> dict[str, Any]:
     """For a run that deployed nothing. Of a foreign system no partitions are known: its keys count as one."""
-    if isinstance(prepared.subject, Foreign):
+    if isinstance(prepared.subject, ExternalTarget):
         return {"targets": str(prepared.topology_path.resolve()), "partitions": 1}
     return {"shipped": False} if options.cluster else {}
 
@@ -139,7 +139,7 @@ def required_checks(prepared: Prepared, about: About, options: RunOptions) -> li
     if not any(action.kind == "deploy" for action in prepared.plan.actions):
         without.add("deployments")
     # Between regions, nothing but the last writer's win is promised.
-    regions = not isinstance(prepared.subject, Foreign) and prepared.subject.regions
+    regions = not isinstance(prepared.subject, ExternalTarget) and prepared.subject.regions
     without |= {"durability", "linearizability", "eventual_reads"} if regions else {"regions"}
     if not any(action.kind == "restore" for action in prepared.plan.actions):
         without.add("restores")
@@ -160,7 +160,7 @@ def not_tested(tried: set[str], *, external: bool) -> list[str]:
 def write_resolved(prepared: Prepared, run: RunDir) -> None:
     """Keep the playbook as resolved, and its topology where Blackstart does not come with it."""
     run.playbook.write_text(resolved_playbook(prepared), encoding="utf-8")
-    if not isinstance(prepared.subject, Foreign) and not has_shipped_topology(prepared):
+    if not isinstance(prepared.subject, ExternalTarget) and not has_shipped_topology(prepared):
         value = written(prepared.topology.as_data())
         text = str(yaml.safe_dump(value, sort_keys=False, allow_unicode=True))
         run.path.joinpath(TOPOLOGY).write_text(text, encoding="utf-8")

@@ -40,7 +40,7 @@ class Monitor:
         self._since: dict[str, float] = {}
         self._no_data_since: dict[str, float] = {}
         self._recorded: dict[tuple[int, When], tuple[bool, bool]] = {}
-        self._outside = OutsideProbes(parts.respondent)
+        self._outside = OutsideProbes(parts.probe_target)
         self._deadline = clock.now() + playbook.safety.max_duration
 
     def edge(self, when: When, seconds: float) -> list[str]:

@@ -5,9 +5,9 @@ whether nodes are containers, processes or coroutines. A system fills in the pro
 required whole; a system that cannot be looked into has no :class:`Inspector`, and says in :class:`About` which checks
 it has no evidence for.
 
-Other people's systems are :class:`chaos.targets.system.ForeignSystem`.
-Ours are :class:`chaos.engine.cluster.ClusterSystem` (docker and local, on the machine's clock) and
-:class:`chaos.simulated.system.SimulatedSystem` (virtual time). ``tests/helpers/platform/smallest_system.py`` is the
+Other people's systems are :class:`chaos.systems.external.system.ExternalSystem`.
+Ours are :class:`chaos.systems.dynamo.deployed.ClusterSystem` (docker and local, on the machine's clock) and
+:class:`chaos.systems.dynamo.simulated.system.SimulatedSystem` (virtual time). ``tests/helpers/platform/smallest_system.py`` is the
 smallest one that plays a whole game day. A system on the real clock can use :mod:`chaos.engine.realtime`.
 """
 
@@ -23,12 +23,12 @@ if TYPE_CHECKING:
     from blackstart.change import Effect
     from blackstart.fault import Spec
     from blackstart.nodes import Disturbance, NodeRef
-    from chaos.engine.backups.restores import ApiAccess
     from chaos.engine.corruption import CorruptionLedger
     from chaos.engine.host_sampler import Unmarked
-    from chaos.engine.probes.asking import Respondent
-    from chaos.engine.watch import View
-    from chaos.releases.fleet import DeployableFleet
+    from chaos.engine.probes.asking import ProbeTarget
+    from chaos.systems.dynamo.actions.restores import ApiAccess
+    from chaos.systems.dynamo.releases.fleet import DeployableFleet
+    from chaos.systems.dynamo.watch import View
     from reports.rundir import CheckResult, DamageEntry, RunDir, Scrub
 
 Emit = Callable[..., object]
@@ -281,7 +281,7 @@ class Parts(NamedTuple):
     gone: Callable[[], str | None] = lambda: None
     """Who removed the system during the run; None while it is there."""
     readings: Sequence[EvidenceReader] = ()
-    respondent: Callable[[str], Respondent] | None = None
+    probe_target: Callable[[str], ProbeTarget] | None = None
     """How a probe reaches the node that it names."""
     api: ApiAccess | None = None
 
@@ -324,4 +324,4 @@ class OnHost(Protocol):
 class Transparent(Protocol):
     """A system with checks that run inside it, and cannot be repeated from the run directory."""
 
-    def seen_inside(self) -> list[CheckResult]: ...
+    def live_checks(self) -> list[CheckResult]: ...

@@ -1,7 +1,7 @@
 """``blackstart explore``: thousands of small game days in the simulator, each from one seed.
 
 :mod:`~chaos.explore.scenario`    what is played: topology, weather, load and a schedule of faults; pure data
-:mod:`~chaos.explore.drawing`     which scenario a seed means; :mod:`~chaos.explore.features`: what only some seeds have
+:mod:`~chaos.explore.generator`     which scenario a seed means; :mod:`~chaos.explore.features`: what only some seeds have
 :mod:`~chaos.explore.database`    a simulated database: a table, clients that keep a history, a look at who has what
 :mod:`~chaos.explore.cluster`     the database of a scenario, and everything that watches it
 :mod:`~chaos.explore.faults`      carries out a schedule; :mod:`~chaos.explore.injections`: each fault by its name

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from blackstart.errors import InputError, PlatformError
 from chaos import plants
 from chaos.explore import features
-from chaos.explore.drawing import generate
+from chaos.explore.generator import generate
 from chaos.explore.play import PROPERTIES
 from chaos.explore.scenario import Scenario
 from chaos.plants import Planted, load_plant

@@ -16,7 +16,6 @@ from typing import Any, Final
 
 import msgspec
 
-from chaos.engine.index_dump import Dumper
 from chaos.explore import features, tables
 from chaos.explore.cluster import ExploredCluster
 from chaos.explore.coverage import CallCoverage
@@ -27,13 +26,15 @@ from chaos.explore.scenario import Scenario
 from chaos.explore.settled import scrubbed, unfinished
 from chaos.explore.subjects import releases
 from chaos.plants import Planted
+from chaos.systems.dynamo.evidence.index_dump import Dumper
 from cluster.core.paxos.errors import ProtocolBroken
 from cluster.node.rpc import RpcError
 from cluster.sim.collector import rare_collections
 from cluster.sim.invariants import Violation
 from cluster.sim.loop import Livelock, Stalled
 from cluster.sim.simulation import ConditionNotMet, NodeBug
-from reports.checkers import archive_agrees, durability, eventual_reads, indexes, linearizability, transactions
+from reports.checkers import durability, eventual_reads, linearizability, transactions
+from reports.checkers.dynamo import archive_agrees, indexes
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult
 from reports.rundir.history import WRITES

@@ -24,8 +24,8 @@ from chaos.explore.plain_words import in_plain_words
 from chaos.explore.play import PROPERTIES, Finding, play
 from chaos.explore.scenario import Scenario, from_yaml, to_yaml
 from chaos.plants import Planted
-from chaos.simulated.clock import START_BOOT_S
-from chaos.simulated.system import SHARED
+from chaos.systems.dynamo.simulated.clock import START_BOOT_S
+from chaos.systems.dynamo.simulated.system import SHARED
 from cluster.sim.invariants import PROPERTIES as INVARIANTS
 from reports.conclude import publish
 from reports.judge import gather, judge

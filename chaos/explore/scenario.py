@@ -1,5 +1,5 @@
 """What is played: a topology, its weather, a load and a schedule of faults. Pure data; which one a seed means is in
-:mod:`chaos.explore.drawing`.
+:mod:`chaos.explore.generator`.
 
 A scenario can be written as YAML and read again (:func:`to_yaml`, :func:`from_yaml`); that is what shrinking leaves.
 """

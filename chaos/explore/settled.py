@@ -5,12 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Final
 
-from chaos.engine.scrub import DAMAGE_TOLD, PlacedGroup, ScrubTarget, partitions, scrub_one, through_splits
-from chaos.engine.watch import placement
 from chaos.explore.database import TABLE
 from chaos.explore.subjects import balancing, splits
 from chaos.explore.tables import orphans
-from chaos.simulated.scrub import SCRUB_S, SimCalls, SimReader
+from chaos.systems.dynamo.evidence.scrub import (
+    DAMAGE_TOLD,
+    PlacedGroup,
+    ScrubTarget,
+    partitions,
+    scrub_one,
+    through_splits,
+)
+from chaos.systems.dynamo.simulated.scrub import SCRUB_S, SimCalls, SimReader
+from chaos.systems.dynamo.watch import placement
 from cluster.core.formats import NEWEST
 from cluster.core.items import image_body, is_encrypted
 from cluster.core.side import END, OUTBOX, bounds, is_side

@@ -119,7 +119,7 @@ def by_hand(text: str) -> str:
 
 
 @contextmanager
-def found_by_hand(playbook: Playbook, nodes: Sequence[NodeRef]) -> Iterator[None]:
+def errors_as_flags(playbook: Playbook, nodes: Sequence[NodeRef]) -> Iterator[None]:
     """While the targets are looked for: that there are none is told of the flags, and with what there is."""
     try:
         yield

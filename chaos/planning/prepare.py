@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Foreign:
-    """A system that a target file names, in words; :mod:`chaos.targets` knows more of it."""
+class ExternalTarget:
+    """A system that a target file names, in words; :mod:`chaos.systems.external` knows more of it."""
 
     name: str
     client: str | None
@@ -45,7 +45,7 @@ class Prepared:
 
     playbook: Playbook
     path: Path
-    subject: Topology | Foreign
+    subject: Topology | ExternalTarget
     topology_path: Path
     """The file that describes the subject."""
     seed: int
@@ -61,7 +61,7 @@ class Prepared:
     @property
     def topology(self) -> Topology:
         """Of a cluster of ours."""
-        assert not isinstance(self.subject, Foreign)
+        assert not isinstance(self.subject, ExternalTarget)
         return self.subject
 
     @property
@@ -105,7 +105,7 @@ def prepare(
 def planned(
     playbook: Playbook,
     path: Path,
-    subject: Topology | Foreign,
+    subject: Topology | ExternalTarget,
     subject_path: Path,
     nodes: list[NodeRef],
     seed: int | None,
@@ -124,7 +124,7 @@ def planned(
         *static_warnings(plan, playbook, nodes),
         *(warning for action in plan.actions for warning in unmet(action, playbook)),
     )
-    has_history = subject.client is not None if isinstance(subject, Foreign) else not subject.regions
+    has_history = subject.client is not None if isinstance(subject, ExternalTarget) else not subject.regions
     checks_durability = has_history and playbook.verify.logical == "all"
     problems = tuple(unworkable(playbook, plan, alarms_of(playbook), checks_durability=checks_durability))
     return Prepared(

@@ -14,22 +14,24 @@ from functools import partial
 
 from reports.checkers import (
     alarms,
-    archive_agrees,
     canaries,
     corruption,
-    dependencies,
-    deployments,
     durability,
     eventual_reads,
-    fair_share,
-    indexes,
     leftovers,
     linearizability,
+    transactions,
+)
+from reports.checkers.dynamo import (
+    archive_agrees,
+    dependencies,
+    deployments,
+    fair_share,
+    indexes,
     regions,
     replicas_agree,
     restores,
     stream,
-    transactions,
 )
 from reports.checkers.evidence import History
 from reports.checkers.plug_ins import installed, run_checker

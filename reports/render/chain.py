@@ -11,8 +11,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from reports import wording
+from reports.dynamo.failover import Failover, failovers
 from reports.phrases import counted, seconds
-from reports.review.failover import Failover, failovers
 from reports.rundir import Chain, Event, FaultRecord, Plan, Recovery, Step, Verdict
 
 STEPS = (

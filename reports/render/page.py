@@ -15,9 +15,10 @@ import msgspec
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup
 
-from reports import canaries, elections, metrics, partitions, wording
+from reports import canaries, metrics, wording
 from reports.checkers.evidence import WORDS
-from reports.deployments import stories
+from reports.dynamo import elections, partitions
+from reports.dynamo.deployments import stories
 from reports.judge import Evidence
 from reports.phrases import counted, latency, percent, seconds, span
 from reports.render import again, chain, charts, ledger, partition_chart

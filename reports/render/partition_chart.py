@@ -13,12 +13,12 @@ from typing import NamedTuple
 
 from markupsafe import Markup, escape
 
-from reports.partitions import PartitionRange, name_of, places
+from reports.dynamo.partitions import PartitionRange, name_of, places
+from reports.dynamo.replacements import DONE
+from reports.dynamo.splits import DECLINED, GIVEN_UP, SPLIT, THROTTLED, splits
 from reports.phrases import counted, seconds
 from reports.render.charts import LEFT, WIDTH, Axis, time_axis
-from reports.replacements import DONE
 from reports.rundir import Event
-from reports.splits import DECLINED, GIVEN_UP, SPLIT, THROTTLED, splits
 
 ROW, TITLE, TABLE_HEIGHT_MAX = 26.0, 26.0, 520.0
 LABEL_HEIGHT, LABEL_WIDTH = 14.0, 60.0

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from reports.dynamo.partitions import PartitionRange, keys_of, place_finder
 from reports.metrics import is_good, is_slow
-from reports.partitions import PartitionRange, keys_of, place_finder
 from reports.rundir import Operation
 
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from chaos.engine.index_dump import Dumper
+from chaos.systems.dynamo.evidence.index_dump import Dumper
 from cluster.api import OPERATIONS
 from cluster.api.operation import DataOperation
 from cluster.api.tables import TableSchema

@@ -10,7 +10,7 @@ from rich.filesize import decimal
 
 from blackstart.errors import InputError, PlatformError
 from chaos.commands.backups.client import ApiClient, Json, RegionOption, TableName, id_of, tell, when
-from chaos.commands.whose import AsJson, ClusterOption, ForceOption, attach_to_change, chosen
+from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change, chosen
 from cluster.api.backups import PROGRESS
 from cluster.core.backups.records import DAYS_MAX
 from cluster.runtime import attach

@@ -11,8 +11,8 @@ import typer
 from blackstart.errors import InputError
 from chaos.commands.backups.client import ApiClient, RegionOption, tell
 from chaos.commands.backups.places import cluster_bucket, user_files
+from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change, chosen
 from chaos.commands.progress import working
-from chaos.commands.whose import AsJson, ClusterOption, ForceOption, attach_to_change, chosen
 from cluster.api import transfers
 from cluster.api.tables import ACCOUNT
 from cluster.core.errors import ApiError

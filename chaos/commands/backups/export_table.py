@@ -22,8 +22,8 @@ from chaos.commands.backups.client import (
     when,
 )
 from chaos.commands.backups.places import BUCKET, ClusterBucket, UserFiles, staging, user_files
+from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
 from chaos.commands.progress import working
-from chaos.commands.whose import AsJson, ClusterOption, ForceOption, attach_to_change
 from cluster.api import transfers
 from cluster.wire.item_files.found import EXTRA
 from reports.phrases import counted

@@ -14,9 +14,9 @@ import typer
 from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.commands.backups.client import ApiClient, ApiRefused, Json, RegionOption, tell
 from chaos.commands.backups.places import BUCKET, UserFiles, staging, user_files
+from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
 from chaos.commands.progress import working
 from chaos.commands.show import console
-from chaos.commands.whose import AsJson, ClusterOption, ForceOption, attach_to_change
 from cluster.api import create_table
 from cluster.core.errors import ApiError
 from cluster.wire.item_files.found import UnreadableFile

@@ -20,7 +20,7 @@ from chaos.commands.backups.client import (
     tell,
     when,
 )
-from chaos.commands.whose import AsJson, ClusterOption, ForceOption, attach_to_change
+from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
 
 OUT_OF_REACH = ("PointInTimeRecoveryUnavailableException", "InvalidRestoreTimeException")
 

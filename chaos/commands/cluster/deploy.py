@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from blackstart.errors import ExitCode, InputError, Interrupted
-from chaos.commands import whose
+from chaos.commands import ownership
 
 if TYPE_CHECKING:
     from chaos.playbook.deploy import DeployOptions
-    from chaos.releases.plan import Deployment, Order
-    from chaos.releases.real import RealFleet
+    from chaos.systems.dynamo.releases.plan import Deployment, Order
+    from chaos.systems.dynamo.releases.real import RealFleet
     from cluster.runtime import Cluster
 
 RUNTIMES = ("docker", "local")
@@ -31,7 +31,7 @@ def deploy(
     release: Annotated[
         str | None, typer.Argument(help="A wheel, a git reference, a node image, or 'installed' for this code.")
     ] = None,
-    cluster: whose.ClusterOption = None,
+    cluster: ownership.ClusterOption = None,
     label: Annotated[str | None, _option("NAME", "What to call the release.")] = None,
     batch: Annotated[str | None, _option("node|rack|zone", "What is restarted together.", "rack")] = None,
     bake: Annotated[str | None, _option("TIME", "How long to watch after each wave.", "30s")] = None,
@@ -42,13 +42,13 @@ def deploy(
     pause: Annotated[bool, typer.Option("--pause", help="Pause the current deployment.")] = False,
     resume: Annotated[bool, typer.Option("--resume", help="Resume a paused deployment.")] = False,
     abort: Annotated[bool, typer.Option("--abort", help="Roll back the current deployment.")] = False,
-    force: whose.ForceOption = False,
-    as_json: whose.AsJson = False,
+    force: ownership.ForceOption = False,
+    as_json: ownership.AsJson = False,
 ) -> None:
     """Deploy a release: one node, one zone, then the others. Exit code 1 if it was rolled back."""
-    from chaos.releases.deployer import plan
-    from chaos.releases.ledger import Ledger
-    from chaos.releases.real import RealFleet
+    from chaos.systems.dynamo.releases.deployer import plan
+    from chaos.systems.dynamo.releases.ledger import Ledger
+    from chaos.systems.dynamo.releases.real import RealFleet
     from cluster.runtime.control import Control
 
     asked = {"label": label, "batch": batch, "bake": bake, "error-rate": error_rate, "latency": latency}
@@ -57,9 +57,9 @@ def deploy(
         raise InputError("name a release, or one of --pause, --resume and --abort")
     if release is None and (options.model_fields_set or previous):
         raise InputError("a deployment keeps the plan that it began with", hint="For another one, name the release.")
-    made = whose.attach_to_change(cluster, force=force)
-    whose.refuse_regions(made, "deploy")
-    whose.refuse_engines(made, "deploy")
+    made = ownership.attach_to_change(cluster, force=force)
+    ownership.refuse_regions(made, "deploy")
+    ownership.refuse_engines(made, "deploy")
     if made.kind not in RUNTIMES:
         hint = "Start a docker or local cluster, or try: blackstart run rolling-upgrade --runtime embedded"
         raise InputError(f"the nodes of {made.id} share one process, and so one release", hint=hint)
@@ -102,7 +102,7 @@ def checked(asked: dict[str, Any]) -> DeployOptions:
 
 def give(made: Cluster, order: Order) -> Deployment:
     """Ask something of the unfinished deployment; one that was stuck tries again."""
-    from chaos.releases.ledger import Ledger
+    from chaos.systems.dynamo.releases.ledger import Ledger
 
     ledger = Ledger(made.state_dir)
     it = ledger.read()
@@ -119,9 +119,9 @@ def give(made: Cluster, order: Order) -> Deployment:
 def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
     """Until it is over. Raises :class:`Interrupted`, with no node left stopped."""
     from chaos.nemesis.journal import Journal
-    from chaos.releases.deployer import Deployer, Surroundings
-    from chaos.releases.ledger import Ledger
-    from chaos.releases.watchers import Watchers
+    from chaos.systems.dynamo.releases.deployer import Deployer, Surroundings
+    from chaos.systems.dynamo.releases.ledger import Ledger
+    from chaos.systems.dynamo.releases.watchers import Watchers
     from cluster.runtime.claims import Use
 
     began, watchers, journal = time.monotonic(), Watchers(made.state_dir), Journal(made.state_dir)
@@ -191,8 +191,8 @@ def described(it: Deployment) -> dict[str, Any]:
 
 def in_status(made: Cluster) -> tuple[dict[str, Any], list[str]]:
     """What ``cluster status`` says of releases: fields for programs, and lines for people."""
-    from chaos.releases.ledger import Ledger
-    from chaos.releases.real import running_on
+    from chaos.systems.dynamo.releases.ledger import Ledger
+    from chaos.systems.dynamo.releases.real import running_on
 
     ledger = Ledger(made.state_dir)
     it = ledger.read()
@@ -210,7 +210,7 @@ def in_status(made: Cluster) -> tuple[dict[str, Any], list[str]]:
 
 def refuse_while_unfinished(made: Cluster) -> None:
     """For what would bar the way back."""
-    from chaos.releases.ledger import Ledger
+    from chaos.systems.dynamo.releases.ledger import Ledger
 
     if (it := Ledger(made.state_dir).read()) is not None and it.unfinished:
         raise InputError(

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from blackstart.errors import InputError
-from chaos.commands import whose
-from chaos.commands.whose import AsJson, ClusterId
+from chaos.commands import ownership
+from chaos.commands.ownership import AsJson, ClusterId
 
 if TYPE_CHECKING:
     from chaos.systems.dynamo.faults.drain import DrainProgress
@@ -22,8 +22,8 @@ ToDrain = Annotated[str, typer.Argument(metavar="NODE|az=b", help="A node, or a 
 def drain(
     what: ToDrain,
     cluster: ClusterId = None,
-    option: whose.ClusterOption = None,
-    force: whose.ForceOption = False,
+    option: ownership.ClusterOption = None,
+    force: ownership.ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
     """Move leaders and replicas off nodes so that they can be stopped. Exit code 1 if the drain is incomplete."""
@@ -32,7 +32,7 @@ def drain(
     from chaos.systems.dynamo.faults.drain import draining_of
     from reports.phrases import counted
 
-    made = whose.attach_to_change(whose.one_name(cluster, option), force=force)
+    made = ownership.attach_to_change(ownership.one_name(cluster, option), force=force)
     nodes = nodes_meant(made, what)
     with draining_of(ClusterMachine(made), nodes) as draining, working("asking the control plane") as status:
 
@@ -69,8 +69,8 @@ def show(cluster: str, what: str, nodes: list[str], said: str, now: DrainProgres
 def undrain(
     what: ToDrain,
     cluster: ClusterId = None,
-    option: whose.ClusterOption = None,
-    force: whose.ForceOption = False,
+    option: ownership.ClusterOption = None,
+    force: ownership.ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
     """Return drained nodes to service. Leaders and replicas move back automatically."""
@@ -78,7 +78,7 @@ def undrain(
     from chaos.machines.cluster import ClusterMachine
     from chaos.systems.dynamo.faults.drain import draining_of
 
-    made = whose.attach_to_change(whose.one_name(cluster, option), force=force)
+    made = ownership.attach_to_change(ownership.one_name(cluster, option), force=force)
     nodes = nodes_meant(made, what)
     with draining_of(ClusterMachine(made), nodes) as draining:
         draining.ask(nodes=nodes, undo=True)

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from blackstart.errors import InputError, PlatformError
-from chaos.commands import whose
+from chaos.commands import ownership
 from chaos.commands.cluster.deploy import refuse_while_unfinished
-from chaos.commands.whose import AsJson, ClusterId
+from chaos.commands.ownership import AsJson, ClusterId
 
 if TYPE_CHECKING:
     from cluster.runtime.control import Control
@@ -86,8 +86,8 @@ def _unready(reasons: list[str]) -> InputError:
 
 def activate(
     cluster: ClusterId = None,
-    option: whose.ClusterOption = None,
-    force: whose.ForceOption = False,
+    option: ownership.ClusterOption = None,
+    force: ownership.ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
     """Let a cluster of an older release use the formats of this one. There is no way back to the older release."""
@@ -95,7 +95,7 @@ def activate(
     from cluster.core.formats import NEWEST
     from cluster.runtime.control import Control
 
-    made = whose.attach_to_change(whose.one_name(cluster, option), force=force)
+    made = ownership.attach_to_change(ownership.one_name(cluster, option), force=force)
     refuse_while_unfinished(made)
     admins = [node.name for node in made.nodes.values() if node.role == "autoadmin"]
     with Control(made.peers, made.key, made.id) as control:

@@ -8,9 +8,9 @@ from typing import Annotated
 import typer
 
 from blackstart.errors import InputError
-from chaos.commands import whose
+from chaos.commands import ownership
 from chaos.commands.cluster import deploy, drains, formats, grow, recover, status, up
-from chaos.commands.whose import AsJson, ClusterId
+from chaos.commands.ownership import AsJson, ClusterId
 
 app = typer.Typer(add_completion=False, no_args_is_help=True, help="Start, inspect and stop a cluster.")
 
@@ -19,7 +19,7 @@ def list_all(as_json: AsJson = False) -> None:
     """List the clusters on this machine: whose they are, what for, since when, and who works with them."""
     from chaos.commands.show import console, results
 
-    found = whose.all_standing()
+    found = ownership.all_standing()
     if as_json:
         print(json.dumps({"schema": 1, "clusters": [one.to_json() for one in found]}))
         return
@@ -31,25 +31,25 @@ def list_all(as_json: AsJson = False) -> None:
 
 def down(
     cluster: ClusterId = None,
-    option: whose.ClusterOption = None,
+    option: ownership.ClusterOption = None,
     everything: Annotated[bool, typer.Option("--all", help="Remove every cluster that only you use.")] = False,
-    force: whose.ForceOption = False,
+    force: ownership.ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
     """Remove a cluster and everything it made on this machine, also after its controller was killed."""
     from chaos.commands.show import console
 
-    named = whose.one_name(cluster, option)
+    named = ownership.one_name(cluster, option)
     if everything and (force or named is not None):
         raise InputError("--all takes neither a cluster nor --force", hint="Name a cluster that others have, too.")
-    left: list[whose.ClusterFacts] = []
+    left: list[ownership.ClusterFacts] = []
     if everything:
-        known = whose.all_standing()
+        known = ownership.all_standing()
         left = [one for one in known if one.objections(alone=False)]
         asked = [one for one in known if one not in left]
     else:
-        asked = [whose.chosen(named)]
-        whose.allow(asked[0], force=force, alone=named is None)
+        asked = [ownership.chosen(named)]
+        ownership.allow(asked[0], force=force, alone=named is None)
     for one in asked:
         take_down(one)
     for one in left:
@@ -61,7 +61,7 @@ def down(
         console().print("there is no cluster here")
 
 
-def take_down(one: whose.ClusterFacts) -> None:
+def take_down(one: ownership.ClusterFacts) -> None:
     """Remove a cluster, and say so to whoever works with it."""
     from chaos.commands.show import console
     from chaos.keeper.process import end_keeper

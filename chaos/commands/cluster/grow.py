@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from blackstart.errors import InputError
-from chaos.commands import whose
-from chaos.commands.whose import AsJson, ClusterId
+from chaos.commands import ownership
+from chaos.commands.ownership import AsJson, ClusterId
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster
@@ -31,22 +31,22 @@ Add = Annotated[
 def grow(
     add: Add,
     cluster: ClusterId = None,
-    option: whose.ClusterOption = None,
-    force: whose.ForceOption = False,
+    option: ownership.ClusterOption = None,
+    force: ownership.ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
     """Add storage nodes, and wait until they have their share of replicas. Exit code 1 while they do not."""
     from chaos.commands.progress import working
     from chaos.commands.show import results
-    from chaos.engine.capacity import growth
+    from chaos.systems.dynamo.actions import growth
     from cluster.growth import plan_growth
     from cluster.runtime.control import Control
     from reports.phrases import counted
 
     wanted = [parse(text) for text in add]
-    made = whose.attach_to_change(whose.one_name(cluster, option), force=force)
-    whose.refuse_regions(made, "grow")
-    whose.refuse_engines(made, "grow")
+    made = ownership.attach_to_change(ownership.one_name(cluster, option), force=force)
+    ownership.refuse_regions(made, "grow")
+    ownership.refuse_engines(made, "grow")
     places = [each for count, place in wanted for each in ([place] if place else made.topology.azs) * count]
     try:
         planned = plan_growth(list(made.nodes.values()), places)
@@ -94,7 +94,7 @@ def wait_until_filled(
     made: Cluster, control: Control, names: Sequence[str], tell: Callable[[str], object]
 ) -> tuple[dict[str, int], bool]:
     """The replicas of each new node, and whether that is its share."""
-    from chaos.engine.capacity.growth import POLL_S, acting_status
+    from chaos.systems.dynamo.actions.growth import POLL_S, acting_status
     from cluster.runtime.control import ControlError
 
     held, progress_at = dict.fromkeys(names, 0), time.monotonic()

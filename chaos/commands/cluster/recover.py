@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 import typer
 
 from blackstart.errors import InputError, Interrupted, PlatformError
-from chaos.commands import whose
+from chaos.broken_pipe import hangup_interrupts
+from chaos.commands import ownership
 from chaos.commands.cluster.up import wait_serving
-from chaos.unheard import hangup_interrupts
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -252,7 +252,7 @@ def statuses(made: Cluster, control: Control) -> tuple[Answers, dict[str, str]]:
 
 def look(made: Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
     """Read the archive. Raises :class:`InputError` where it has no catalog, and :class:`PlatformError`."""
-    from chaos.engine.scrub import reader_of
+    from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.node.inventory import NothingArchived, take_inventory
     from cluster.world import ObjectFailed
 
@@ -366,8 +366,8 @@ def recover(
         bool, typer.Option("--despite-living", help="Also overwrite live partitions; unarchived data is lost.")
     ] = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show what would be recovered.")] = False,
-    force: whose.ForceOption = False,
-    as_json: whose.AsJson = False,
+    force: ownership.ForceOption = False,
+    as_json: ownership.AsJson = False,
 ) -> None:
     """Bring a cluster that lost its disks back from its archive."""
     from chaos.commands.progress import working
@@ -377,12 +377,12 @@ def recover(
 
     if gaps not in GAPS:
         raise InputError(f"--gaps {gaps} is none of {', '.join(GAPS)}")
-    named = whose.one_name(cluster, option)
+    named = ownership.one_name(cluster, option)
     if named is None:
         raise InputError("which cluster? Name the one that lost its disks", hint="blackstart cluster list has them.")
-    made = attach(whose.existing(named).id) if dry_run else whose.attach_to_change(named, force=force)
-    whose.refuse_regions(made, "recover")
-    whose.refuse_engines(made, "recover")
+    made = attach(ownership.existing(named).id) if dry_run else ownership.attach_to_change(named, force=force)
+    ownership.refuse_regions(made, "recover")
+    ownership.refuse_engines(made, "recover")
     if made.kind not in ON_MACHINES:
         raise InputError(
             f"cluster {made.id} is {made.kind}: it lives and ends with its one process, not with its disks"

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
-from chaos.commands import whose
+from chaos.commands import ownership
 from chaos.commands.cluster import deploy, formats
 from chaos.commands.cluster.reach import described
 from chaos.commands.cluster.up import show_observers
-from chaos.commands.whose import AsJson, ClusterId
+from chaos.commands.ownership import AsJson, ClusterId
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -49,14 +49,14 @@ LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage")
 """What a narrow terminal does without, in this order: names are never cut."""
 
 
-def status(cluster: ClusterId = None, option: whose.ClusterOption = None, as_json: AsJson = False) -> None:
+def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as_json: AsJson = False) -> None:
     """Show zones, racks, nodes and leaders. Exit code 1 if a node is down or its disk is failing."""
     from chaos.commands.show import results
-    from chaos.engine.watch import placement
+    from chaos.systems.dynamo.watch import placement
     from cluster.runtime import attach
     from cluster.runtime.control import Control
 
-    asked = whose.chosen(whose.one_name(cluster, option))
+    asked = ownership.chosen(ownership.one_name(cluster, option))
     made = attach(asked.id)
     with Control(made.peers, made.key, made.id) as control:
         rows = list(node_rows(made, control))
@@ -128,7 +128,7 @@ def node_rows(made: Cluster, control: Control) -> Iterator[dict[str, Any]]:
 
 def ask_archive(made: Cluster, name: str) -> dict[str, Any] | str:
     """The archive is no node of ours: it is asked what it is for, and the kernel for the rest."""
-    from chaos.engine.scrub import reader_of
+    from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.world import ObjectFailed
 
     reader, process = reader_of(made), made.nodes[name].process()

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from blackstart.errors import InputError, Interrupted, PlatformError
+from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.cluster.reach import described, show_reach
-from chaos.commands.whose import AsJson
-from chaos.unheard import hangup_interrupts
+from chaos.commands.ownership import AsJson
 
 if TYPE_CHECKING:
     from cluster.runtime import Cluster, Runtime

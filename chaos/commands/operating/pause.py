@@ -9,7 +9,7 @@ import typer
 
 from blackstart.errors import InputError
 from chaos.commands.which_run import RUNS
-from chaos.engine.operating.pause import PAUSED
+from chaos.engine.pause import PAUSED
 
 app = typer.Typer(add_completion=False)
 resume_app = typer.Typer(add_completion=False)

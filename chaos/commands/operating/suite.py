@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from blackstart.errors import ExitCode, InputError
-from chaos.commands.operating.venue import RunningOption, TargetsOption, Venue
+from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
+from chaos.commands.ownership import ForceOption
 from chaos.commands.run import play
 from chaos.commands.show import console, results, show_plan, show_verdict
-from chaos.commands.whose import ForceOption
-from chaos.engine.operating.hours import Hours
+from chaos.engine.hours import Hours
 from chaos.engine.system import RunOptions
 from chaos.nemesis.lockout import LockedOut
 from chaos.planning.playable import ONE_PROCESS
@@ -60,21 +60,21 @@ def suite(
     as_json: Annotated[bool, typer.Option("--json", help="Print suite.json on stdout, a line each round.")] = False,
 ) -> None:
     """Run playbooks in sequence on one deployment, without prompting. All are validated first."""
-    venue = Venue(runtime, cluster, targets)
-    venue.check()
+    environment = Environment(runtime, cluster, targets)
+    environment.check()
     try:
         every_s = duration(every) if every else 0.0
     except ValueError as error:
         raise InputError(f"--every: {error}") from None
     if out.exists() and not out.is_dir():
         raise InputError(f"--out {out} is a file", hint="Give a directory.")
-    it = Suite(listed(playbooks), venue, seed, values or [], Hours.of(hours) if hours else None, keep_going)
+    it = Suite(listed(playbooks), environment, seed, values or [], Hours.of(hours) if hours else None, keep_going)
     plans = it.check()
     if dry:
         for prepared in plans:
             show_plan(prepared)
         return
-    venue.allow(force=force)
+    environment.allow(force=force)
     everything: list[Played] = []
     due = 0.0
     with signals_interrupt():
@@ -120,7 +120,7 @@ class Suite:
     """What is played in each round."""
 
     paths: Sequence[Path]
-    venue: Venue
+    environment: Environment
     seed: int | None
     values: Sequence[str]
     hours: Hours | None
@@ -128,7 +128,7 @@ class Suite:
 
     def check(self) -> list[Prepared]:
         """The plans of all playbooks. Raises what is wrong with any of them."""
-        plans = [self.venue.prepare(str(path), self.seed, self.values, shared=True) for path in self.paths]
+        plans = [self.environment.prepare(str(path), self.seed, self.values, shared=True) for path in self.paths]
         for name in settings(self.values):
             if not any(name in prepared.variables for prepared in plans):
                 raise InputError(f"no playbook has a ${{{name}}}, which --set gives a value")
@@ -150,10 +150,10 @@ class Suite:
         """Clusters in one process cost nothing, and each playbook gets its own."""
         from cluster.runtime import choose
 
-        venue = self.venue
-        if venue.cluster or venue.targets:
+        environment = self.environment
+        if environment.cluster or environment.targets:
             return False
-        return (venue.runtime or choose(None, prepared.topology).kind) not in ONE_PROCESS
+        return (environment.runtime or choose(None, prepared.topology).kind) not in ONE_PROCESS
 
     def round(self, first: Prepared, out: Path) -> tuple[Path, list[Played]]:
         """Play all once. The report is written after each, so that it is there however the round ends."""
@@ -161,10 +161,10 @@ class Suite:
         directory = Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%dT%H%M%SZ-suite-", time.gmtime()), dir=out))
         directory.chmod(out.stat().st_mode)
         played = [Played(path.stem) for path in self.paths]
-        with self._deployed(first, directory.name) as venue:
+        with self._deployed(first, directory.name) as environment:
             for number, path in enumerate(self.paths):
                 console().print(f"\n[{number + 1} of {len(self.paths)}] {path}", markup=False)
-                played[number] = self._play(path, venue, directory)
+                played[number] = self._play(path, environment, directory)
                 publish(directory, played)
                 if self.ends_with(played[number]):
                     break
@@ -174,14 +174,14 @@ class Suite:
         """A system that has just failed is not broken further, unless the user says so."""
         return played.interrupted or (played.exit_code != ExitCode.PASSED and not self.keep_going)
 
-    def _play(self, path: Path, venue: Venue, directory: Path) -> Played:
+    def _play(self, path: Path, environment: Environment, directory: Path) -> Played:
         try:
-            prepared = venue.prepare(str(path), self.seed, self.values, shared=True)
+            prepared = environment.prepare(str(path), self.seed, self.values, shared=True)
             while self.await_hours(prepared):  # the system may have changed overnight
-                prepared = venue.prepare(str(path), self.seed, self.values, shared=True)
+                prepared = environment.prepare(str(path), self.seed, self.values, shared=True)
             prepared = self._until_closing(prepared)
             show_plan(prepared, console())
-            options = RunOptions(runtime=venue.runtime, out=directory, cluster=venue.cluster)
+            options = RunOptions(runtime=environment.runtime, out=directory, cluster=environment.cluster)
             game, verdict = play(prepared, options, console(), None, no_human=True)
         except InputError as error:
             return Played(path.stem, "refused", str(error), ExitCode.INPUT, interrupted=isinstance(error, LockedOut))
@@ -203,9 +203,9 @@ class Suite:
         return replace(prepared, playbook=prepared.playbook.model_copy(update={"safety": safety}))
 
     @contextmanager
-    def _deployed(self, first: Prepared, name: str) -> Iterator[Venue]:
+    def _deployed(self, first: Prepared, name: str) -> Iterator[Environment]:
         if not self._deploys(first):
-            yield self.venue
+            yield self.environment
             return
         from chaos.commands.cluster.up import wait_serving
         from chaos.commands.progress import working
@@ -213,10 +213,10 @@ class Suite:
         from cluster.runtime.claims import RUN
 
         with working(f"starting {first.topology.name}"):
-            cluster = choose(self.venue.runtime, first.topology).up(first.topology, labels={RUN: name})
+            cluster = choose(self.environment.runtime, first.topology).up(first.topology, labels={RUN: name})
         try:
             wait_serving(cluster)
-            yield Venue(cluster=cluster.id)
+            yield Environment(cluster=cluster.id)
         finally:
             remove(cluster.id)
 
@@ -238,7 +238,7 @@ def wait_until(moment: float) -> bool:
 @contextmanager
 def signals_interrupt() -> Iterator[None]:
     """Between two game days, SIGTERM and SIGHUP do what Ctrl-C does, so that the deployment is taken down."""
-    from chaos.unheard import hangup_interrupts
+    from chaos.broken_pipe import hangup_interrupts
 
     before = signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:

@@ -13,14 +13,14 @@ from blackstart.errors import InputError
 from canaries.notify.notifier import Notifier
 from chaos.commands.show import console
 from chaos.commands.watching.notify import report
-from chaos.engine.canary_run import CanaryRun, remember, unfinished
+from chaos.monitoring.canary_run import CanaryRun, remember, unfinished
 from reports.rundir import RunDir
 
 if TYPE_CHECKING:
     import typer
 
     from canaries.notify.file import NotifyFile
-    from chaos.engine.watched import Watched
+    from chaos.monitoring.target import MonitorTarget
 
 ONCE: Final = ("seconds", "yes", "force")
 """Options that hold for one start only."""
@@ -54,7 +54,7 @@ def take_leave(canary_run: CanaryRun, receivers: NotifyFile | None) -> None:
             say(f"alarms ended at {before.name}: {', '.join(on)}; {CHANGED}")
 
 
-def _earlier(canary_run: CanaryRun) -> Iterator[tuple[RunDir, Watched]]:
+def _earlier(canary_run: CanaryRun) -> Iterator[tuple[RunDir, MonitorTarget]]:
     watched = canary_run.watched
     if not (file := watched.plan.extra.get("watch_file")):
         return
@@ -69,7 +69,7 @@ def _earlier(canary_run: CanaryRun) -> Iterator[tuple[RunDir, Watched]]:
             yield run, replace(watched, id=its_id, name=plan.extra["watched"], plan=plan)
 
 
-def _end_alarms(before: Watched, out: Path, receivers: NotifyFile) -> bool:
+def _end_alarms(before: MonitorTarget, out: Path, receivers: NotifyFile) -> bool:
     try:
         old = CanaryRun(before, out)
     except InputError:

@@ -13,13 +13,13 @@ import typer
 from blackstart.errors import InputError, PlatformError
 from canaries.alarms import ZONE
 from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
+from chaos.broken_pipe import hangup_interrupts
+from chaos.commands.ownership import ClusterOption, ForceOption, at_terminal, attach_to_change
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving
 from chaos.commands.watching.notify import NotifyOption, TestOption, receivers_of, tell_receivers
 from chaos.commands.watching.rules import RulesOption, rules_of
 from chaos.commands.watching.watch import CanaryWatch, summary
-from chaos.commands.whose import ClusterOption, ForceOption, at_terminal, attach_to_change
-from chaos.unheard import hangup_interrupts
 from reports.rundir.clock import boot_s
 
 if TYPE_CHECKING:
@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from canaries.overview import Overview
     from canaries.series import Series
     from canaries.watch.file import SecondSource
-    from chaos.engine.canary_run import CanaryRun
-    from chaos.engine.watched import Companion, Watched
+    from chaos.monitoring.canary_run import CanaryRun
+    from chaos.monitoring.target import Companion, MonitorTarget
     from chaos.playbook.model import CanarySpec
     from cluster.runtime.base import Cluster
     from cluster.runtime.claims import Use
@@ -106,8 +106,8 @@ def canaries(
     """Watch a cluster from every zone, or any DynamoDB endpoints from here, and raise alarms."""
     from canaries.rules.budget import store_objectives
     from chaos.commands.watching.again import command_of, take_leave
-    from chaos.engine.canary_run import CanaryRun
-    from chaos.engine.watched import cluster_watched
+    from chaos.monitoring.canary_run import CanaryRun
+    from chaos.monitoring.target import cluster_target
 
     if show is not None:
         show_breakdown(show, out, by, last, as_json=as_json)
@@ -121,7 +121,7 @@ def canaries(
     receivers = receivers_of(notify, test=test, as_json=as_json)
     written = rules_of(rules, threshold)
     target = None if wanted.endpoints else attach_to_change(cluster, force=force)
-    watched = cluster_watched(target) if target else at_endpoints(wanted, keep_table, yes)
+    watched = cluster_target(target) if target else at_endpoints(wanted, keep_table, yes)
     spec = wanted.spec
     own, warnings = written.for_canaries([one.az for one in watched.endpoints], spec.window) if written else ((), [])
     listener = listening(metrics, listen)
@@ -147,7 +147,7 @@ def wanted_by(watch_file: str | None, urls: Sequence[str], table: str | None, as
     """Options that were given go before what the file says. Raises errors for users."""
     from canaries.plan import ALL_OPERATIONS
     from canaries.watch.file import load
-    from chaos.engine.endpoints import parse_endpoints
+    from chaos.monitoring.endpoints import parse_endpoints
 
     if watch_file is None:
         probing = Probing(timed=True, fresh_every=FRESH_EVERY)
@@ -199,7 +199,7 @@ def running(
         canary_run.close(ended)
 
 
-def prepared(watched: Watched, canary_run: CanaryRun, table: str) -> tuple[Companion, Sequence[Endpoint]]:
+def prepared(watched: MonitorTarget, canary_run: CanaryRun, table: str) -> tuple[Companion, Sequence[Endpoint]]:
     """What the canaries need is there; where it cannot be had, nothing is left behind."""
     companion = watched.companion(canary_run)
     try:
@@ -214,7 +214,7 @@ def checked(asked: dict[str, Any], *, at_endpoints: bool = False) -> CanarySpec:
     """The options as a playbook's fields: the same words, the same bounds. Raises :class:`InputError`."""
     from pydantic import ValidationError
 
-    from chaos.engine.endpoints import EndpointCanarySpec
+    from chaos.monitoring.endpoints import EndpointCanarySpec
     from chaos.playbook.model import CanarySpec
 
     try:
@@ -229,11 +229,11 @@ def describe(error: Mapping[str, Any]) -> str:
     return f"{option}: {str(error['msg']).removeprefix('Value error, ')}"
 
 
-def at_endpoints(wanted: WatchRequest, keep_table: bool, agreed: bool) -> Watched:
+def at_endpoints(wanted: WatchRequest, keep_table: bool, agreed: bool) -> MonitorTarget:
     """The endpoints that were named; nothing has been sent to them. Raises :class:`InputError`."""
 
     from chaos.commands.show import console
-    from chaos.engine.endpoints import endpoints_watched, is_paid
+    from chaos.monitoring.endpoints import endpoints_watched, is_paid
     from loadgen.aws_credentials import KeyChain, NoCredentials
 
     endpoints, operations = wanted.endpoints, wanted.probing.operations
@@ -252,7 +252,7 @@ def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
     """Say what AWS takes for the canary's requests, and have a person agree. Raises :class:`InputError`."""
     from canaries.cost import monthly_usd
     from chaos.commands.show import console
-    from chaos.engine.endpoints import is_paid
+    from chaos.monitoring.endpoints import is_paid
     from reports.phrases import named
 
     paid = [endpoint.az for endpoint in wanted.endpoints if is_paid(endpoint)]
@@ -280,10 +280,10 @@ def use_of(cluster: Cluster | None) -> AbstractContextManager[Use | None]:
     return nullcontext() if cluster is None else Use(cluster.state_dir, "canaries")
 
 
-def fleet_on(watched: Watched, endpoints: Sequence[Endpoint], run: RunDir, wanted: WatchRequest) -> CanaryFleet:
+def fleet_on(watched: MonitorTarget, endpoints: Sequence[Endpoint], run: RunDir, wanted: WatchRequest) -> CanaryFleet:
     """The canaries' processes, which are not started yet."""
     from canaries.fleet import CanaryFleet
-    from chaos.engine.canary_run import KEEP_BYTES
+    from chaos.monitoring.canary_run import KEEP_BYTES
 
     return CanaryFleet(
         run.canaries,

@@ -19,7 +19,7 @@ from canaries.notify.notifier import Notifier, Result
 from chaos.commands.show import console
 
 if TYPE_CHECKING:
-    from chaos.engine.canary_run import CanaryRun
+    from chaos.monitoring.canary_run import CanaryRun
 
 NotifyOption = Annotated[
     str | None, typer.Option("--notify", metavar="FILE", help="Who hears of alarms; see 'blackstart schema notify'.")

@@ -35,8 +35,8 @@ if TYPE_CHECKING:
     from canaries.overview import Overview
     from canaries.rules.budget import ErrorBudget
     from canaries.series import Series
-    from chaos.engine.canary_run import CanaryRun
-    from chaos.engine.watched import Companion
+    from chaos.monitoring.canary_run import CanaryRun
+    from chaos.monitoring.target import Companion
     from cluster.runtime.claims import Use
 
 LOOK_S = 0.25
@@ -252,7 +252,7 @@ class CanaryWatch:
             self._say(self._silent.get(az, f"{self.board.each} {az} answers again"))
 
     def _keep(self, window: Window, *, whole: bool = True) -> None:
-        from chaos.engine.canary_run import wall_of
+        from chaos.monitoring.canary_run import wall_of
 
         if not window.sent and boot_s() - window.end_s > self.board.windows.length_s + self.board.grace_s:
             return  # the machine slept: there may be a week of these

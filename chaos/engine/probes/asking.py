@@ -39,14 +39,14 @@ def execute_here(argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
         return code, output.read(BODY_BYTES_MAX).decode(errors="replace")
 
 
-class Respondent(NamedTuple):
+class ProbeTarget(NamedTuple):
     """Who is asked. Without an address it is the controller's own machine, or a node that is off."""
 
     address: str = ""
     execute: Execute = execute_here
 
 
-def objection(question: Question, who: Respondent) -> str:
+def objection(question: Question, who: ProbeTarget) -> str:
     """Why the answer is no; empty if it is yes. The text never quotes the answer, which may hold secrets."""
     timeout_s, began = question.timeout or TIMEOUT_S, time.monotonic()
     late = f"no answer within {timeout_s:g} s"

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import NamedTuple
 
-from chaos.engine.probes.asking import Respondent, objection
+from chaos.engine.probes.asking import ProbeTarget, objection
 from chaos.playbook.probes import SteadyStateProbe, holds
 from chaos.playbook.questions import TIMEOUT_S
 
@@ -26,10 +26,10 @@ class ProbeReading(NamedTuple):
 
 
 class OutsideProbes:
-    """``respondent`` says how a node is reached at the moment."""
+    """``probe_target`` says how a node is reached at the moment."""
 
-    def __init__(self, respondent: Callable[[str], Respondent] | None) -> None:
-        self._respondent = respondent
+    def __init__(self, probe_target: Callable[[str], ProbeTarget] | None) -> None:
+        self._respondent = probe_target
         self._asked: dict[str, tuple[float, Future[ProbeReading]]] = {}
         self._latest: dict[str, ProbeReading] = {}
 
@@ -38,7 +38,7 @@ class OutsideProbes:
         if probe.promql is not None:
             return _promql(probe)
         assert self._respondent or not probe.node, "refused when the plan was made"
-        why = objection(probe, self._respondent(probe.node) if self._respondent and probe.node else Respondent())
+        why = objection(probe, self._respondent(probe.node) if self._respondent and probe.node else ProbeTarget())
         return ProbeReading(not why, f"failing ({why})" if why else "ok")
 
     def latest(self, probe: SteadyStateProbe) -> ProbeReading | None:

@@ -11,9 +11,9 @@ from typing import Any, Final
 
 import msgspec
 
-from chaos.engine.backups.drill import contents
 from chaos.explore.database import ITEM_BYTES, TABLE, SimulatedDatabase
 from chaos.explore.scenario import LEADER, Action
+from chaos.systems.dynamo.actions.drill import contents
 from cluster.api import OPERATIONS
 from cluster.core.backups.records import FAILED, RUNNING
 from cluster.core.items import image_body
@@ -22,7 +22,7 @@ from cluster.core.side import END
 from cluster.node.control.catalog import Catalog
 from cluster.node.rpc import RpcError
 from cluster.node.storage.backups.survey import SKEW_MS
-from reports.checkers import restores
+from reports.checkers.dynamo import restores
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult
 from reports.rundir.restores import RestoredTable, RestoredTables

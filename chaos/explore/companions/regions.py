@@ -24,7 +24,7 @@ from loadgen.profiles import Profile
 from loadgen.regions.table import LIMIT_S, make_global, read_regions
 from loadgen.schema import table_body
 from loadgen.translate import API, body_of, outcome_of, teach
-from reports.checkers import regions
+from reports.checkers.dynamo import regions
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult
 from reports.rundir.history import NEVER_NS, Operation

@@ -8,7 +8,7 @@ from typing import Final
 from chaos.explore.companions.router_calls import RouterCalls
 from chaos.explore.database import TABLE, SimulatedDatabase
 from loadgen.streams.recording import Recording
-from reports.checkers import stream
+from reports.checkers.dynamo import stream
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult
 from reports.rundir.streams import StreamReadings

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 from blackstart.errors import FaultRefused
 from chaos.engine.ad_hoc import LEDGER, AdHocFault, inject_ad_hoc, plan_ad_hoc, unrecorded
 from chaos.engine.corruption import CorruptionLedger, NodeEvents, reader
-from chaos.engine.watch import View, Watcher
 from chaos.machines.registry import machine_of
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget
 from chaos.planning.targets import node_refs
+from chaos.systems.dynamo.watch import View, Watcher
 from cluster.runtime import control
 
 if TYPE_CHECKING:

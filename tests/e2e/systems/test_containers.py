@@ -12,8 +12,8 @@ import yaml
 from blackstart.change import ENDED
 from chaos import cli
 from chaos.faults.registry import faults as all_faults
-from chaos.targets.aim import find
-from chaos.targets.tenancy import occupied
+from chaos.systems.external.locks import occupied
+from chaos.systems.external.resolve import find
 from cluster.documents.variables import Variables
 from cluster.runtime import engine
 from tests.e2e.systems.redis_project import DURABLE, start

@@ -18,7 +18,7 @@ from canaries.notify.episodes import Episodes, Notice
 from canaries.overview import Overview
 from canaries.series import Series
 from chaos.commands.watching.watch import CanaryWatch
-from chaos.engine.canary_run import CanaryRun
+from chaos.monitoring.canary_run import CanaryRun
 from reports.rundir import Plan, Probe, read_events
 
 ONE = (Endpoint("a", "u"),)
@@ -92,7 +92,7 @@ def canary_rig(
     zero_wall = time.time() - 86400
     with (
         patch("chaos.commands.watching.watch.boot_s", lambda: rig.now),
-        patch("chaos.engine.canary_run.wall_of", lambda boot: zero_wall + boot),
+        patch("chaos.monitoring.canary_run.wall_of", lambda boot: zero_wall + boot),
         closing(Series(rig.run.run.canaries / "series.sqlite")) as series,
     ):
         try:

@@ -11,15 +11,15 @@ from typing import Any
 
 from blackstart.nodes import NodeRef
 from chaos.commands.scrub import judge
-from chaos.engine.scrub import ScrubTarget, partitions, scrub_one
-from chaos.engine.watch import placement
-from chaos.releases.decide import Observation
-from chaos.releases.deployer import Deployer, Surroundings
-from chaos.releases.health import Health
-from chaos.releases.ledger import Ledger
-from chaos.releases.plan import Deployment, RollbackLimits, waves_of
-from chaos.releases.watchers import Watchers, announce
-from chaos.simulated.scrub import SimCalls, SimReader
+from chaos.systems.dynamo.evidence.scrub import ScrubTarget, partitions, scrub_one
+from chaos.systems.dynamo.releases.decide import Observation
+from chaos.systems.dynamo.releases.deployer import Deployer, Surroundings
+from chaos.systems.dynamo.releases.health import Health
+from chaos.systems.dynamo.releases.ledger import Ledger
+from chaos.systems.dynamo.releases.plan import Deployment, RollbackLimits, waves_of
+from chaos.systems.dynamo.releases.watchers import Watchers, announce
+from chaos.systems.dynamo.simulated.scrub import SimCalls, SimReader
+from chaos.systems.dynamo.watch import placement
 from cluster.core.formats import NEWEST
 from cluster.node.storage.scrub_service import ScrubService
 from cluster.runtime.releases import Release

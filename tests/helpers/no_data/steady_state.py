@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import get_args
 from unittest import mock
 
-from chaos.engine.probes.asking import Respondent
+from chaos.engine.probes.asking import ProbeTarget
 from chaos.engine.probes.outside import OutsideProbes
 from chaos.playbook.model import DataPromise, Expect, RecoveryPromises
 from chaos.playbook.probes import Query, SteadyStateProbe
-from reports import throttling
+from reports.dynamo import throttling
 from reports.expectations import Measurements, grade
 from reports.rundir import CheckResult, Plan, Recovery
 from tests.helpers.in_process.monitoring import Monitored, second
@@ -79,7 +79,7 @@ def unanswered(way: str, more: str = ""):
     with socket.socket() as bound:
         bound.bind(("127.0.0.1", 0))
         fields = OUTSIDE[way].replace("PORT", str(bound.getsockname()[1]))
-        yield probed(f"{fields}, timeout: 50ms", more, respondent=lambda _: Respondent(address="127.0.0.1"))
+        yield probed(f"{fields}, timeout: 50ms", more, probe_target=lambda _: ProbeTarget(address="127.0.0.1"))
 
 
 def outside_probe(way: str, _: Path) -> str:

@@ -16,9 +16,9 @@ from blackstart.nodes import NodeRef
 from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import About, Parts, RunOptions, RunRecords, Targets
-from chaos.engine.watch import EMPTY, View
 from chaos.planning.prepare import prepare
-from chaos.simulated.clock import HostClock, VirtualTime
+from chaos.systems.dynamo.simulated.clock import HostClock, VirtualTime
+from chaos.systems.dynamo.watch import EMPTY, View
 from cluster.sim.simulation import Simulation
 from reports.rundir import CHECKS, HistoryWriter, RunDir
 

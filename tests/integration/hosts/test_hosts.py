@@ -24,7 +24,7 @@ from chaos.machines.database import Database
 from chaos.machines.registry import connect, release
 from chaos.machines.ssh.machine import CUT_RULES
 from chaos.machines.ssh.session import SshHost
-from chaos.targets.aim import find
+from chaos.systems.external.resolve import find
 from cluster.documents.variables import Variables
 from cluster.runtime.base import RuntimeUnusable
 from cluster.runtime.victimops.inside import in_network, wait_until

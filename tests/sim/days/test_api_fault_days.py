@@ -12,7 +12,7 @@ import pytest
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import prepare
-from chaos.simulated.day import SimulatedDay
+from chaos.systems.dynamo.simulated.day import SimulatedDay
 from cluster.api import failures
 from cluster.core.api_faults import ActiveApiFault
 from cluster.node.router.bad_answers import AcceptedRequest, BadAnswers

@@ -17,8 +17,8 @@ from blackstart.errors import InputError
 from chaos import cli, plants
 from chaos.explore import coverage, workers
 from chaos.explore.cluster import ExploredCluster
-from chaos.explore.drawing import generate
 from chaos.explore.faults import ExploredFaults
+from chaos.explore.generator import generate
 from chaos.explore.picture import draw
 from chaos.explore.plants import catalogue, planted
 from chaos.explore.play import PROPERTIES, _judge, play

@@ -11,10 +11,10 @@ import pytest
 
 from chaos.explore import features
 from chaos.explore.cluster import ExploredCluster
-from chaos.explore.drawing import generate
 from chaos.explore.expiry import ExpiringWrite, misjudged
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.features import FEATURES
+from chaos.explore.generator import generate
 from chaos.explore.plants import catalogue, planted, scenario_of
 from chaos.explore.play import QUIET, UNDECIDED, play
 from chaos.explore.recorded import play_recorded

@@ -6,12 +6,13 @@ from typing import Any
 
 import pytest
 
-from chaos.engine.scrub import DAMAGE_TOLD, ScrubTarget, partitions, scrub_one
-from chaos.engine.watch import placement
 from chaos.plants import DIRECTORY, catalogue, load_plant
-from chaos.simulated.scrub import SCRUB_S, SimCalls, SimReader
+from chaos.systems.dynamo.evidence.scrub import DAMAGE_TOLD, ScrubTarget, partitions, scrub_one
+from chaos.systems.dynamo.simulated.scrub import SCRUB_S, SimCalls, SimReader
+from chaos.systems.dynamo.watch import placement
 from cluster.sim.deploy import peers
-from reports.checkers import CheckResult, archive_agrees, replicas_agree
+from reports.checkers import CheckResult
+from reports.checkers.dynamo import archive_agrees, replicas_agree
 from reports.rundir import Scrub
 from tests.helpers.database import SimDatabase
 from tests.helpers.programs import slow_except
@@ -20,7 +21,7 @@ OURS = ("archive-uncommitted", "drop-segment", "heal-from-damaged", "scrub-skips
 
 
 class Controller:
-    """The controller's way of calling, as :func:`chaos.engine.watch.placement` wants it."""
+    """The controller's way of calling, as :func:`chaos.systems.dynamo.watch.placement` wants it."""
 
     def __init__(self, db: SimDatabase) -> None:
         self.db = db

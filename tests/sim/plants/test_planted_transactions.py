@@ -11,7 +11,7 @@ from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import prepare
 from chaos.plants import Plant, catalogue
-from chaos.simulated.day import SimulatedDay
+from chaos.systems.dynamo.simulated.day import SimulatedDay
 from reports.checkers import transactions
 from reports.rundir import Verdict
 

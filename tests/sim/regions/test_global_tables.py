@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from chaos.engine.regions.compare import RegionScrub
+from chaos.systems.dynamo.evidence.compare_regions import RegionScrub
 from cluster.core.capacity import scaling
 from cluster.core.items import pack_image
 from cluster.core.keys import encode_hash

@@ -15,9 +15,9 @@ from chaos.engine.system import RunOptions
 from chaos.planning.prepare import prepare
 from chaos.plants import DIRECTORY
 from chaos.playbook.load import PLAYBOOKS
-from chaos.simulated.day import SimulatedDay
+from chaos.systems.dynamo.simulated.day import SimulatedDay
 from cluster.sim.releases.pins import RELEASES
-from reports.deployments import Story, stories
+from reports.dynamo.deployments import Story, stories
 from reports.judge import gather
 from reports.rundir import Verdict
 

@@ -10,8 +10,8 @@ from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import prepare
 from chaos.plants import DIRECTORY, Plant, catalogue
-from chaos.simulated.day import SimulatedDay
-from reports.checkers.dependencies import NAME
+from chaos.systems.dynamo.simulated.day import SimulatedDay
+from reports.checkers.dynamo.dependencies import NAME
 from reports.rundir import Verdict
 
 pytestmark = pytest.mark.slow

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from chaos.explore.cluster import ExploredCluster
-from chaos.explore.drawing import generate
+from chaos.explore.generator import generate
 from chaos.explore.plants import planted, scenario_of
 from chaos.explore.play import play
 from chaos.explore.scenario import LEADER, Action, Scenario

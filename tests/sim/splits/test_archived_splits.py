@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from chaos.engine.scrub import ScrubTarget, partitions, scrub_one
-from chaos.engine.watch import placement
 from chaos.explore.database import TABLE
 from chaos.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
-from chaos.simulated.scrub import SimCalls, SimReader
+from chaos.systems.dynamo.evidence.scrub import ScrubTarget, partitions, scrub_one
+from chaos.systems.dynamo.simulated.scrub import SimCalls, SimReader
+from chaos.systems.dynamo.watch import placement
 from cluster.node.config import ScrubConfig
 from cluster.node.replicas.archiving.holes import LACKING_MAX_S, Holes
 from cluster.node.replicas.replica import Replica

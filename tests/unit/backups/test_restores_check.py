@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from reports.checkers import History, restores
+from reports.checkers import History
+from reports.checkers.dynamo import restores
 from reports.rundir.history import NEVER_NS, Operation
 from reports.rundir.restores import RestoredTable, RestoredTables
 

@@ -10,9 +10,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from chaos.engine.canary_run import CanaryRun
-from chaos.engine.cluster_eye import ClusterEye
-from chaos.engine.watched import cluster_watched
+from chaos.monitoring.canary_run import CanaryRun
+from chaos.monitoring.cluster_observer import ClusterObserver
+from chaos.monitoring.target import cluster_target
 from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
 from reports.rundir import UNSEEN, read_events
 
@@ -32,10 +32,10 @@ class Looking:
     """Canaries beside a cluster, and the eye on it."""
 
     def __init__(self, cluster: Any, out: Path) -> None:
-        canary_run = CanaryRun(cluster_watched(cluster), out)
+        canary_run = CanaryRun(cluster_target(cluster), out)
         self.run = canary_run.run
         self.close = canary_run.close
-        self.look = ClusterEye(cluster, canary_run).look
+        self.look = ClusterObserver(cluster, canary_run).look
 
 
 def entry(entry_id: str, created: float, target: str) -> JournalEntry:

@@ -15,9 +15,9 @@ from blackstart.errors import InputError
 from canaries.cost import monthly_usd
 from chaos.cli import run
 from chaos.commands.watching import canaries as command
-from chaos.engine import endpoints as named
-from chaos.engine.canary_run import CanaryRun
-from chaos.engine.endpoints import endpoints_watched, parse_endpoints
+from chaos.monitoring import endpoints as named
+from chaos.monitoring.canary_run import CanaryRun
+from chaos.monitoring.endpoints import endpoints_watched, parse_endpoints
 from loadgen.address import on_aws, region_of
 from loadgen.aws_credentials import KeyChain
 from reports.rundir import Probe

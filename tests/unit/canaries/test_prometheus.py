@@ -67,7 +67,7 @@ class Prometheus:
 BUDGET = ErrorBudget("each", "b", "each", 0.9999, "", 0.0, 600.0, 0.0, 240.0, 600.0, left=-1.5, burn_rate=None)
 
 
-class Watched:
+class MonitorTarget:
     """Canaries to whom zone b is dark."""
 
     def __init__(self) -> None:
@@ -92,21 +92,23 @@ class Watched:
 
 
 @pytest.fixture
-def watched() -> Iterator[Watched]:
-    it = Watched()
+def watched() -> Iterator[MonitorTarget]:
+    it = MonitorTarget()
     yield it
     it.server.close()
 
 
 @pytest.fixture
-def prometheus(tmp_path: Path, watched: Watched) -> Iterator[Prometheus]:
+def prometheus(tmp_path: Path, watched: MonitorTarget) -> Iterator[Prometheus]:
     it = Prometheus(tmp_path, watched.address)
     yield it
     it.process.terminate()
     it.process.wait(10)
 
 
-def test_every_panel_has_figures_and_the_alarm_of_the_dark_zone_fires(watched: Watched, prometheus: Prometheus) -> None:
+def test_every_panel_has_figures_and_the_alarm_of_the_dark_zone_fires(
+    watched: MonitorTarget, prometheus: Prometheus
+) -> None:
     queries = {
         f"{panel['title']} {target['refId']}": target["expr"]
         .replace("$instance", ".*")

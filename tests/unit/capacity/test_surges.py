@@ -10,15 +10,16 @@ from types import SimpleNamespace
 import pytest
 
 from blackstart.errors import InputError
-from chaos.engine.capacity.surge import Surging
 from chaos.planning.prepare import prepare
+from chaos.systems.dynamo.actions.surge import Surging
 from cluster.core.keys import encode_hash, partition_bounds
 from loadgen.arrivals import arrival_times
 from loadgen.plan import OperationStream
 from loadgen.profiles import profile_named
 from loadgen.surges import Mix, Surge, shape_of
-from reports import throttling
-from reports.checkers import History, fair_share
+from reports.checkers import History
+from reports.checkers.dynamo import fair_share
+from reports.dynamo import throttling
 from tests.helpers.report_synth import operation
 
 SALE = Surge("sale", "other", "puts", "zipfian", 200, 5, 15, 4, (0.25, 0.5))

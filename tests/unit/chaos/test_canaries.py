@@ -15,12 +15,12 @@ from canaries.alarm_board import AlarmBoard
 from chaos.commands.live import ScreenState
 from chaos.commands.watching.availability import line, picture
 from chaos.engine.canary import RealCanaries
-from chaos.engine.watch import Watcher
 from chaos.errors import FileProblems
 from chaos.planning.prepare import prepare
 from chaos.playbook import parse
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.model import AlarmPromise, CanarySpec
+from chaos.systems.dynamo.watch import Watcher
 from reports.rundir import Probe
 from reports.rundir.clock import boot_s
 

@@ -19,16 +19,16 @@ from chaos.commands.live import Display, ScreenState, spark
 from chaos.commands.show import show_plan
 from chaos.engine import records
 from chaos.engine.realtime import RealClock
-from chaos.engine.scrub import scrub
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import Stopped, StopRequest, signals
 from chaos.engine.system import Parts, Targets
-from chaos.engine.watch import EMPTY, ROUNDS, Memory, Watcher
 from chaos.nemesis.leftovers import OwnerMarks, collect, difference, set_apart
 from chaos.planning.prepare import prepare
 from chaos.plants import catalogue, find_plant
 from chaos.playbook import parse
 from chaos.playbook.probes import holds
+from chaos.systems.dynamo.evidence.scrub import scrub
+from chaos.systems.dynamo.watch import EMPTY, ROUNDS, Memory, Watcher
 from tests.helpers.in_process.monitoring import second
 
 ROLES = {"storage-a1": "storage", "storage-b1": "storage", "storage-c1": "storage", "autoadmin-a": "autoadmin"}
@@ -350,7 +350,7 @@ def test_a_replica_that_cannot_be_scrubbed_is_in_the_result() -> None:
 
 
 def test_a_group_without_a_leader_has_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaos.engine.scrub.RETRY_S", 0.0)
+    monkeypatch.setattr("chaos.systems.dynamo.evidence.scrub.RETRY_S", 0.0)
     assert scrubbed(Nodes(leader=False)).error == "no leader"
 
 

@@ -11,7 +11,7 @@ import pytest
 
 import cluster.runtime.control
 from chaos.cli import run
-from chaos.commands import whose
+from chaos.commands import ownership
 from chaos.commands.cluster import formats
 from chaos.commands.cluster.formats import describe_format, format_of
 from cluster.core.formats import NEWEST, OLDEST
@@ -81,7 +81,7 @@ def activate(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
             key=b"",
             nodes={n: SimpleNamespace(name=n, role="autoadmin") for n in ADMINS},
         )
-        monkeypatch.setattr(whose, "attach_to_change", lambda asked, force: made)
+        monkeypatch.setattr(ownership, "attach_to_change", lambda asked, force: made)
         monkeypatch.setattr(cluster.runtime.control, "Control", lambda *args: Nodes(**said))
         monkeypatch.setattr(formats, "RETRY_S", 0.0)
         monkeypatch.setattr(formats, "ACTING_TIMEOUT_S", 0.05)

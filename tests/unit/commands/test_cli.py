@@ -176,7 +176,7 @@ def test_a_closed_terminal_ends_work_whole_and_under_nohup_not_at_all(what: str,
     code = (
         "import os, signal, sys\n"
         "from chaos.engine.stop import StopRequest, signals\n"
-        "from chaos.unheard import hangup_interrupts\n"
+        "from chaos.broken_pipe import hangup_interrupts\n"
         "stop = StopRequest()\n"
         "with signals(stop) if sys.argv[1] == 'run' else hangup_interrupts():\n"
         "    try:\n"

@@ -12,7 +12,7 @@ from rich.console import Console
 
 import cluster.runtime.control
 from chaos.cli import run
-from chaos.commands import whose
+from chaos.commands import ownership
 from chaos.commands.cluster.status import show_status
 from chaos.systems.dynamo.faults import drain
 from cluster.runtime.control import RemoteError, Unreachable
@@ -72,7 +72,7 @@ def play(monkeypatch: pytest.MonkeyPatch) -> Any:
         topology = load("small")
         made: Any = SimpleNamespace(topology=topology, id="bs000001", peers={}, key=b"", nodes=nodes, state_dir=None)
         control = Nodes(*answers)
-        monkeypatch.setattr(whose, "attach_to_change", lambda asked, force: made)
+        monkeypatch.setattr(ownership, "attach_to_change", lambda asked, force: made)
         monkeypatch.setattr(cluster.runtime.control, "Control", lambda *args: control)
         monkeypatch.setattr(drain, "POLL_S", 0.001)
         monkeypatch.setattr(drain, "STUCK_S", 0.01)

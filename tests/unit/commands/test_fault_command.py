@@ -11,7 +11,7 @@ from blackstart.change import Effect
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef
 from chaos import cli
-from chaos.nemesis.one_fault import by_hand, found_by_hand, one_action_playbook
+from chaos.nemesis.one_fault import by_hand, errors_as_flags, one_action_playbook
 from chaos.planning.guard import BeyondBudget, Impact, enforce
 from chaos.planning.plan import make_plan, resolve_late
 from chaos.playbook.model import Budget
@@ -94,7 +94,7 @@ NODES = [NodeRef(f"{role}-{az}1", role, az, f"{az}1") for az in "ab" for role in
 )
 def test_who_is_not_there_is_told_of_the_flags(select: str, mode: str, text: str) -> None:
     wanted = playbook(select=select, mode=mode)
-    with pytest.raises(InputError) as refused, found_by_hand(wanted, NODES):
+    with pytest.raises(InputError) as refused, errors_as_flags(wanted, NODES):
         resolve_late(make_plan(wanted, NODES, 1).actions[0], wanted, NODES, 1, [])
     assert text in str(refused.value)
     assert "on-empty" not in str(refused.value)
@@ -104,7 +104,7 @@ def test_an_api_fault_needs_a_router_among_those_selected() -> None:
     wanted = playbook("api-fault", select="role=storage", options="{what: throttled}")
     with (
         pytest.raises(InputError, match="there is no router among --select role=storage"),
-        found_by_hand(wanted, NODES),
+        errors_as_flags(wanted, NODES),
     ):
         make_plan(wanted, NODES, 1)
 
@@ -113,7 +113,7 @@ def test_an_api_fault_needs_a_router_among_those_selected() -> None:
 def test_only_a_confirmed_fault_exits_with_0(state, code, tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr(
-        "chaos.targets.by_hand.inject_on_targets",
+        "chaos.systems.external.ad_hoc.inject_on_targets",
         lambda *_: ("h0", Mock(action=Mock(targets=("a",))), Effect(state, "seen")),
     )
     inject = ["fault", "inject", "pause", "--select", "az=a", "--targets", "t.yaml"]

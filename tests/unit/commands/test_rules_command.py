@@ -12,7 +12,7 @@ from canaries.alarms import Rule
 from canaries.config import Endpoint
 from chaos import cli
 from chaos.commands.watching.canaries import CanaryWatch
-from chaos.engine.canary_run import CanaryRun
+from chaos.monitoring.canary_run import CanaryRun
 from reports.rundir import Plan, read_events
 
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from blackstart.errors import PlatformError
-from chaos.embedded.by_hand import FaultRequest
+from chaos.embedded.ad_hoc import FaultRequest
 from chaos.embedded.service import DROPS_PER_COLLECTION, Service, Wishes
 from cluster.node.replicas.replica import Replica
 from cluster.runtime import embedded

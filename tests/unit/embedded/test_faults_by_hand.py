@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from chaos.cli import run
-from chaos.engine.canary_run import CanaryRun
-from chaos.engine.cluster_eye import ClusterEye
-from chaos.engine.watched import cluster_watched
+from chaos.monitoring.canary_run import CanaryRun
+from chaos.monitoring.cluster_observer import ClusterObserver
+from chaos.monitoring.target import cluster_target
 from cluster.runtime.embedded import EmbeddedCluster
 from reports.rundir import read_events
 
@@ -45,8 +45,8 @@ def test_an_unconfirmed_fault_exits_with_3_and_stays_active(cluster: EmbeddedClu
 @pytest.mark.long
 def test_canaries_see_faults_that_come_and_go(cluster: EmbeddedCluster, tmp_path: Path) -> None:
     """Each has a name of its own, whatever was in before."""
-    canary_run = CanaryRun(cluster_watched(cluster), tmp_path)
-    eye = ClusterEye(cluster, canary_run)
+    canary_run = CanaryRun(cluster_target(cluster), tmp_path)
+    eye = ClusterObserver(cluster, canary_run)
     eye.watch(None)  # type: ignore[arg-type]  # which only other companions need
 
     def told() -> list[tuple[str, str, list[str]]]:

@@ -12,8 +12,8 @@ import msgspec
 import pytest
 import yaml
 
+from chaos.embedded.ad_hoc import FaultRequest, InForce
 from chaos.embedded.answers import COUNTS, ActiveAnswers, WantedAnswer
-from chaos.embedded.by_hand import FaultRequest, InForce
 from chaos.embedded.witness import WitnessVerdict
 from cluster.core.api_faults import KINDS
 

@@ -13,7 +13,7 @@ from chaos.nemesis.availability import listed
 from chaos.planning.playable import lacking
 from chaos.playbook.actions import ACTIONS
 from chaos.playbook.load import PLAYBOOKS
-from chaos.targets.file import load
+from chaos.systems.external.file import load
 from cluster.runtime import hostops
 from tests.helpers.places import DOCS
 from tests.unit.faults.plug_in import with_plug_in

@@ -7,7 +7,7 @@ from typing import Any
 
 from cluster.core.keys import KeyAttribute, KeySchema, encode_key
 from reports import wording
-from reports.checkers import archive_agrees, replicas_agree
+from reports.checkers.dynamo import archive_agrees, replicas_agree
 from reports.render.scrubbed import scrubbed
 from reports.rundir import NodeInfo, RunDir, Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubReplica
 

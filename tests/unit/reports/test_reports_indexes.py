@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from reports.checkers import indexes
+from reports.checkers.dynamo import indexes
 from reports.rundir import IndexDump, IndexRows, TableDump
 
 

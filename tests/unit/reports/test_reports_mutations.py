@@ -12,10 +12,9 @@ from typing import Any
 
 import pytest
 
-from reports.checkers import (
-    History,
+from reports.checkers import History, corruption
+from reports.checkers.dynamo import (
     archive_agrees,
-    corruption,
     dependencies,
     deployments,
     fair_share,

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from cluster.core.keys import encode_hash
 from reports import metrics, wording
 from reports.conclude import conclude
+from reports.dynamo.partitions import KEPT, NEVER, UNKNOWN, with_chains
 from reports.expectations import Measurements, grade
-from reports.partitions import KEPT, NEVER, UNKNOWN, with_chains
 from reports.phrases import seconds
 from reports.rundir import Event, FaultRecord, Operation, Plan, PlannedFault, Recovery, Step, Verdict
 from tests.helpers.report_runs import FAULT, HEAL, Shape, make_run

@@ -11,14 +11,14 @@ import pytest
 
 from reports.canaries import grade
 from reports.conclude import stored_verdict
+from reports.dynamo.failover import failovers
+from reports.dynamo.partitions import PartitionRange
 from reports.judge import gather, judge
 from reports.metrics import timeline
-from reports.partitions import PartitionRange
 from reports.render.chain import pictures
 from reports.render.page import render
 from reports.review.aftermath import aftermath
 from reports.review.alarms import reviewed
-from reports.review.failover import failovers
 from reports.review.impact import Felt, impact, worst_first
 from reports.rundir import AlarmRecord, Election, FaultRecord, Operation, Probe, RunDir, Verdict
 from tests.helpers.report_runs import HEAL, S, Shape, make_run

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaos.commands import whose
+from chaos.commands import ownership
 from cluster import runtime, topology
 from cluster.runtime import claims, local, state
 from cluster.runtime.docker import DockerRuntime
@@ -48,7 +48,7 @@ def node(record: state.ClusterState, tmp_path: Path, monkeypatch: pytest.MonkeyP
 @pytest.mark.usefixtures("node")
 def test_processes_lead_to_the_record(record: state.ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runtime, "list_clusters", lambda: {record.id: "local"})
-    (found,) = whose.all_standing()
+    (found,) = ownership.all_standing()
     assert found.owner is None, "nobody's commands take it for their own"
     assert found.says().startswith("another installation's: cluster up (user ada, since ")
     assert found.says().endswith(f"; its record is in {record.directory}")

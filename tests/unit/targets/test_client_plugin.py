@@ -11,10 +11,10 @@ import msgspec
 import pytest
 
 from blackstart import Client, DidNotHappen, Node, Replaced
-from loadgen.own.driver import PluginDriver
-from loadgen.own.plugin import HANGING_MAX, BadClient, ClientThread, PluginCall
-from loadgen.own.recorder import Orders
-from loadgen.own.workload import WRITES_A_KEY, PluginWorkload
+from loadgen.custom.driver import PluginDriver
+from loadgen.custom.plugin import HANGING_MAX, BadClient, ClientThread, PluginCall
+from loadgen.custom.recorder import Orders
+from loadgen.custom.workload import WRITES_A_KEY, PluginWorkload
 from reports.checkers import History, durability, linearizability, transactions
 from reports.rundir.history import UNTOLD
 

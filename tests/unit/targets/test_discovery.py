@@ -13,10 +13,10 @@ from blackstart.errors import InputError
 from blackstart.machine import MachineNode
 from chaos.machines.record import TargetRecord
 from chaos.playbook import parse
-from chaos.targets import file
-from chaos.targets.aim import unjudgeable
-from chaos.targets.discovery import PROJECT, SERVICE, containers
-from chaos.targets.tenancy import refuse_taken
+from chaos.systems.external import file
+from chaos.systems.external.discovery import PROJECT, SERVICE, containers
+from chaos.systems.external.locks import refuse_taken
+from chaos.systems.external.resolve import unjudgeable
 from cluster.runtime.claims import GAME_DAY, Use
 
 

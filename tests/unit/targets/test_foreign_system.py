@@ -19,9 +19,9 @@ from chaos.machines.record import TargetRecord
 from chaos.machines.ssh.machine import SshMachine
 from chaos.nemesis.nemesis import Nemesis
 from chaos.playbook.questions import Question
-from chaos.targets import aim, system, tenancy
-from chaos.targets.file import TargetRole
-from chaos.targets.health import TargetHealth
+from chaos.systems.external import locks, resolve, system
+from chaos.systems.external.file import TargetRole
+from chaos.systems.external.health import TargetHealth
 from cluster.runtime.base import Process
 
 LOCUSTFILE = """
@@ -102,8 +102,8 @@ def test_the_guard_counts_the_active_faults_of_a_target_file(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     (path := tmp_path / "t.yaml").write_text("compose: x")
-    monkeypatch.setattr(aim, "discover", lambda *_: record_of("abc", str(path)))
-    monkeypatch.setattr(tenancy, "connect", Machines)
+    monkeypatch.setattr(resolve, "discover", lambda *_: record_of("abc", str(path)))
+    monkeypatch.setattr(locks, "connect", Machines)
     monkeypatch.setattr(system.reaper, "start", lambda *_: None)
     inject = ["fault", "inject", "restart", "--targets", str(path), "--select"]
     assert [cli.run([*inject, "az=a"]), cli.run([*inject, "az=b"])] == [0, 2]
@@ -116,7 +116,7 @@ def play(site: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setenv("NO_PROXY", "127.0.0.1")
     record = record_of("a", str(tmp_path / "t.yaml"), health={"http": site.url})
-    monkeypatch.setattr(aim, "discover", lambda *_: record)
+    monkeypatch.setattr(resolve, "discover", lambda *_: record)
     for module in (aim, tenancy):
         monkeypatch.setattr(module, "connect", Machines)
     monkeypatch.setattr(system.reaper, "start", lambda *_: SimpleNamespace(terminate=lambda: 0, wait=lambda _: 0))
@@ -141,7 +141,7 @@ def test_any_locustfile_is_load_and_must_have_had_an_answer(
     Path("visit.py").write_text(LOCUSTFILE)
     result = play(f"load: {{locustfile: visit.py, host: 'http://{{address}}:{site.server_port}'}}")
     assert (result[0], said in result[1]) == (code, True), result[1]
-    assert tenancy.records() == []
+    assert locks.records() == []
 
 
 @pytest.mark.long

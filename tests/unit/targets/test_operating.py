@@ -12,7 +12,7 @@ import pytest
 
 from blackstart.errors import InputError
 from chaos import cli
-from chaos.engine.operating.hours import Hours
+from chaos.engine.hours import Hours
 from tests.helpers.platform.smallest_system import game_day
 
 

@@ -8,7 +8,7 @@ import blackstart
 from blackstart import Checker, Client, Invocation, Result
 from blackstart.machine import MachineNode
 from chaos import cli
-from loadgen.own.plugin import PluginCall, has, perform
+from loadgen.custom.plugin import PluginCall, has, perform
 from tests.helpers.places import DOCS
 from tests.helpers.platform.machines import keeps_the_contract
 from tests.helpers.platform.smallest_system import PLAYBOOK, game_day

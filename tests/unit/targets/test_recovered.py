@@ -9,8 +9,8 @@ import pytest
 from blackstart.machine import MachineNode
 from chaos.machines.docker.containers import Containers
 from chaos.machines.record import TargetRecord
-from chaos.targets.health import TargetHealth
-from chaos.targets.system import recovered
+from chaos.systems.external.health import TargetHealth
+from chaos.systems.external.system import recovered
 from cluster.runtime.base import Process
 
 CHECK = {"Test": ["CMD", "true"], "Interval": 10**9, "StartPeriod": 120 * 10**9}

@@ -1,0 +1,89 @@
+"""Where a playbook is played: on a new cluster, on one that is running, or on what a target file names."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, NamedTuple
+
+import typer
+
+from blackstart.errors import InputError
+
+if TYPE_CHECKING:
+    from chaos.planning.prepare import Prepared
+
+TargetsOption = Annotated[
+    Path | None,
+    typer.Option(
+        "--targets", metavar="FILE", help="Target your own system; see 'blackstart schema targets --example'."
+    ),
+]
+RunningOption = Annotated[
+    str | None, typer.Option("--cluster", metavar="ID", help="Use this running cluster, which stays up.")
+]
+
+
+class Environment(NamedTuple):
+    """At most one of the three."""
+
+    runtime: str | None = None
+    cluster: str | None = None
+    targets: Path | None = None
+
+    def check(self, **of_new_clusters: object) -> None:
+        """Raise :class:`InputError` for flags that contradict each other."""
+        from chaos.planning.playable import check_runtime
+
+        check_runtime(self.runtime)
+        flags = {"targets": self.targets, "cluster": self.cluster, "runtime": self.runtime, **of_new_clusters}
+        given = [f"--{name}" for name, value in flags.items() if value]
+        if (self.cluster or self.targets) and len(given) > 1:
+            raise InputError(f"{given[0]} takes a system as it runs, so {given[1]} cannot go with it")
+
+    def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
+        """Plan a playbook, and refuse what cannot be played here. Nothing is touched."""
+        from chaos.planning.playable import ONE_PROCESS, refuse_unplayable, refuse_unprobeable
+        from chaos.planning.prepare import prepare
+
+        if self.targets is not None:
+            from chaos.systems.external.resolve import prepare_external
+
+            return prepare_external(playbook, self.targets, seed=seed, values=values, shared=shared)
+        runtime, running, nodes = self.runtime, None, []
+        if self.cluster is not None:
+            from chaos.commands.ownership import existing
+            from chaos.planning.targets import node_refs
+            from cluster.runtime import attach
+
+            cluster = attach(existing(self.cluster).id)
+            runtime, running, nodes = cluster.kind, cluster.topology, node_refs(cluster)
+        prepared = prepare(playbook, seed=seed, values=values, shared=shared, running=running, nodes=nodes)
+        refuse_unplayable(prepared.plan.actions, runtime)
+        if prepared.topology.engines and runtime not in ONE_PROCESS:
+            self._check_engines(prepared)
+        elif runtime in ("docker", "local"):
+            from chaos.nemesis.availability import refuse_on_machines
+
+            refuse_on_machines(prepared.plan.actions)
+        refuse_unprobeable(prepared.playbook, runtime)
+        return prepared
+
+    def _check_engines(self, prepared: Prepared) -> None:
+        from chaos.nemesis.availability import refuse_on_machines
+        from chaos.planning.playable import refuse_on_engines
+        from cluster.runtime import choose
+        from cluster.runtime.swarm.runtime import free_overlay
+
+        refuse_on_engines(prepared.playbook, prepared.plan.actions)
+        refuse_on_machines(prepared.plan.actions, here=False)
+        if self.cluster is None:
+            choose(self.runtime, prepared.topology)
+            free_overlay(prepared.topology)
+
+    def allow(self, *, force: bool) -> None:
+        """Return where nobody minds a game day here. Raises :class:`InputError`."""
+        from chaos.commands.ownership import allow, existing
+
+        if self.cluster is not None:
+            allow(existing(self.cluster), force=force)

@@ -1,0 +1,87 @@
+"""``blackstart run --notify FILE``: who hears of a game day, and ``--silence``, so that it wakes nobody by mistake."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from blackstart.errors import InputError
+from canaries.notify.episodes import Notice
+from canaries.notify.file import load
+from canaries.notify.notifier import Notifier, Result
+from canaries.notify.outbox import STANDS_S
+from canaries.notify.silences import NotSilenced, Silence, silence
+from chaos.commands.watching.notify import sentence
+
+if TYPE_CHECKING:
+    from rich.console import Console
+
+    from chaos.planning.prepare import Prepared
+
+AROUND_S: Final = 360.0
+"""What a run may take besides ``safety.max-duration``, to deploy and to verify."""
+
+
+class Receivers:
+    """The receivers of a notify file, during one game day. Nobody is spoken to before the context is entered."""
+
+    def __init__(self, name: str, prepared: Prepared, out: Console, *, silenced: bool) -> None:
+        file, _ = load(name)
+        self._alertmanagers = [it for it in file.receivers if it.alertmanager is not None] if silenced else []
+        if silenced and not self._alertmanagers:
+            raise InputError(f"--silence needs an Alertmanager, and {name} names none")
+        self._unsilenced = [it.name for it in file.receivers if silenced and (it.webhook or it.command)]
+        self._prepared = prepared
+        self._out = out
+        self._watched = f"game day {secrets.token_hex(3)}"
+        self._notifier = Notifier(file, self._watched, 0.0, self._report, game_day=prepared.name)
+        self._silences: list[Silence] = []
+        self._behind: set[str] = set()
+        """Receivers that may take an alarm for still on."""
+
+    def __enter__(self) -> Receivers:
+        try:
+            self._silence()
+        except NotSilenced as error:
+            self._end_silences()
+            raise InputError(
+                f"the expected alarms cannot be silenced: {error}",
+                hint="Nothing was started. 'blackstart canaries --notify FILE --test' tries all receivers.",
+            ) from None
+        self._notifier.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._notifier.close()
+        self._end_silences()
+
+    def hear(self, event: Mapping[str, Any]) -> None:
+        """Take in an event of the run. An embedded cluster's clock may lag, so the time is the machine's."""
+        self._notifier.hear({**event, "wall": time.time()})
+
+    def _silence(self) -> None:
+        playbook = self._prepared.playbook
+        seconds = playbook.safety.max_duration + AROUND_S + STANDS_S
+        alarms = [promise.name for promise in playbook.expect.alarms]
+        for receiver in self._alertmanagers:
+            for alarm in alarms:
+                self._silences.append(silence(receiver, alarm, self._watched, self._prepared.name, seconds))
+            which = f"{', '.join(alarms)} of {self._watched}, for {seconds / 60:.0f} minutes at most"
+            self._say(f"{receiver.name} silences {which if alarms else 'nothing: the playbook expects no alarm'}")
+        if self._unsilenced:
+            self._say(f"not silenced, and told of every alarm: {', '.join(self._unsilenced)}")
+
+    def _end_silences(self) -> None:
+        for it in self._silences:
+            if it.receiver.name in self._behind or not it.end().ok:
+                self._say(f"the silence {it.id} stays at {it.receiver.name} until it expires")
+
+    def _report(self, receiver: str, result: Result, notices: Sequence[Notice], why: str) -> None:
+        if result in ("left", "given-up"):
+            self._behind.add(receiver)
+        self._say(sentence(receiver, result, notices, why))
+
+    def _say(self, text: str) -> None:
+        self._out.print(text, markup=False, highlight=False, soft_wrap=True)

@@ -1,1 +1,0 @@
-"""Restores as actions of a game day."""

@@ -1,1 +1,0 @@
-"""Actions that break nothing: more traffic, more nodes."""

@@ -1,1 +1,0 @@
-"""Consumers of the load's stream in a game day."""

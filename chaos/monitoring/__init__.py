@@ -1,0 +1,1 @@
+"""Standalone canaries: their run directory, and the clusters or endpoints that they monitor."""

@@ -1,0 +1,266 @@
+"""The canaries' table at endpoints that are not ours to keep: made where it is missing, removed at the end.
+
+Only a table that these canaries made is ever removed; which those are outlives a restart. A database that comes back
+without its table, as those in memory do, gets it again. Which operations an endpoint lacks is found out before the
+canary begins, or each of them would look like an outage.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from blackstart.errors import BlackstartError, InputError
+from canaries.config import Endpoint
+from canaries.plan import Key, Round
+from loadgen.aws_credentials import KeyChain, NoCredentials
+from loadgen.profiles import OpName
+from loadgen.table import Admin, TableFailed, ensure_table
+from loadgen.translate import API, body_of
+
+if TYPE_CHECKING:
+    from canaries.fleet import CanaryFleet
+    from chaos.monitoring.canary_run import CanaryRun
+    from reports.rundir import Probe
+
+TAG: Final = "blackstart:made-by"
+TABLE_LIMIT_S: Final = 60.0
+AGAIN_LIMIT_S: Final = 10.0
+AGAIN_EVERY_S: Final = 3.0
+"""Between two attempts to give an endpoint its table again."""
+RENEW_EVERY_S: Final = 30.0
+TOGETHER: Final = 8
+PAUSE_S: Final = 0.3
+MISSING: Final = "ResourceNotFoundException"
+DENIED: Final = "AccessDenied"
+"""How the errors begin that say that the credentials lack a permission."""
+LACKING: Final = ("UnknownOperationException", "ValidationException")
+"""Answers that say of an operation that it is not offered in this form."""
+ITEM_BYTES: Final = 256
+
+
+class KnownEndpoint(msgspec.Struct):
+    """What was found out about an endpoint, kept for canaries that go on here."""
+
+    made: tuple[str, ...] = ()
+    """Tables that these canaries made there."""
+    lacks: tuple[OpName, ...] = ()
+    denied: tuple[OpName, ...] = ()
+    """Those of ``lacks`` that the credentials are not allowed to use."""
+
+
+class EndpointTables:
+    """Companion of canaries at endpoints; see :class:`chaos.monitoring.target.Companion`."""
+
+    def __init__(
+        self,
+        canary_run: CanaryRun,
+        *,
+        keys: KeyChain,
+        keep: bool,
+        say: Callable[[str], object],
+        operations: Sequence[OpName],
+    ) -> None:
+        self.operations = operations
+        self.endpoints = {endpoint.az: endpoint for endpoint in canary_run.watched.endpoints}
+        self.keep = keep
+        self.keys = keys
+        self.say = say
+        self._tables: dict[str, str] = {}
+        self._emit = canary_run.emit
+        self._first = canary_run.first
+        self._credentials = canary_run.watched.credentials
+        self._file = canary_run.run.canaries / "endpoints.json"
+        self._writing = threading.Lock()
+        self._known = {name: KnownEndpoint() for name in self.endpoints} | self._stored()
+        self._pool = ThreadPoolExecutor(TOGETHER, thread_name_prefix="endpoints")
+        self._again: dict[str, tuple[float, Future[None]]] = {}
+        self._renew_at = time.monotonic() + RENEW_EVERY_S
+        self._trouble = ""
+        self._fleet: CanaryFleet | None = None
+        self._closed = False
+
+    def prepare(self, table: str) -> Sequence[Endpoint]:
+        """Make the tables that are missing. One endpoint that does not answer ends it, unless it was watched before:
+        then its outage is what the canaries are there to tell."""
+        self._tables = {name: endpoint.table or table for name, endpoint in self.endpoints.items()}
+        work = {name: self._pool.submit(self._settle, name, TABLE_LIMIT_S) for name in self.endpoints}
+        errors = {name: error for name, future in work.items() if (error := future.exception()) is not None}
+        for name, error in errors.items():
+            if self._first or not isinstance(error, TableFailed):
+                raise _for_users(name, error)
+            self._note(f"endpoint {name} does not answer: {error}")
+        for name, known in self._known.items():
+            if absent := [API[op] for op in known.lacks if op not in known.denied]:
+                self._note(f"endpoint {name} lacks {', '.join(absent)}: not tried there")
+        return [
+            msgspec.structs.replace(one, lacks=self._known[name].lacks, denied=self._known[name].denied)
+            for name, one in self.endpoints.items()
+        ]
+
+    def watch(self, fleet: CanaryFleet) -> None:
+        """The canary has begun: it may need other credentials later."""
+        self._fleet = fleet
+
+    def look(self, probes: Sequence[Probe]) -> None:
+        """Give an endpoint its table again where the canary misses it, and the canary new credentials."""
+        now = time.monotonic()
+        for name in sorted({probe.endpoint_az for probe in probes if probe.error == MISSING}):
+            last = self._again.get(name)
+            if last is None or (last[1].done() and now - last[0] >= AGAIN_EVERY_S):
+                self._again[name] = now, self._pool.submit(self._make_again, name)
+        if now >= self._renew_at:
+            self._renew_at = now + RENEW_EVERY_S
+            self._pool.submit(self._renew)
+
+    def close(self) -> None:
+        """Remove the tables that were made here."""
+        if self._closed:
+            return
+        self._closed = True
+        self._pool.shutdown(cancel_futures=True)
+        for name in () if self.keep else self.endpoints:
+            for table in self._known[name].made:
+                self._remove(name, table)
+
+    def _settle(self, name: str, limit_s: float) -> None:
+        """See to it that the table is there and which operations are. Raises :class:`TableFailed` for an endpoint that
+        does not answer, and :class:`InputError` for one that refuses."""
+        admin, known, table = self._admin(name), self._known[name], self._tables[name]
+        deadline = time.monotonic() + limit_s
+        while True:
+            status, answer = admin.call("DescribeTable", {"TableName": table})
+            described = answer.get("Table", {})
+            if status == 200 and described.get("TableStatus") in ("ACTIVE", "UPDATING"):
+                self._check_keys(name, described)
+                break
+            if _error(answer) == MISSING:
+                tags = {TAG: "canaries"}
+                if ensure_table(admin, table, limit_s=max(1.0, deadline - time.monotonic()), tags=tags):
+                    known.made = tuple({*known.made, table})
+                    self._store()
+                break
+            if _error(answer).startswith(DENIED):
+                break  # who may not describe it may still use it: the trial will tell
+            if 400 <= status < 500 and "Thrott" not in _error(answer):
+                raise InputError(f"endpoint {name} refuses: {_said(status, answer)}", hint=_advice(answer))
+            if time.monotonic() > deadline or self._closed:
+                raise TableFailed(f"its table {table} is not ready: {_said(status, answer)}")
+            time.sleep(PAUSE_S)
+        known.lacks, known.denied = self._lacking(name, admin)
+        self._store()
+
+    def _check_keys(self, name: str, described: dict[str, Any]) -> None:
+        """A table that was there before must be one that canaries can use."""
+        keys = [(key.get("AttributeName"), key.get("KeyType")) for key in described.get("KeySchema", ())]
+        if keys and keys != [("pk", "HASH")]:
+            raise InputError(
+                f"endpoint {name} has a table {self._tables[name]} with other keys than the canaries'",
+                hint="Name another with --table; it is made where it is missing.",
+            )
+
+    def _lacking(self, name: str, admin: Admin) -> tuple[tuple[OpName, ...], tuple[OpName, ...]]:
+        """Try every operation once, on one item, which the last of them deletes. Returns the operations that were
+        refused, and those of them that were denied."""
+        refused: dict[OpName, str] = {}
+        denied: list[OpName] = []
+        trial = Round(0, 0, Key(f"trial-{time.time_ns():x}"), self._tables[name])
+        for op in self.operations:
+            operation = trial.operation(op)
+            status, answer = admin.call(API[op], msgspec.json.decode(body_of(operation, ITEM_BYTES)))
+            if _error(answer).startswith(DENIED):
+                denied.append(op)
+            if op in denied or status == 501 or (status == 400 and _error(answer) in LACKING):
+                refused[op] = _said(status, answer)
+        if len(denied) == len(self.operations):
+            raise InputError(
+                f"not allowed to use the table {self._tables[name]} at endpoint {name}: {refused[denied[0]]}",
+                hint=f"Grant {', '.join(dict.fromkeys(API[op] for op in denied))} to the canaries' credentials.",
+            )
+        if len(refused) == len(self.operations):
+            raise InputError(f"endpoint {name} refuses every operation: {refused[self.operations[0]]}")
+        return tuple(refused), tuple(denied)
+
+    def _make_again(self, name: str) -> None:
+        try:
+            self._settle(name, AGAIN_LIMIT_S)
+        except (TableFailed, BlackstartError, NoCredentials, ValueError):
+            return  # the canary goes on to miss it, which brings the next attempt
+        self._emit("note", text=f"endpoint {name} had lost the canaries' table; it has it again")
+
+    def _renew(self) -> None:
+        try:
+            fresh = self.keys.credentials()
+            if fresh != self._credentials and self._fleet is not None:
+                self._fleet.renew(fresh)
+                self._credentials = fresh
+            self._trouble = ""
+        except (NoCredentials, OSError) as error:
+            if str(error) != self._trouble:  # said once, however long it lasts
+                self._trouble = str(error)
+                self._note(self._trouble)
+
+    def _remove(self, name: str, table: str) -> None:
+        try:
+            status, answer = self._admin(name).call("DeleteTable", {"TableName": table})
+            problem = "" if status == 200 or _error(answer) == MISSING else _said(status, answer)
+        except (TableFailed, NoCredentials) as error:
+            problem = str(error)
+        if problem:
+            self._note(f"the table {table} at endpoint {name} could not be removed: {problem}")
+        else:
+            self._known[name].made = tuple(made for made in self._known[name].made if made != table)
+            self._store()
+
+    def _admin(self, name: str) -> Admin:
+        it, endpoint = self._credentials, self.endpoints[name]
+        try:
+            return Admin([endpoint.url], it.access_key, it.secret_key, endpoint.region or it.region, it.session_token)
+        except ValueError as error:  # its name leads nowhere at the moment
+            raise TableFailed(str(error)) from error
+
+    def _note(self, text: str) -> None:
+        self._emit("note", text=text)
+        self.say(text)
+
+    def _stored(self) -> dict[str, KnownEndpoint]:
+        try:
+            return msgspec.json.decode(self._file.read_bytes(), type=dict[str, KnownEndpoint])
+        except (OSError, msgspec.MsgspecError):
+            return {}
+
+    def _store(self) -> None:
+        with self._writing:
+            draft = self._file.with_suffix(".new")
+            draft.write_bytes(msgspec.json.encode(self._known))
+            draft.replace(self._file)
+
+
+def _error(answer: dict[str, Any]) -> str:
+    return str(answer.get("__type", "")).rpartition("#")[2]
+
+
+def _said(status: int, answer: dict[str, Any]) -> str:
+    text = answer.get("message") or answer.get("Message") or ""
+    return f"{_error(answer) or f'HTTP {status}'}{': ' if text else ''}{text}"
+
+
+def _advice(answer: dict[str, Any]) -> str | None:
+    about_keys = ("UnrecognizedClient", "InvalidSignature", "ExpiredToken", "MissingAuthentication", "IncompleteSig")
+    if not _error(answer).startswith(about_keys):
+        return None
+    return "Credentials and region are those of the environment: AWS_ACCESS_KEY_ID, AWS_PROFILE, AWS_REGION."
+
+
+def _for_users(name: str, error: BaseException) -> BaseException:
+    if not isinstance(error, TableFailed):
+        return error
+    if DENIED in str(error):
+        hint = "Grant that to the canaries' credentials, or name an existing table with --table."
+        return InputError(f"not allowed to set up the table at endpoint {name}: {error}", hint=hint)
+    return InputError(f"endpoint {name} cannot be watched: {error}")

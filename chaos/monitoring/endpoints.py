@@ -1,0 +1,113 @@
+"""DynamoDB endpoints as something to watch: on AWS, of another database, of a cluster that somebody else started."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Callable, Sequence
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from pydantic import model_validator
+
+from blackstart.errors import InputError
+from canaries.config import ENDPOINT_NAME, Endpoint
+from canaries.plan import STEPS
+from chaos.monitoring.target import MonitorTarget
+from chaos.playbook.model import CanarySpec
+from loadgen.address import Address, on_aws, region_of
+from reports.rundir import Plan
+
+if TYPE_CHECKING:
+    from loadgen.aws_credentials import KeyChain
+    from loadgen.profiles import OpName
+
+CANARY: Final = "here"
+"""The one canary: where it runs."""
+EACH: Final = "endpoint"
+
+
+class EndpointCanarySpec(CanarySpec):
+    """The same for the one canary at endpoints, which tries each of them in every interval."""
+
+    @model_validator(mode="after")
+    def window_of_some_rounds(self) -> EndpointCanarySpec:
+        """In place of the rule for zones."""
+        if self.window < 2 * self.interval * (1 - 1e-9):
+            raise ValueError("a window holds at least two intervals, or some would be without a request")
+        return self
+
+
+def parse_endpoints(texts: Sequence[str]) -> tuple[Endpoint, ...]:
+    """``[NAME=]URL`` each; without a name it is the host and the port. Raises :class:`InputError`."""
+    found: dict[str, Endpoint] = {}
+    for text in texts:
+        name, equals, url = text.partition("=")
+        if not equals or "://" in name:
+            name, url = "", text
+        try:
+            address = Address.parse(url)
+        except ValueError as error:
+            hint = "Or NAME=URL, such as --endpoint a=http://10.0.0.1:8000."
+            raise InputError(f"--endpoint: {error}", hint=hint) from error
+        name = name or address.host_header
+        if not re.fullmatch(ENDPOINT_NAME, name):
+            raise InputError(f"--endpoint: {name!r} is no name: letters, digits, dots, colons and dashes, at most 63")
+        if name in found:
+            raise InputError(f"--endpoint: two are called {name}", hint="Give each a name of its own: NAME=URL.")
+        found[name] = Endpoint(name, url, region=region_of(address.host))
+    return tuple(found[name] for name in sorted(found))
+
+
+def is_paid(endpoint: Endpoint) -> bool:
+    """Whether requests to it cost money that AWS asks for."""
+    return on_aws(Address.parse(endpoint.url).host)
+
+
+def endpoints_watched(
+    endpoints: Sequence[Endpoint],
+    keys: KeyChain,
+    *,
+    keep_table: bool,
+    say: Callable[[str], object],
+    operations: Sequence[OpName] = STEPS,
+    watch_file: str | None = None,
+) -> MonitorTarget:
+    """Endpoints, each a database of its own as far as anybody knows: one canary on this machine tries them all.
+
+    ``say`` tells a person what is to be known of them. ``watch_file`` is where they were named, if in one.
+    """
+    from chaos.monitoring.endpoint_tables import EndpointTables
+    from loadgen.fleet import on_this_host
+    from reports.phrases import named
+
+    if keys.throw_away:
+        say("throw-away keys are used: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, name others")
+    given = [f"{endpoint.az}={endpoint.url}" for endpoint in endpoints]
+    name = named(EACH, [endpoint.az for endpoint in endpoints])
+    if watch_file:
+        given.append("watch")  # it counts by other rules, so it gets a directory of its own
+    return MonitorTarget(
+        id=f"endpoints-{hashlib.sha256(' '.join(given).encode()).hexdigest()[:8]}",
+        name=name,
+        each=EACH,
+        canaries=(CANARY,),
+        endpoints=tuple(endpoints),
+        credentials=keys.credentials(),
+        launcher=on_this_host,
+        plan=Plan(
+            playbook="canaries",
+            title=f"Canaries at {name}",
+            tags=["canaries"],
+            region=keys.region,
+            checks=[],
+            extra={
+                "each": EACH,
+                "endpoints": [endpoint.az for endpoint in endpoints],
+                "watched": name,
+                "watch_file": str(Path(watch_file).absolute()) if watch_file and watch_file != "-" else None,
+            },
+        ),
+        companion=partial(EndpointTables, keys=keys, keep=keep_table, say=say, operations=operations),
+    )

@@ -1,0 +1,1 @@
+"""Playbook actions that are operations on the database: restores, load surges and added nodes."""

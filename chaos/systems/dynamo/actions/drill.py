@@ -1,0 +1,162 @@
+"""Gets the load's table back as a person would, through the API, and reads what came back."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from chaos.playbook.model import TABLE
+from loadgen.transactions import FIRST_BALANCE
+from loadgen.translate import filler
+from reports.checkers.dynamo.restores import WINDOW_MAX_S
+from reports.checkers.dynamo.stream import OTHER_WRITERS
+from reports.rundir.restores import RestoredTable
+
+if TYPE_CHECKING:
+    from loadgen.streams.consumer import Call, Json
+
+LOOK_S = 0.1
+CLOCKS_NS = 400_000_000
+"""How far a partition's time may be from the history's: with one wrong clock, by the time between two heartbeats."""
+BACKUP_TRIES = 3
+"""A backup that a fault delays has a moment too vague to be judged; another one is made then."""
+PASSING = ("Throttling", "ThroughputExceeded", "BackupInUse")
+
+
+class NotRestored(Exception):
+    """The database refused, or did not come to an end."""
+
+
+class Clocks:
+    """Those of the machine on which the history is recorded."""
+
+    def __init__(self, wall: Callable[[], float], boot_ns: Callable[[], int]) -> None:
+        self.wall = wall
+        self.boot_ns = boot_ns
+        self._readings = [self._read()]
+        """Of both clocks at once, wall first, in nanoseconds."""
+
+    def _read(self) -> tuple[int, int]:
+        return round(self.wall() * 1e9), self.boot_ns()
+
+    def was_set(self, step_s: float) -> None:
+        """The wall clock has just jumped, as it does when an embedded cluster had to wait for the machine."""
+        wall_ns, boot_ns = self._read()
+        self._readings += [(wall_ns - round(step_s * 1e9), boot_ns), (wall_ns, boot_ns)]
+
+    def when(self, second: int) -> list[int]:
+        """The earliest and the latest boot time of a second that is past. They differ if the wall clock was set around
+        then, and nobody said so."""
+        moment_ns, now = second * 10**9, self._read()
+        before = next((it for it in reversed(self._readings) if it[0] <= moment_ns), None)
+        after = next((it for it in self._readings if it[0] >= moment_ns), now)
+        guesses = [min(moment_ns - wall_ns + boot_ns, after[1]) for wall_ns, boot_ns in (before or after, after)]
+        return sorted(guesses if before is None else [max(guess, before[1]) for guess in guesses])
+
+
+def contents(items: Iterable[Json], item_bytes: int) -> dict[str, Any]:
+    """Items of the load as the fields of a :class:`RestoredTable`."""
+    found: dict[str, dict[str, Any]] = {"values": {}, "lists": {}, "gains": {}}
+    for item in items:
+        key = item["pk"]["S"]
+        if key.startswith(OTHER_WRITERS):
+            continue
+        if "ids" in item:
+            found["lists"][key] = [entry["S"] for entry in item["ids"]["L"]]
+        elif "balance" in item:
+            found["gains"][key] = int(item["balance"]["N"]) - FIRST_BALANCE
+        else:
+            value = item.get("v", {}).get("S", "")
+            whole = item.get("pad") == {"S": filler(key, value, item_bytes)}
+            found["values"][key] = value if whole else f"!torn:{value}"
+    return found
+
+
+class Drill:
+    """One restore into the table ``name``."""
+
+    def __init__(self, call: Call, clocks: Clocks, name: str) -> None:
+        self._call = call
+        self._clocks = clocks
+        self._until_ns = math.inf
+        self.found = RestoredTable(name=name, source=TABLE, from_ns=0, until_ns=0)
+        self.accepted = False
+        self.served = False
+
+    def limit(self, seconds: float) -> None:
+        """Give up so long from now."""
+        self._until_ns = self._clocks.boot_ns() + seconds * 1e9
+
+    def _note(self, **fields: Any) -> None:
+        self.found = msgspec.structs.replace(self.found, **fields)
+
+    async def _ask(self, operation: str, body: Json, done: tuple[str, ...] = ()) -> Json:
+        """Repeat a call until it is answered. The errors in ``done`` mean that an earlier attempt went through."""
+        while self._clocks.boot_ns() < self._until_ns:
+            status, answer = await self._call(operation, body)
+            kind = str(answer.get("__type", ""))
+            if status == 200 or any(word in kind for word in done):
+                return answer
+            if status == 400 and not any(word in kind for word in PASSING):
+                raise NotRestored(f"{operation}: {answer.get('message') or answer.get('Message') or kind}")
+            await asyncio.sleep(LOOK_S)
+        raise NotRestored(f"time ran out while waiting for {operation}")
+
+    async def enable(self) -> None:
+        """Switch point-in-time recovery on. Raises :class:`NotRestored`."""
+        wanted = {"PointInTimeRecoveryEnabled": True}
+        await self._ask("UpdateContinuousBackups", {"TableName": TABLE, "PointInTimeRecoverySpecification": wanted})
+
+    async def restore(self, second: int | None, within_s: float) -> None:
+        """To a second since the epoch, or by way of a backup; returns when the table serves, or never will."""
+        began = self._clocks.boot_ns()
+        try:
+            operation, source = await self._source(second)
+            target = {"TargetTableName": self.found.name}
+            await self._ask(operation, source | target, ("TableInUse", "TableAlreadyExists"))
+            self.accepted = True
+            while not await self._serves():  # noqa: ASYNC110  # the API has nothing to wait on
+                await asyncio.sleep(LOOK_S)
+        except NotRestored as error:
+            self._note(failure=str(error))
+        else:
+            self._note(took_s=round((self._clocks.boot_ns() - began) / 1e9, 3), within_s=within_s)
+            self.served = True
+
+    async def _source(self, second: int | None) -> tuple[str, Json]:
+        if second is not None:
+            first_ns, last_ns = self._clocks.when(second)
+            self._note(from_ns=first_ns - CLOCKS_NS, until_ns=last_ns + CLOCKS_NS)
+            return "RestoreTableToPointInTime", {"SourceTableName": TABLE, "RestoreDateTime": second}
+        for _ in range(BACKUP_TRIES):
+            now_ns = self._clocks.boot_ns()
+            made = await self._ask("CreateBackup", {"TableName": TABLE, "BackupName": self.found.name})
+            self.accepted = True
+            self._note(from_ns=now_ns - CLOCKS_NS, until_ns=self._clocks.boot_ns() + CLOCKS_NS)
+            if self.found.until_ns - self.found.from_ns <= WINDOW_MAX_S * 1e9:
+                break
+        return "RestoreTableFromBackup", {"BackupArn": made["BackupDetails"]["BackupArn"]}
+
+    async def _serves(self) -> bool:
+        shown = await self._ask("DescribeTable", {"TableName": self.found.name})
+        return bool(shown["Table"]["TableStatus"] == "ACTIVE")
+
+    async def read(self, item_bytes: int) -> None:
+        """Scan the new table."""
+        items: list[Json] = []
+        body: Json = {"TableName": self.found.name, "ConsistentRead": True}
+        try:
+            while True:
+                page = await self._ask("Scan", body)
+                items += page["Items"]
+                if "LastEvaluatedKey" not in page:
+                    break
+                body["ExclusiveStartKey"] = page["LastEvaluatedKey"]
+        except NotRestored as error:
+            self._note(unread=str(error))
+        else:
+            self._note(**contents(items, item_bytes))

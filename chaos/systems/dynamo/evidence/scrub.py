@@ -1,0 +1,394 @@
+"""The scrub from outside: every replica of every partition at one barrier, held against each other and the archive.
+
+What is done to one group is :func:`cluster.node.storage.scrub_group.scrub_group`, the same as nodes do in the
+background; here are the ways to call it (a real cluster from threads, a simulated one on its own time) and its records.
+The copy that is built from the archived log is built here, by the controller: what is judged has no part in it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Protocol
+
+from chaos.systems.dynamo.evidence.embedded_archive import EmbeddedReader
+from chaos.systems.dynamo.watch import SYSTEM, NodeCalls, View, placement
+from cluster.core import archive
+from cluster.core.archive import ChainOwner
+from cluster.core.splits import lineage
+from cluster.node.replicas.reference import Reference, read_manifests
+from cluster.node.storage.scrub_group import ReplicaDifference, Scrubbed, ScrubCalls, scrub_group
+from cluster.node.storage.scrub_service import as_event
+
+if TYPE_CHECKING:
+    from cluster.runtime.base import Cluster
+    from cluster.store.objects import Objects
+    from reports.rundir import Scrub, ScrubDisk, ScrubGroup, ScrubReference
+
+ARCHIVED_WAIT_S = 45.0
+"""How long the barrier may take to come into the archive: an outage just before may have left much to upload."""
+ARCHIVED_LOOK_S = 0.5
+DISK_TIMEOUT_S = 120.0
+TRIES = 5
+RETRY_S = 0.5
+OVERTAKEN_TRIES = 3
+OVERTAKEN = "the archive began anew with an image beyond"
+"""A problem that another barrier cures."""
+AT_ONCE = 4
+
+DAMAGE_TOLD = (
+    "replica-damage",
+    "scrub-unsettled",
+    "scrub-incomplete",
+    "healed",
+    "heal-failed",
+    "archive-disagrees",
+    "archive-refused",
+)
+"""What nodes tell of rows and archive by themselves; damaged pages and logs are in the ledger's care."""
+
+Tell = Callable[..., object]
+"""``tell(event, **fields)``: an event for the timeline."""
+
+
+class ArchiveReader(Protocol):
+    """Reading archived objects, blocking: :class:`cluster.store.objects.Objects` is one."""
+
+    def get_now(self, name: str) -> bytes | None: ...
+
+    def list_now(self, prefix: str) -> list[str]: ...
+
+
+@dataclass(frozen=True, slots=True)
+class ScrubTarget:
+    """What is to be scrubbed: a cluster's groups, and its archive where it has one."""
+
+    cluster: str
+    roles: Mapping[str, str]
+    zones: Mapping[str, str]
+    reader: ArchiveReader | None = None
+    heal: bool = False
+    tell: Tell = lambda event, **fields: None
+
+
+@dataclass(frozen=True, slots=True)
+class PlacedGroup:
+    """A group as the placement has it."""
+
+    group: str
+    table: str
+    number: int
+    start: bytes
+    end: bytes
+    cluster: str = ""
+    """Under which its region archives, where there are several."""
+
+
+UNLISTED = PlacedGroup("(unlisted)", "", 0, b"", b"")
+"""Stands for the groups of a control plane that does not answer, which would otherwise seem not to exist."""
+
+
+class ControlCalls:
+    """The controller's blocking calls, for a coroutine that has a thread of its own."""
+
+    def __init__(self, control: NodeCalls) -> None:
+        self._control = control
+
+    async def call(self, node: str, method: str, params: Any, timeout_s: float) -> Any:
+        return self._control.call(node, method, params, timeout_s)
+
+    async def sleep(self, seconds: float) -> None:
+        time.sleep(seconds)  # noqa: ASYNC251  # nothing else runs in this thread's loop
+
+    def now(self) -> float:
+        return time.monotonic()
+
+
+def reader_of(cluster: Cluster) -> Objects | None:
+    """The cluster's archive, as the controller on the host reaches it; None where it reaches none. The nodes of an
+    embedded cluster have imagined addresses, and whoever has them in truth is not to be asked."""
+    from cluster.runtime.embedded import EmbeddedCluster
+    from cluster.runtime.state import archive_of
+    from cluster.store.objects import Objects
+
+    if isinstance(cluster, EmbeddedCluster):
+        return None
+    where = archive_of(cluster.state, from_here=True)
+    if where is None:
+        return None
+    keys = {name: where.get(name, "") for name in ("access_key", "secret_key", "token", "proxy")}
+    return Objects(where["url"], region=where.get("region") or cluster.region, **keys)
+
+
+def scrub_reader_of(cluster: Cluster) -> ArchiveReader | None:
+    """What a scrub reads the cluster's archive with, on any runtime; None where there is none."""
+    from cluster.runtime.embedded import EmbeddedCluster
+
+    if isinstance(cluster, EmbeddedCluster) and any(node.role == "archive" for node in cluster.nodes.values()):
+        return EmbeddedReader(cluster)
+    return reader_of(cluster)
+
+
+def scrub(
+    cluster: Cluster,
+    control: NodeCalls,
+    view: View,
+    roles: Mapping[str, str],
+    check: Callable[[], None],
+    *,
+    reader: ArchiveReader | None = None,
+    heal: bool = False,
+    disks: bool = False,
+    tell: Tell = lambda event, **fields: None,
+) -> Scrub:
+    """Scrub every group of every table. A group that cannot be scrubbed is in the result with its error.
+
+    ``disks``: read every node's disk first, past the caches. ``heal``: rebuild replicas that differ from those that
+    agree, and have damaged objects of the archive stored again.
+    """
+    from reports.rundir import Scrub
+
+    zones = {name: node.az for name, node in cluster.nodes.items()}
+    target = ScrubTarget(getattr(cluster, "id", ""), roles, zones, reader, heal, tell)
+    read = read_disks(control, roles, check) if disks else []
+    known = [group.view.group for group in view.groups if group.view.table != SYSTEM]
+    for _ in range(TRIES):
+        if UNLISTED not in (parts := partitions(placement(control, roles), known)):
+            break
+        time.sleep(RETRY_S)
+
+    def job(part: PlacedGroup) -> ScrubGroup:
+        return asyncio.run(scrub_one(ControlCalls(control), target, part))
+
+    def scrub_all(some: list[PlacedGroup]) -> Iterator[ScrubGroup]:
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            for started in [pool.submit(job, part) for part in some]:
+                check()
+                yield started.result()
+
+    groups = through_splits(parts, scrub_all, lambda: partitions(placement(control, roles)))
+    return Scrub(groups=groups, archived=reader is not None, disks=read)
+
+
+def through_splits(
+    parts: list[PlacedGroup],
+    scrub_all: Callable[[list[PlacedGroup]], Iterable[ScrubGroup]],
+    listed: Callable[[], list[PlacedGroup]],
+) -> list[ScrubGroup]:
+    """Scrub partitions. For one that was split before its turn came, those that are ``listed`` in its place stand."""
+    found = []
+    for part, result in zip(parts, list(scrub_all(parts)), strict=True):
+        keys = lineage.Range(part.group, part.start, part.end)
+        heirs = [one for one in (listed() if result.error else ()) if one.table == part.table and keys.holds(one.start)]
+        found += through_splits(heirs, scrub_all, listed) if len(heirs) > 1 else [result]
+    return found
+
+
+def damage_told(cluster: Cluster) -> list[dict[str, Any]]:
+    """What the nodes' own records tell of replicas that differed and archives that disagreed, oldest first."""
+    told: list[dict[str, Any]] = []
+    for node in cluster.nodes.values():
+        try:
+            lines = node.events.read_bytes().splitlines()
+        except OSError:
+            continue
+        for line in lines:
+            if any(f'"{name}"'.encode() in line for name in DAMAGE_TOLD):
+                with contextlib.suppress(ValueError):
+                    event = json.loads(line)
+                    told += [event] if event.get("event") in DAMAGE_TOLD else []
+    return sorted(told, key=lambda event: float(event.get("boot", 0.0)))
+
+
+def partitions(placed: Mapping[str, Any], known: Sequence[str] = ()) -> list[PlacedGroup]:
+    """Every group of every table in order of name, also those that are only known to be there."""
+    found = {
+        str(part["group"]): PlacedGroup(
+            str(part["group"]),
+            str(table["name"]),
+            number,
+            part.get("start", b""),
+            part.get("end", b""),
+            table.get("cluster", ""),
+        )
+        for table in placed.get("tables", [])
+        for number, part in enumerate(table.get("partitions", []))
+    }
+    lost = {name: PlacedGroup(name, "", 0, b"", b"") for name in known if name not in found}
+    complete = "tables" in placed and not placed.get("partial")
+    return [part for _, part in sorted((found | lost).items())] + ([] if complete else [UNLISTED])
+
+
+def read_disks(control: NodeCalls, roles: Mapping[str, str], check: Callable[[], None]) -> list[ScrubDisk]:
+    """Have every node read its disk through, one after another."""
+    from reports.rundir import ScrubDisk
+
+    found = []
+    for node in sorted(name for name, role in roles.items() if role in ("storage", "autoadmin")):
+        check()
+        try:
+            said = control.call(node, "scrub-disk", {}, DISK_TIMEOUT_S)
+            found.append(
+                ScrubDisk(node=node, bytes=int(said["bytes"]), seconds=float(said["seconds"]), bad=int(said["bad"]))
+            )
+        except Exception as error:
+            found.append(ScrubDisk(node=node, error=str(error)))
+    return found
+
+
+async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -> ScrubGroup:
+    """One group: barrier, digests, the copy from the archive, and where they differ."""
+    from reports.rundir import ScrubGroup
+
+    about: dict[str, Any] = {"group": part.group, "table": part.table, "partition": part.number}
+    if part == UNLISTED:
+        return ScrubGroup(**about, error="the control plane did not list its partitions")
+    for _ in range(TRIES):
+        members = await find_members(calls, part.group, target.roles)
+        leader = next((node for node, replica in members.items() if replica.get("leader")), None)
+        if leader is not None:
+            break
+        await calls.sleep(RETRY_S)
+    else:
+        return ScrubGroup(**about, error="no leader")
+    named = sorted({*members[leader].get("voters", []), *members[leader].get("learners", [])})
+    reader = target.reader if part.table else None
+
+    async def rebuild(slot: int) -> Reference:
+        assert reader is not None
+        place = ChainOwner(part.cluster or target.cluster, part.table, part.group, part.start, part.end)
+        return await rebuild_at(calls, reader, place, slot)
+
+    def found(difference: ReplicaDifference) -> None:
+        target.tell("replica-damage", by="scrub", **as_event(part.group, difference))
+
+    for _ in range(OVERTAKEN_TRIES):
+        result = await scrub_group(
+            calls, part.group, leader, named, rebuild if reader is not None else None, heal=target.heal, found=found
+        )
+        if not any(problem.startswith(OVERTAKEN) for problem in result.problems):
+            break
+    for name in result.damaged_objects:
+        await tell_archive(calls, target, part, named, name)
+    voters = len(members[leader].get("voters", []))
+    return record(result, about, max(3, voters), members, target.zones, archived=reader is not None)
+
+
+async def find_members(calls: ScrubCalls, group: str, roles: Mapping[str, str]) -> dict[str, Mapping[str, Any]]:
+    """Node to what it says of its replica of the group."""
+    found: dict[str, Mapping[str, Any]] = {}
+    for node in sorted(name for name, role in roles.items() if role == "storage"):
+        try:
+            answer = await calls.call(node, "status", {}, 1.0)
+        except Exception:
+            continue
+        for replica in answer.get("replicas", []):
+            if replica["group"] == group:
+                found[node] = replica
+    return found
+
+
+async def rebuild_at(calls: ScrubCalls, reader: ArchiveReader, place: ChainOwner, slot: int) -> Reference:
+    """The group's rows at ``slot`` from its closest snapshot and archived log, once that has come so far."""
+    deadline = calls.now() + ARCHIVED_WAIT_S
+    known: dict[str, bytes | None] = {}
+    while True:
+        names = archive.from_snapshot(reader.list_now(place.prefix), slot)
+        known = {name: known.get(name) or reader.get_now(name) for name in names}
+        manifests, unreadable = read_manifests(sorted(known.items()))
+        if any(manifest.last >= slot for manifest in manifests) or calls.now() > deadline:
+            break
+        await calls.sleep(ARCHIVED_LOOK_S)
+    reference = Reference(place)
+    ends = any(manifest.last == slot for manifest in manifests)
+    if not ends and any(manifest.kind == archive.IMAGE and manifest.first > slot for manifest in manifests):
+        reference.problems.append(f"{OVERTAKEN} slot {slot}: ask at a later one")
+    reference.damaged += unreadable
+    reference.problems += [f"{name}: the manifest cannot be read" for name in unreadable]
+    for wanted in reference.wanted(archive.plan_rebuild(place, manifests, slot)):
+        reference.take(wanted, reader.get_now(wanted.name))
+        if (birth := reference.birth) is not None:
+            reference.inherit(await rebuild_at(calls, reader, lineage.place_of(place, birth.parent), birth.slot))
+    return reference
+
+
+async def tell_archive(
+    calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup, members: Sequence[str], name: str
+) -> None:
+    """An archived object is damaged: on record, and, where healing is wanted, stored again by whoever has that log."""
+    target.tell("archive-damage", by="archive compare", object=name, group=part.group)
+    group = name.split("/")[-2]
+    of: str | ChainOwner
+    method, of, how = "archive-mend", group, "rewritten"
+    if name.rpartition(".")[2].startswith(archive.SNAPSHOT):  # the log has all that it had
+        method, of, how = "snapshot-withdraw", ChainOwner(target.cluster, part.table, group, b"", b""), "withdrawn"
+    for node in members if target.heal else ():
+        try:
+            await calls.call(node, method, (of, archive.first_of(name)), 20.0)
+            target.tell("archive-repaired", object=name, group=part.group, how=how, node=node)
+            return
+        except Exception as error:
+            why = str(error)
+    if target.heal:
+        target.tell("note", text=f"{name} could not be stored again: {why}")
+
+
+def record(
+    result: Scrubbed,
+    about: Mapping[str, Any],
+    expected: int,
+    members: Mapping[str, Mapping[str, Any]],
+    zones: Mapping[str, str],
+    *,
+    archived: bool,
+) -> ScrubGroup:
+    """A group's result as ``scrub.json`` has it."""
+    from reports.rundir import ScrubGroup, ScrubReplica
+
+    if result.error is not None:
+        return ScrubGroup(**about, error=result.error)
+    differs = {difference.node: difference for difference in result.differences}
+    replicas = []
+    for answer in result.answers:
+        found = differs.get(answer.node)
+        replicas.append(
+            ScrubReplica(
+                replica=str(members[answer.node]["replica"]) if answer.node in members else "?",
+                node=answer.node,
+                az=zones.get(answer.node, ""),
+                digest=answer.digest,
+                items=answer.items,
+                bytes=answer.bytes,
+                slot=result.slot,
+                error=answer.error,
+                start=found.start.hex() if found is not None else None,
+                end=found.end.hex() if found is not None else None,
+                key=found.key.hex() if found is not None and found.key is not None else None,
+                difference=found.what if found is not None else "",
+                healed_s=found.healed_s if found is not None else None,
+            )
+        )
+    reference = as_record(result) if archived else None
+    return ScrubGroup(**about, slot=result.slot, expected=expected, replicas=replicas, reference=reference)
+
+
+def as_record(result: Scrubbed) -> ScrubReference:
+    """The copy from the archive, as ``scrub.json`` has it."""
+    from reports.rundir import ScrubReference
+
+    copy = result.reference
+    return ScrubReference(
+        digest=copy.digest if copy is not None else None,
+        items=copy.items if copy is not None else 0,
+        bytes=copy.bytes if copy is not None else 0,
+        segments=result.segments,
+        archived_bytes=result.archived_bytes,
+        problems=result.problems,
+        bridged=result.bridged,
+        damaged=result.damaged_objects,
+    )

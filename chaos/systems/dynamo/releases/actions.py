@@ -1,0 +1,78 @@
+"""The ``deploy`` actions of a game day."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import AbstractContextManager
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+from chaos.planning.plan import Planned
+from chaos.playbook.deploy import DeployOptions
+from chaos.systems.dynamo.releases.deployer import LOOK_S, Deployer, Surroundings, plan
+from chaos.systems.dynamo.releases.fleet import DeployableFleet
+from chaos.systems.dynamo.releases.ledger import Ledger
+from cluster.runtime.releases import Release
+
+TURN_S = 0.01
+"""Between two steps at least, so that a fault that is due gets its turn."""
+
+
+class Deployments:
+    """``directory`` takes the ledger. A planted bug that is one of deployments has ``install_deployer(deployer)``."""
+
+    def __init__(
+        self,
+        fleet: DeployableFleet,
+        directory: Path,
+        alarms: Callable[[], Sequence[str]],
+        emit: Callable[..., object],
+        plant: ModuleType | None = None,
+    ) -> None:
+        self._fleet = fleet
+        self._directory = directory
+        self._alarms = alarms
+        self._emit = emit
+        self._plant = plant
+        self._built: dict[int, Release] = {}
+        self._over: set[str] = set()
+
+    def prepare(self, action: Planned, options: DeployOptions) -> None:
+        """Build the release before the load begins. Raises ``InputError`` where the cluster could not take it."""
+        release = self._built[action.number] = self._fleet.build(options.release, options.label, options.flaw)
+        plan(self._fleet, 0, release, action.targets, options)
+
+    def play(
+        self,
+        action: Planned,
+        options: DeployOptions,
+        turn: AbstractContextManager[Any],
+        under_fault: Callable[[], Collection[str]],
+    ) -> Iterator[float]:
+        """Carry one out; yields seconds to wait. No fault is injected while ``turn`` is held."""
+        ledger = Ledger(self._directory)
+        number = ledger.draw_number()
+        while options.after is not None and options.after not in self._over:
+            yield LOOK_S
+        with turn:
+            it = plan(self._fleet, number, self._built[action.number], action.targets, options)
+        around = Surroundings(
+            self._alarms, under_fault, lambda told: self._emit("deployment", name=action.name, **told)
+        )
+        deployer = Deployer(it, self._fleet, ledger, around)
+        if self._plant is not None and hasattr(self._plant, "install_deployer"):
+            self._plant.install_deployer(deployer)
+        self._as_fault(action, "injecting")
+        self._as_fault(action, "injected", f"deployment {number} of {it.release.name} begins")
+        while it.under_way:
+            with turn:
+                wait_s = deployer.step()
+            yield max(wait_s, TURN_S)
+        self._as_fault(action, "confirmed", it.says())  # whether that is so is for the check of deployments to say
+        self._as_fault(action, "healed")
+        self._over.add(action.name)
+
+    def _as_fault(self, action: Planned, state: str, detail: str = "") -> None:
+        targets = list(action.targets)
+        self._emit("fault", name=action.name, fault_kind=action.kind, targets=targets, state=state, detail=detail)

@@ -1,0 +1,139 @@
+"""From what a person names to a release that nodes can run: a wheel, a git reference, an image, or this installation.
+
+Code is kept in the cache under the hash of its content, so a release never changes under a running node.
+"""
+
+from __future__ import annotations
+
+import compileall
+import contextlib
+import hashlib
+import io
+import re
+import shutil
+import subprocess
+import tempfile
+import zipfile
+import zlib
+from pathlib import Path, PurePosixPath
+from typing import IO, Any, Final
+
+from blackstart.errors import InputError
+from chaos.playbook.deploy import INSTALLED
+from chaos.systems.dynamo.releases import flaws
+from cluster.core.formats import OLDEST
+from cluster.runtime import native
+from cluster.runtime.image import CONTROLLER_ONLY, ROOT
+from cluster.runtime.releases import Release
+
+Files = dict[str, bytes]
+PROCESS, FORMATS = "cluster/node/process.py", "cluster/core/formats.py"
+IN_WHEEL: Final = "blackstart/_inside/"
+CODE_BYTES_MAX: Final = 64 << 20
+ASK_IMAGE: Final = "import cluster.node.process as node; print(getattr(node, 'NEWEST', 1))"
+TOOL_S: Final = 60.0
+HINT: Final = (
+    f"A release is the path of a wheel, a git reference of Blackstart's repository (run this in a clone), '{INSTALLED}'"
+    ", or, for a docker cluster, a node image that the engine has."
+)
+
+
+def build(source: str, name: str = "", flaw: str | None = None, engine: Any = None) -> Release:
+    """``engine`` is the docker client of a cluster that can run images. Raises :class:`InputError`."""
+    if source == INSTALLED:
+        return of_code(files_in(ROOT), name, flaw)
+    if source.endswith(".whl"):
+        return of_code(_unzipped(Path(source), source), name or Path(source).stem.removesuffix("-py3-none-any"), flaw)
+    if not source.startswith("-") and (commit := _git("rev-parse", "--verify", "--short", f"{source}^{{commit}}")):
+        short = commit.decode().strip()
+        return of_code(_unzipped(io.BytesIO(_git("archive", "--format=zip", short)), source), name or short, flaw)
+    if engine is None or flaw is not None:
+        raise InputError(f"there is no release '{source}'", hint=HINT)
+    return of_image(engine, source, name)
+
+
+def files_in(root: Path) -> Files:
+    """The nodes' code in a checkout or an installation."""
+    found = {path.relative_to(root).as_posix(): path for path in (root / "cluster").rglob("*") if path.is_file()}
+    return {name: path.read_bytes() for name, path in found.items() if _is_of_nodes(name)}
+
+
+def _is_of_nodes(name: str) -> bool:
+    stray = {"..", "__pycache__"} & set(PurePosixPath(name).parts)
+    return name.startswith("cluster/") and not stray and not name.startswith(CONTROLLER_ONLY)
+
+
+def _git(*arguments: str) -> bytes:
+    """What git prints in our own clone, or else in the current directory; nothing where it fails."""
+    clone = ROOT if (ROOT / ".git").exists() else Path.cwd()
+    try:
+        return subprocess.run(["git", *arguments], cwd=clone, capture_output=True, check=True, timeout=TOOL_S).stdout
+    except (OSError, subprocess.SubprocessError):
+        return b""
+
+
+def _unzipped(file: Path | IO[bytes], source: str) -> Files:
+    try:
+        with zipfile.ZipFile(file) as archive:
+            named = {one.filename.removeprefix(IN_WHEEL): one for one in archive.infolist() if not one.is_dir()}
+            wanted = {name: one for name, one in named.items() if _is_of_nodes(name)}
+            if PROCESS not in wanted:
+                raise InputError(f"{source} is no release of Blackstart: it has no {PROCESS}", hint=HINT)
+            if sum(one.file_size for one in wanted.values()) > CODE_BYTES_MAX:
+                raise InputError(f"{source} has more than {CODE_BYTES_MAX >> 20} MiB of code")
+            return {name: archive.read(one) for name, one in wanted.items()}
+    except (OSError, zipfile.BadZipFile, zlib.error) as error:
+        raise InputError(f"{source} cannot be read: {error}", hint=HINT) from error
+
+
+def of_code(files: Files, name: str = "", flaw: str | None = None) -> Release:
+    """A release of these files; without a name, it is called by their hash."""
+    if flaw is not None:
+        hook = f"\nfrom cluster.node.flaws import build_into\n\nbuild_into(Node, {flaw!r})\n"
+        files = files | {PROCESS: files[PROCESS] + hook.encode()}
+        files["cluster/node/flaws.py"] = Path(flaws.__file__).read_bytes()
+    digest = hashlib.sha256(repr(sorted(files.items())).encode()).hexdigest()
+    home = native.cache() / "releases" / digest[:16]
+    if not home.exists():
+        _put(files, home)
+    newest = re.search(rb"^NEWEST\b.*= (\d+)", files.get(FORMATS, b""), re.MULTILINE)
+    return Release(name or f"build-{digest[:7]}", int(newest[1]) if newest else OLDEST, code=str(home))
+
+
+def _put(files: Files, home: Path) -> None:
+    """Aside first, so that nobody ever finds half a release."""
+    home.parent.mkdir(parents=True, exist_ok=True)
+    aside = Path(tempfile.mkdtemp(dir=home.parent, prefix=".making-"))
+    try:
+        for name, content in files.items():
+            (aside / name).parent.mkdir(parents=True, exist_ok=True)
+            (aside / name).write_bytes(content)
+        compileall.compile_dir(aside, quiet=2)  # containers cannot write there, and would compile at every start
+        aside.chmod(0o755)
+        with contextlib.suppress(OSError):  # another one was first
+            aside.rename(home)
+    finally:
+        shutil.rmtree(aside, ignore_errors=True)
+
+
+def of_image(engine: Any, image: str, name: str = "") -> Release:
+    """A release of a node image, which is asked what it reads. It gets a tag of its own: the user's may move on."""
+    import docker.errors
+
+    try:
+        identity = engine.inspect_image(image)["Id"]
+    except docker.errors.DockerException as error:
+        raise InputError(f"there is no release '{image}'", hint=HINT) from error
+    container = engine.create_container(identity, command=["python", "-c", ASK_IMAGE], network_disabled=True)
+    try:
+        engine.start(container)
+        engine.wait(container, timeout=TOOL_S)
+        reads = int(engine.logs(container, stderr=False))
+    except (OSError, ValueError) as error:
+        hint = "Build one with: docker build -f cluster/runtime/recipe/Dockerfile --target node ."
+        raise InputError(f"{image} is no image of a node", hint=hint) from error
+    finally:
+        engine.remove_container(container, force=True)
+    tag = identity.rpartition(":")[2][:12]
+    engine.tag(identity, "blackstart-release", tag)
+    return Release(name or image, reads, image=f"blackstart-release:{tag}")

@@ -1,0 +1,79 @@
+"""Whether customers suffer beyond a plan's limits, by what the nodes count. Pure.
+
+Each router is judged by itself: a release that fails 2 % of the requests in one zone of three would hide in the sum.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict, deque
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from chaos.systems.dynamo.releases.health import Status
+from chaos.systems.dynamo.releases.plan import RollbackCause, RollbackLimits
+
+WINDOW_S: Final = 10.0
+SLOW_SHARE: Final = 0.05
+AT_LEAST: Final = {"failed": 3, "slow": 10}
+"""Fewer bad answers within a window are no rate, however few requests there were."""
+SLOW_LOOKS: Final = 4
+"""Slow answers have to show in so many looks. One stall of the machine makes dozens at once, whatever the release."""
+
+
+class Signals:
+    """Takes in the nodes' counters, look after look."""
+
+    def __init__(self, limits: RollbackLimits) -> None:
+        self.total: Counter[str] = Counter()
+        """``answered`` and ``failed`` at all routers since the first look."""
+        self._limits = limits
+        self._last: dict[str, dict[str, int]] = {}
+        self._window: dict[str, deque[tuple[float, Counter[str]]]] = defaultdict(deque)
+
+    def restarted(self, nodes: Iterable[str]) -> None:
+        """Their counters begin at zero again."""
+        self._last.update({node: dict.fromkeys(self._last.get(node, ()), 0) for node in nodes})
+
+    def take(self, now: float, said: Mapping[str, Status | None], *, restarting: bool = False) -> None:
+        """``restarting``: nodes were restarted since the last look. What that cost is not held against the release."""
+        for node, status in said.items():
+            if status:
+                counts, last = self._counts(status), self._last.setdefault(node, {})
+                new = +Counter({what: count - last.get(what, count) for what, count in counts.items()})
+                last.update(counts)
+                self.total += new
+                self._window[node].append((now, Counter(unreadable=new["unreadable"]) if restarting else new))
+        for window in self._window.values():
+            while window and window[0][0] < now - WINDOW_S:
+                window.popleft()
+
+    def _counts(self, status: Status) -> dict[str, int]:
+        answers = status.get("answers", {})
+        failed = sum(count for code, count in answers.items() if code.startswith("5"))
+        counts = {"answered": sum(answers.values()), "failed": failed, "unreadable": status.get("malformed", 0)}
+        if (latency := status.get("latency")) is not None:
+            counts["timed"] = sum(count for _, count in latency)
+            counts["slow"] = sum(count for above_s, count in latency if above_s >= self._limits.latency_s)
+        return counts
+
+    def breach(self) -> RollbackCause | None:
+        """A limit that was crossed within the window."""
+        sums = {node: sum((new for _, new in window), Counter[str]()) for node, window in self._window.items()}
+        for node, got in sums.items():
+            if got["unreadable"]:
+                return RollbackCause(
+                    "unreadable", f"{node} could not read {got['unreadable']} of the messages that it got"
+                )
+        for node, got in sums.items():
+            if got["failed"] >= AT_LEAST["failed"] and got["failed"] > self._limits.error_rate * got["answered"]:
+                limit = f"{self._limits.error_rate * 100:g} %"
+                return RollbackCause(
+                    "errors", f"{node} failed {got['failed']} of {got['answered']} requests (limit: {limit})"
+                )
+            lasting = sum(new["slow"] > 0 for _, new in self._window[node]) >= SLOW_LOOKS
+            if lasting and got["slow"] >= AT_LEAST["slow"] and got["slow"] > SLOW_SHARE * got["timed"]:
+                limit = f"{self._limits.latency_s * 1000:g} ms"
+                return RollbackCause(
+                    "latency", f"{got['slow']} of {got['timed']} requests at {node} took longer than {limit}"
+                )
+        return None

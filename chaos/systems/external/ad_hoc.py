@@ -1,0 +1,56 @@
+"""Single faults on the nodes of a target file, with no game day around them."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from blackstart.errors import InputError
+from chaos.engine.ad_hoc import LEDGER, AdHocFault, inject_ad_hoc, plan_ad_hoc, unrecorded
+from chaos.engine.corruption import CorruptionLedger
+from chaos.machines.registry import connect
+from chaos.nemesis import reaper
+from chaos.nemesis.healing import Healed, heal_all
+from chaos.nemesis.journal import Journal
+from chaos.nemesis.nemesis import Nemesis
+from chaos.systems.external import file
+from chaos.systems.external.health import TargetHealth
+from chaos.systems.external.locks import occupied, records
+from chaos.systems.external.resolve import find, nodes_of, refuse_impossible
+from cluster.documents.variables import Variables
+from cluster.runtime import claims
+from cluster.runtime.engine import at_once
+
+if TYPE_CHECKING:
+    from chaos.playbook import Playbook
+
+
+def inject_on_targets(path: Path, playbook: Playbook, seed: int) -> AdHocFault:
+    """Inject the playbook's one action."""
+    variables = Variables(os.environ, settable=False)
+    targets = file.load(path, variables)
+    # A node that an earlier fault keeps off could not be found again.
+    earlier = (it for it in records(path) if it.digest == targets.digest() and Journal(it.directory).entries())
+    record = next(earlier, None) or find(path, variables).record
+    plan = plan_ad_hoc(playbook, nodes_of(record), seed)
+    with occupied(record, "fault inject") as machine:
+        health = TargetHealth(machine, targets.roles, unrecorded)
+        at_once(health.poll, machine.nodes)
+        refuse_impossible(plan, playbook, machine, health.view.group_views())
+        ledger = CorruptionLedger(record.directory / LEDGER, 0.0, unrecorded)
+        return inject_ad_hoc(playbook, plan, Nemesis(machine, playbook.safety.lease), health, ledger)
+
+
+def revert_ad_hoc(path: Path, *, force: bool) -> list[Healed]:
+    """Undo every fault that was aimed through this target file, whatever the file says by now."""
+    found, healed = records(path), []
+    if not found and not path.exists():
+        raise InputError(f"there is no target file {path}")
+    for record in found:
+        if (users := claims.uses(record.directory)) and not force:
+            raise InputError(f"{users[0]} is working on {path}", hint="Nothing was done. --force does it all the same.")
+        machine = connect(record)
+        healed += heal_all(machine, Journal(record.directory))
+        reaper.forget_targets(machine)
+    return healed

@@ -1,0 +1,213 @@
+"""Which nodes of a foreign system are well, which lead, and which have started again."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Hashable, Iterable, Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING
+
+from blackstart.nodes import GroupView
+from chaos.engine.probes.asking import ProbeTarget, objection
+from chaos.playbook.questions import ADDRESS, Question
+from chaos.systems.dynamo.watch import View, WatchedGroup
+
+if TYPE_CHECKING:
+    from blackstart.machine import HealthCheck, Machine
+    from chaos.engine.system import Emit
+    from chaos.systems.external.file import TargetRole
+
+POLL_S = 0.5
+LOOK_S = 0.05
+UNASKED = "it has not answered yet"
+STALE = "it has not been seen healthy since the last fault ended"
+
+
+@dataclass(frozen=True, slots=True)
+class NodesView(View):
+    """Here a node that is in no replication group is missed, too."""
+
+    missed: int = 0
+
+    @property
+    def lacking(self) -> int:
+        return self.missed
+
+
+def probe_target(machine: Machine, name: str) -> ProbeTarget:
+    """A node as it is reached now. One that is off has no address: a stranger may have it."""
+    return ProbeTarget("" if machine.process(name) is None else machine.address(name), partial(machine.execute, name))
+
+
+def groups_of(machine: Machine, roles: Mapping[str, TargetRole]) -> list[GroupView]:
+    """Each role that has a leader is one group, and ``leader-of(ROLE)`` selects by it."""
+    return [
+        GroupView(role, role, tuple(it.name for it in machine.nodes.values() if it.role == role), None)
+        for role, spec in roles.items()
+        if spec.leader is not None
+    ]
+
+
+class TargetHealth:
+    """Implements :class:`chaos.engine.system.Watch`, with a thread for each node."""
+
+    def __init__(self, machine: Machine, roles: Mapping[str, TargetRole], emit: Emit) -> None:
+        self.roles = {name: member.role for name, member in machine.nodes.items()}
+        self.trouble = dict.fromkeys(self.roles, UNASKED)
+        """What is wrong with each node; empty where it is well."""
+        self.damaged: set[str] = set()
+        """Nodes whose files we have damaged. Refusing to serve is a right answer to that, so nobody waits for them."""
+        self._machine = machine
+        self._emit = emit
+        self._groups = groups_of(machine, roles)
+        self._leader_questions = {role: spec.leader for role, spec in roles.items()}
+        self._claims: list[str] = []
+        """Who says that it leads, the latest to begin last: one that is cut off may not know of its successor."""
+        self._processes: dict[str, Hashable | None] = dict.fromkeys(self.roles)
+        self._ours: set[str] = set()
+        self._own_checks: dict[str, HealthCheck | None] = {}
+        """Of nodes without ``health`` in the target file; None for one that has no check of its own either."""
+        self._checked_wall_s = dict.fromkeys(self.roles, 0.0)
+        self._reverted_wall_s = 0.0
+        self._required_wall_s = 0.0
+        """A check that began earlier does not show that the node has recovered."""
+        self._lock = threading.RLock()
+        self._closing = threading.Event()
+
+    def start(self) -> None:
+        for name in self.roles:
+            threading.Thread(target=self._follow, args=(name,), name=f"health of {name}", daemon=True).start()
+
+    def close(self) -> None:
+        with self._lock:
+            self._closing.set()
+
+    @property
+    def view(self) -> View:
+        with self._lock:
+            well = frozenset(name for name, why in self.trouble.items() if not why)
+            groups = [group._replace(leader=self._leader(group.group)) for group in self._groups]
+        full = [group.leader is not None and well.issuperset(group.voters) for group in groups]
+        judged = tuple(WatchedGroup(group, ok, 0, "", whole=ok) for group, ok in zip(groups, full, strict=True))
+        return NodesView(well, judged, missed=len(self.missing()))
+
+    @property
+    def redundancy(self) -> float:
+        """The share of nodes that are well."""
+        return len(self.view.answering) / len(self.roles)
+
+    def missing(self) -> list[str]:
+        """What keeps the system from being well, in sentences."""
+        with self._lock:
+            found = [f"{name}: {why}" for name, why in self.trouble.items() if why and name not in self.damaged]
+            stale = [name for name, at in self._checked_wall_s.items() if at < self._required_wall_s]
+            found += [f"{name}: {STALE}" for name in stale if not self.trouble[name] and name not in self.damaged]
+            return found + [
+                f"{role} has no leader: no healthy node says yes to {question.asks()}"
+                for role, question in self._leader_questions.items()
+                if question is not None and self._leader(role) is None
+            ]
+
+    def unchecked(self) -> list[str]:
+        """The nodes that have no health check, so that it is only known whether they run."""
+        with self._lock:
+            return sorted(name for name, check in self._own_checks.items() if check is None)
+
+    @property
+    def delay_s(self) -> float:
+        """How long the slowest of the nodes' own health checks may take to report."""
+        with self._lock:
+            return max((check.delay_s for check in self._own_checks.values() if check), default=0.0)
+
+    def wait_for(
+        self, what: Callable[[View], bool], limit_s: float, stop: Callable[[], bool], *, patient: bool = True
+    ) -> bool:
+        """From now on only checks since the last fault count. ``patient`` adds :attr:`delay_s` to the limit."""
+        self._required_wall_s = self._reverted_wall_s
+        deadline = time.monotonic() + limit_s
+        while not what(self.view):
+            if time.monotonic() > deadline + patient * self.delay_s or stop():
+                return False
+            time.sleep(LOOK_S)
+        return True
+
+    def ending(self, names: Iterable[str]) -> None:
+        """A fault is about to end these nodes: until :meth:`booted`, a new process is no surprise."""
+        with self._lock:
+            self._ours.update(names)
+
+    def corrupted(self, names: Iterable[str]) -> None:
+        """A fault has damaged the files of these nodes."""
+        self.damaged.update(names)
+
+    def reverted(self) -> None:
+        """A fault has just ended."""
+        self._reverted_wall_s = time.time()
+
+    def booted(self, names: Iterable[str]) -> None:
+        """What was known of the old processes does not hold for the new ones."""
+        for name in names:
+            with self._lock:
+                self._ours.discard(name)
+                self._processes[name] = None
+                self._learn(name, None, UNASKED, leads=False)
+
+    def _follow(self, name: str) -> None:
+        self.poll(name)
+        while not self._closing.wait(POLL_S):
+            self.poll(name)
+
+    def poll(self, name: str) -> None:
+        """Ask one node once."""
+        health, leader = (
+            self._machine.nodes[name].settings.get("health"),
+            self._leader_questions.get(self.roles[name]),
+        )
+        began = time.time()
+        try:
+            process, who = self._machine.process(name), probe_target(self._machine, name)
+            why = "" if process is not None else "it is not running"
+            if not why and health:
+                question = Question.model_validate(health)
+                if wrong := objection(question, who):
+                    why = f"{wrong} ({question.asks().replace(ADDRESS, who.address)})"
+            elif not why and (check := self._own_check(name)):
+                why, began = check.trouble, check.began_wall_s
+            leads = not why and leader is not None and not objection(leader, who)
+            if self._machine.process(name) != process:
+                return
+        except Exception as error:
+            process, why, leads = None, f"it cannot be asked: {error}", False
+        self._learn(name, process, why, leads=leads, began_wall_s=began)
+
+    def _own_check(self, name: str) -> HealthCheck | None:
+        if name in self.unchecked():  # a container cannot gain one
+            return None
+        check = self._machine.health_check(name)
+        with self._lock:
+            self._own_checks[name] = check
+        return check
+
+    def _learn(self, name: str, process: Hashable | None, why: str, *, leads: bool, began_wall_s: float = 0.0) -> None:
+        with self._lock:
+            if self._closing.is_set():
+                return
+            # A process counts from the second time that it is seen: one in a restart loop runs now and then, too.
+            self._checked_wall_s[name] = began_wall_s if process == self._processes[name] else 0.0
+            if process is not None:
+                if self._processes[name] not in (None, process) and name not in self._ours:
+                    self._emit("note", text=f"{name} has restarted by itself")
+                self._processes[name] = process
+            if bool(why) != bool(self.trouble[name]):
+                self._emit("node", node=name, state="down" if why else "up", detail=why or "healthy")
+            self.trouble[name] = why
+            before = self._leader(role := self.roles[name])
+            if leads != (name in self._claims):
+                (self._claims.append if leads else self._claims.remove)(name)
+            if self._leader(role) != before:
+                self._emit("leader", group=role, node=self._leader(role), previous=before)
+
+    def _leader(self, role: str) -> str | None:
+        return next((name for name in reversed(self._claims) if self.roles[name] == role), None)

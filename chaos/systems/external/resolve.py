@@ -1,0 +1,139 @@
+"""A playbook planned against a target file. Whatever cannot be played is refused here, before anything is touched."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from blackstart.errors import InputError
+from blackstart.fault import Spec
+from blackstart.nodes import GroupView, NodeRef, select
+from chaos.errors import FileProblems
+from chaos.faults.registry import faults
+from chaos.machines.database import Database
+from chaos.machines.registry import connect, release
+from chaos.nemesis.availability import clash
+from chaos.nemesis.nemesis import Nemesis
+from chaos.planning.guard import assess, enforce
+from chaos.planning.plan import Planned, RunPlan, to_guard
+from chaos.planning.prepare import ExternalTarget, Prepared, alarms_of, check_alarms, planned
+from chaos.playbook import Playbook, load
+from chaos.playbook.model import parse_mode
+from chaos.systems.external import file
+from chaos.systems.external.discovery import discover
+from chaos.systems.external.health import groups_of
+from chaos.systems.external.load import check_load
+from cluster.documents.source import name_of
+from cluster.documents.variables import Variables, settings
+
+if TYPE_CHECKING:
+    from blackstart.machine import Machine
+    from chaos.machines.record import TargetRecord
+
+
+@dataclass(frozen=True, slots=True)
+class ResolvedTargets(ExternalTarget):
+    """A target file, and what it was found to name."""
+
+    targets: file.TargetFile
+    record: TargetRecord
+
+
+def find(path: Path, variables: Variables) -> ResolvedTargets:
+    """Read a target file and look its nodes up."""
+    targets = file.load(path, variables)
+    record = discover(targets, path, f"bs{secrets.token_hex(3)}")
+    record = msgspec.structs.replace(record, digest=targets.digest())
+    own = targets.load
+    return ResolvedTargets(
+        targets.compose or path.stem, own.client if own else None, own.locustfile if own else None, targets, record
+    )
+
+
+def nodes_of(record: TargetRecord) -> list[NodeRef]:
+    return [NodeRef(it.name, it.role, it.az, it.rack, it.address) for it in record.members]
+
+
+def prepare_external(
+    name: str, path: Path, *, seed: int | None = None, values: Sequence[str] = (), shared: bool = False
+) -> Prepared:
+    """As :func:`chaos.planning.prepare.prepare`, with a target file in the place of a topology."""
+    variables = Variables(os.environ, settings(values))
+    playbook, playbook_path = load(name, variables, own_topology=False)
+    aimed = find(path, variables)
+    if not shared:
+        variables.refuse_unused(name_of(playbook_path))
+    if problems := list(unjudgeable(playbook, aimed.targets)):
+        raise FileProblems(name_of(playbook_path), problems)
+    canaries = playbook.canaries.model_copy(update={"enabled": wants_canaries(playbook)})
+    playbook = playbook.model_copy(update={"canaries": canaries, "topology": aimed.name})
+    nodes = nodes_of(aimed.record)
+    prepared = planned(playbook, playbook_path, aimed, path, nodes, seed, variables)
+    machine = connect(aimed.record)
+    try:
+        refuse_impossible(prepared.plan, prepared.playbook, machine, groups_of(machine, aimed.targets.roles))
+    finally:
+        release(machine)
+    if aimed.targets.load is not None:
+        check_load(aimed.targets.load, path.resolve().parent, playbook.load, nodes)
+        check_alarms(playbook, sorted({node.az for node in select(aimed.targets.load.select, nodes)}))
+    return prepared
+
+
+def wants_canaries(playbook: Playbook) -> bool:
+    """They write to somebody else's system, so they run only where the playbook speaks of them."""
+    return playbook.canaries.enabled and bool(playbook.canaries.model_fields_set or alarms_of(playbook))
+
+
+def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
+    """Promises for which such a run has no evidence: they would be kept without having been tried."""
+    verified = playbook.verify.model_dump(exclude={"logical", "scrub", "checks"}, exclude_defaults=True, by_alias=True)
+    for name in sorted(verified):
+        yield f"verify.{name}: only Blackstart's own database shows that"
+    promised = playbook.expect.model_dump(exclude={"alarms", "quiet"}, exclude_defaults=True, by_alias=True)
+    recovery = promised.pop("recovery", {})
+    through_client = {
+        "expect.recovery.writes": recovery.pop("writes", None) is not None,
+        "canaries": wants_canaries(playbook),
+    }
+    for name, wanted in through_client.items():
+        if wanted and not (targets.load and targets.load.client):
+            yield f"{name}: needs a client: give the target file 'load: {{client: FILE.py:CLASS}}'"
+    for name in [*promised, *(f"recovery.{name}" for name in recovery)]:
+        yield f"expect.{name}: only Blackstart's own database shows that; promise it with a probe"
+    measured = [(it.name, it.query) for it in playbook.steady_state_hypothesis.probes]
+    for name, query in measured + [(it.name, it.query) for it in playbook.safety.stop_conditions]:
+        if query not in (None, "redundancy") and targets.load is None:
+            yield f"'{name}': {query} is measured by the load, and the target file has no 'load'"
+
+
+def refuse_impossible(plan: RunPlan, playbook: Playbook, machine: Machine, groups: Sequence[GroupView]) -> None:
+    """Hold the plan against the budget, and ask each fault whether it can be had on all that it could hit."""
+    by_name, safety = {node.name: node for node in plan.nodes}, playbook.safety
+    for number, action in enumerate(plan.actions):
+        if why := clash(action, plan.actions[:number]):
+            raise InputError(f"'{action.name}' is refused: {why}")
+    for action, total in to_guard(plan, playbook, plan.nodes):
+        if action.kind != "human":
+            if action.kind not in faults() or Database in faults()[action.kind].requires:
+                raise InputError(f"'{action.name}' is refused: {action.kind} is a request to Blackstart's own database")
+            enforce(f"'{action.name}'", assess(total, groups, by_name), safety.budget, unsafe=safety.unsafe)
+            targets = _possible_leaders(action, plan, playbook, groups) if action.late else action.targets
+            Nemesis(machine).preflight(action.kind, Spec(action.name, targets, action.options))
+
+
+def _possible_leaders(
+    action: Planned, plan: RunPlan, playbook: Playbook, groups: Sequence[GroupView]
+) -> tuple[str, ...]:
+    spec = playbook.targets[action.target_set]
+    role = parse_mode(spec.mode)[1]
+    if not any(group.group == role for group in groups):
+        hint = f"Say how to ask a node whether it leads, in the target file: roles: {{{role}: {{leader: ...}}}}"
+        raise InputError(f"'{action.name}': there is no role '{role}' with a leader", hint=hint)
+    return tuple(node.name for node in select(spec.select, plan.nodes) if node.role == role)

@@ -1,0 +1,167 @@
+"""Somebody else's containers or hosts as the system of a game day. They run before it, and run on after it."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from functools import partial
+from typing import TYPE_CHECKING
+
+from blackstart.errors import Deviation
+from chaos.engine.realtime import RealClock, Threads
+from chaos.engine.system import About, Parts, Targets
+from chaos.machines.docker.containers import Containers
+from chaos.machines.record import KIND
+from chaos.nemesis import reaper
+from chaos.nemesis.journal import Journal
+from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
+from chaos.nemesis.nemesis import Nemesis
+from chaos.systems.external.health import TargetHealth, probe_target
+from chaos.systems.external.load import CustomLoad
+from chaos.systems.external.locks import occupied, refuse_taken
+from chaos.systems.external.resolve import ResolvedTargets
+from cluster.runtime import engine
+from cluster.runtime.claims import GAME_DAY
+from reports.phrases import every
+from reports.rundir import CHECKS, CheckResult, Leftovers
+
+if TYPE_CHECKING:
+    import subprocess
+
+    from blackstart.machine import Machine
+    from chaos.engine.host_sampler import Unmarked
+    from chaos.engine.stop import StopRequest
+    from chaos.engine.system import Canaries, RunRecords
+    from chaos.planning.prepare import Prepared
+
+FIRST_ANSWERS_S = 3.0
+HEALTHY_S = 30.0
+RECOVERED = "recovered"
+OF_HISTORIES = {"durability", "linearizability", "transactions"}
+OUTSIDE = "Load and probes came from the controller's machine, which no partition cuts off."
+ONE_MACHINE = "All containers ran on one machine: they shared its kernel, its clocks, its disk and its processor."
+
+
+def recovered(health: TargetHealth) -> CheckResult:
+    """Every node must be healthy at the end, unless we damaged its files."""
+    result = partial(CheckResult, name=RECOVERED, looked_at=len(health.roles))
+    if missing := health.missing():
+        why = f"not healthy at the end: {'; '.join(missing)}"
+        return result(result="failed", findings=[{"what": it} for it in missing], found=len(missing), why=why)
+    down = ", ".join(name for name, trouble in health.trouble.items() if trouble)
+    but = f", except {down}, whose files were damaged" if down else ""
+    unchecked, nodes = health.unchecked(), every(len(health.roles), "node is", "nodes are")
+    if not unchecked:
+        return result(result="ok", why=f"{nodes} healthy at the end{but}")
+    if len(unchecked) == len(health.roles):  # Blackstart has started them itself, so that they run proves nothing
+        return result(result="skipped", why=f"{nodes} running at the end{but}, and none has a health check")
+    known = f"nothing more is known of {', '.join(unchecked)} (no health check), and the others are healthy"
+    return result(result="ok", why=f"{nodes} running at the end{but}; {known}")
+
+
+class ExternalSystem:
+    """Implements :class:`chaos.engine.system.System`."""
+
+    def __init__(self, prepared: Prepared, stop: StopRequest) -> None:
+        assert isinstance(prepared.subject, ResolvedTargets)
+        self.prepared, self.stop = prepared, stop
+        self.targets, self.record = prepared.subject.targets, prepared.subject.record
+        refuse_taken(self.record)
+        seen = OF_HISTORIES if self.targets.load and self.targets.load.client else set()
+        seen = seen | {"leftovers"} if self.record.engine else seen
+        seen = seen | {"alarms"} if prepared.playbook.canaries.enabled else seen
+        shared = [ONE_MACHINE, OUTSIDE] if self.record.engine else [OUTSIDE]
+        unmarked: Unmarked = "containers" if self.record.engine else "anywhere"
+        self.about = About(KIND, self.record.id, shared, frozenset(CHECKS) - seen, unmarked)
+        self.clock = RealClock(stop)
+        self.scheduler = Threads(self.clock, stop)
+        self.records: RunRecords
+        self.machine: Machine
+        self._health: TargetHealth | None = None
+        self._load: CustomLoad | None = None
+        self._closing = contextlib.ExitStack()
+        self._before: tuple[Snapshot, list[str]] | None = None
+
+    def deploy(self, records: RunRecords) -> None:
+        """Nothing is deployed: the nodes are taken as they are."""
+        self.records = records
+        self.machine = self._closing.enter_context(occupied(self.record, GAME_DAY, records.run.path.name))
+        self._closing.callback(self._keep_output, time.time())
+
+    def warm_up(self) -> Parts:
+        machine, emit = self.machine, self.records.emit
+        health = TargetHealth(machine, self.targets.roles, emit)
+        self._closing.callback(health.close)
+        health.start()
+        self._await_health(health)
+        self._health = health
+        self._closing.callback(self._dismiss, reaper.start(machine.id, self.record.directory))
+        faults = Nemesis(machine, self.prepared.playbook.safety.lease, health)
+        self._closing.callback(faults.close)
+        faults.hold(lambda text: emit("note", text=text))
+        load = self._load = CustomLoad(self.targets.load, machine, self.prepared, self.records)
+        self._closing.callback(load.close)
+        targets = Targets(self.prepared.plan.nodes, health, faults)
+        return Parts(targets, load, self._canaries(load), probe_target=partial(probe_target, machine))
+
+    def _await_health(self, health: TargetHealth) -> None:
+        def well_within(limit_s: float, *, patient: bool) -> bool:
+            well = health.wait_for(lambda view: not view.lacking, limit_s, lambda: self.stop.requested, patient=patient)
+            self.stop.check()
+            return well
+
+        if well_within(FIRST_ANSWERS_S, patient=False):
+            return
+        limit_s = HEALTHY_S + health.delay_s
+        self.records.emit("note", text=f"waiting up to {limit_s:g} s for health: {'; '.join(health.missing())}")
+        if not well_within(HEALTHY_S, patient=True):
+            raise Deviation(f"the system was not healthy to begin with: {'; '.join(health.missing())}")
+
+    def _canaries(self, load: CustomLoad) -> Canaries | None:
+        spec = self.prepared.playbook.canaries
+        if not spec.enabled:
+            return None
+        canaries = load.canaries(spec, self.records.run)
+        self._closing.callback(canaries.close)
+        canaries.launch()
+        canaries.await_ready()
+        return canaries
+
+    def tear_down(self) -> None:
+        self._closing.close()
+
+    def _dismiss(self, process: subprocess.Popen[bytes]) -> None:
+        """The reaper stays while there is something to undo."""
+        if not Journal(self.record.directory).entries():
+            process.terminate()
+            process.wait(10.0)
+
+    def _keep_output(self, since_wall_s: float) -> None:
+        for name in self.machine.nodes:
+            if output := self.machine.output(name, since_wall_s):
+                (self.records.run.nodes / f"{name}.err").write_bytes(output)
+
+    def live_checks(self) -> list[CheckResult]:
+        """Whether the system came back, and whether the load ever reached it."""
+        if self._health is None or self._load is None or self.stop.hurry.is_set():
+            return []
+        in_vain = self._load.in_vain()
+        return [
+            recovered(self._health),
+            *([CheckResult(name="load", result="unknown", why=in_vain)] if in_vain else []),
+        ]
+
+    def look_before(self) -> None:
+        self._before = self._look() if self.record.engine else None
+
+    def look_after(self) -> None:
+        if self._before is not None:
+            (before, errors), (after, more) = self._before, self._look()
+            self.records.run.write_leftovers(Leftovers(before=before, after=after, errors=errors + more))
+
+    def _look(self) -> tuple[Snapshot, list[str]]:
+        snapshot, errors = collect(OwnerMarks(self.record.id))
+        with engine.connect(self.record.engine) as api:
+            it = Containers(self.record, api)
+            snapshot["restart policies"] = [f"{name}: {it.restart_policy(name)}" for name in it.nodes]
+        return snapshot, errors

@@ -1,0 +1,174 @@
+"""A user's :class:`blackstart.Client`: loading it, calling it with a time limit, and reading its answers."""
+
+from __future__ import annotations
+
+import importlib.util
+import json
+import sys
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future, wait
+from functools import partial
+from pathlib import Path
+from queue import SimpleQueue
+from typing import Any, NamedTuple
+
+from blackstart import Client, DidNotHappen, Invocation, Node, Replaced
+from blackstart.plugins import plug_ins
+from loadgen.custom.recorder import in_words
+from loadgen.stats import OutcomeName
+from reports.rundir.history import CONDITION_FAILED, UNTOLD
+
+VALUE_CHARACTERS = 4000
+"""More than any value of ours; what is longer is wrong, and stays so when it is cut."""
+HANGING_MAX = 8
+"""Calls of one user that may hang at once; each keeps a thread."""
+
+
+class BadClient(Exception):
+    """The plug-in does not keep to the interface, so its history would mean nothing."""
+
+
+class PluginCall(NamedTuple):
+    """An operation, by its name in histories."""
+
+    op: str
+    key: str
+    value: str | None = None
+    expect: str | None = None
+
+    def recorded(self) -> PluginCall:
+        """As a history has it: an operation on a list is a transaction of one step."""
+        step = {"twrite": "append", "tread": "r"}.get(self.op)
+        return self if step is None else PluginCall(self.op, "", json.dumps([[step, self.key, self.value]]))
+
+
+class PluginAnswer(NamedTuple):
+    outcome: OutcomeName
+    value: str | None = None
+    error: str | None = None
+
+
+def _defines(client: type[Client], method: str) -> bool:
+    return getattr(client, method) is not getattr(Client, method)
+
+
+def _uses_invoke(client: type[Client]) -> bool:
+    """A client that has ``read`` may be older than ``Client.invoke``, and use that name for a helper of its own."""
+    return _defines(client, "invoke") and not _defines(client, "read")
+
+
+def has(client: type[Client], method: str) -> bool:
+    return method in client.functions if method != "open" and _uses_invoke(client) else _defines(client, method)
+
+
+def load_client(named: str, *, lists: bool) -> type[Client]:
+    """The class ``FILE.py:CLASS``, or an installed one. Raises :class:`BadClient`, and whatever the import raises."""
+    client = _from_file(named) if ":" in named else plug_ins("client", (Client,)).get(named)
+    if client is None:
+        raise BadClient(f"no client plug-in '{named}' is installed; for a file, write FILE.py:CLASS")
+    if missing := [it for it in ("open", "read", "write", *["append"] * lists) if not has(client, it)]:
+        raise BadClient(f"{client.__name__} lacks the method {', '.join(missing)}")
+    return client
+
+
+def _from_file(named: str) -> type[Client]:
+    file, _, name = named.rpartition(":")
+    spec = importlib.util.spec_from_file_location("blackstart_client", file)
+    assert spec is not None
+    assert spec.loader is not None
+    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
+    sys.path.append(str(Path(file).parent))
+    spec.loader.exec_module(module)
+    client = getattr(module, name, None)
+    if not (isinstance(client, type) and issubclass(client, Client)):
+        raise BadClient(f"{file} has no subclass of blackstart.Client that is called {name}")
+    return client
+
+
+def perform(client: Client, call: PluginCall) -> PluginAnswer:
+    """One operation. Raises what the client raises, or :class:`BadClient`."""
+    invoke = client.invoke if _uses_invoke(type(client)) else partial(Client.invoke, client)
+    if call.op == "twrite":
+        invoke(Invocation("append", call.key, f"{call.value},"))
+        return PluginAnswer("ok")
+    if call.op == "put":
+        result = invoke(Invocation("write", call.key, str(call.value)))
+        if not isinstance(result, Replaced | None):
+            raise BadClient(f"write returned {result!r:.60}: return Replaced(previous value), or None")
+        return PluginAnswer("ok", UNTOLD if result is None else _text(result.value, "write"))
+    if call.op == "cput":
+        result = invoke(Invocation("compare_and_set", call.key, str(call.value), str(call.expect)))
+        if not isinstance(result, bool):
+            raise BadClient(f"compare_and_set returned {result!r:.60}: return True or False")
+        return PluginAnswer("ok", call.expect) if result else PluginAnswer("fail", UNTOLD, CONDITION_FAILED)
+    text = _text(invoke(Invocation("read", call.key)), "read")
+    if call.op == "tread":
+        return PluginAnswer("ok", json.dumps([["r", call.key, text.removesuffix(",").split(",") if text else []]]))
+    return PluginAnswer("ok", text)
+
+
+def _text(value: object, method: str) -> str | None:
+    if isinstance(value, bytes):
+        value = value.decode(errors="replace")
+    if value is None or isinstance(value, str):
+        return value and value[:VALUE_CHARACTERS]
+    raise BadClient(f"{method} gave the value {value!r:.60}: it must be a text, or None")
+
+
+class ClientThread:
+    """A client in a thread of its own, which is abandoned if it hangs. ``node`` says where the node is now."""
+
+    def __init__(self, kind: type[Client], node: Callable[[], Node], timeout_s: float) -> None:
+        self._kind = kind
+        self._node = node
+        self._timeout_s = timeout_s
+        self._client: Client | None = None
+        self._calls: SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = SimpleQueue()
+        self._hanging: list[Future[Any]] = []
+
+    def perform(self, call: PluginCall) -> PluginAnswer:
+        """Raises only :class:`BadClient`."""
+        try:
+            if self._client is None:
+                self._client = self._open()
+            answer: PluginAnswer = self._in_time(partial(perform, self._client, call))
+            return answer
+        except BadClient:
+            raise
+        except Exception as error:
+            sent = self._client is not None and not isinstance(error, DidNotHappen)
+            self.close()
+            return PluginAnswer("unknown" if sent else "fail", error=in_words(error))
+
+    def close(self) -> None:
+        self._calls.put(None)
+        self._client, self._calls = None, SimpleQueue()
+
+    def _open(self) -> Client:
+        self._hanging = [call for call in self._hanging if not call.done()]
+        if len(self._hanging) >= HANGING_MAX:
+            raise DidNotHappen(f"{HANGING_MAX} earlier calls still hang: give the client's sockets a timeout")
+        if not (node := self._node()).address:
+            raise DidNotHappen(f"{node.name} is off")
+        threading.Thread(target=_serve, args=(self._calls,), daemon=True).start()
+        client: Client = self._in_time(self._kind)
+        self._in_time(partial(client.open, node))
+        return client
+
+    def _in_time(self, work: Callable[[], Any]) -> Any:
+        result: Future[Any] = Future()
+        self._calls.put((work, result))
+        if not wait([result], self._timeout_s).done:
+            self._hanging.append(result)
+            raise TimeoutError(f"no answer within {self._timeout_s:g} s")
+        return result.result()
+
+
+def _serve(calls: SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None]) -> None:
+    while (call := calls.get()) is not None:
+        work, result = call
+        try:
+            result.set_result(work())
+        except Exception as error:
+            result.set_exception(error)

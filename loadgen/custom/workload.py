@@ -1,0 +1,60 @@
+"""Which operation comes next. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from random import Random
+
+from loadgen.custom.plugin import PluginAnswer, PluginCall
+from loadgen.custom.recorder import Orders
+from loadgen.distributions import make
+from loadgen.profiles import profile_named
+
+LISTS = "list-append"
+WRITES_A_KEY = 200
+"""After so many a key makes way for a new one, which bounds the length of lists and the checkers' search."""
+NEAREST = {"eget": "get", "update": "put", "delete": "put"}
+"""What a plug-in does in the place of operations that it does not have."""
+
+
+def mix_of(profile: str) -> Counter[str]:
+    """The weights of a profile's operations; empty if a plug-in cannot play it."""
+    found = profile_named(profile)
+    mix: Counter[str] = Counter()
+    for op, weight in found.weights.items():
+        mix[NEAREST.get(op, op)] += round(1000 * weight)
+    return (
+        mix
+        if profile == LISTS or (mix.keys() <= {"get", "put", "cput"} and not (found.indexed or found.streamed))
+        else Counter()
+    )
+
+
+class PluginWorkload:
+    """Every write has a value of its own. Not thread-safe."""
+
+    def __init__(self, orders: Orders, *, conditional: bool) -> None:
+        self._orders = orders
+        self._conditional = conditional
+        self._mix = mix_of(orders.profile)
+        self._rng = Random(orders.seed)
+        self._keys = make(profile_named(orders.profile).distribution, orders.keys)
+        self._writes: Counter[str] = Counter()
+        self._written = 0
+        self._seen: dict[str, str | None] = {}
+
+    def next(self) -> PluginCall:
+        (op,) = self._rng.choices(list(self._mix), list(self._mix.values()))
+        slot = f"{'list' if op in ('twrite', 'tread') else 'key'}{self._keys.choose(self._rng)}"
+        key = f"{self._orders.prefix}{slot}-{self._writes[slot] // WRITES_A_KEY}"
+        if op in ("get", "tread"):
+            return PluginCall(op, key)
+        self._writes[slot] += 1
+        self._written += 1
+        expect = self._seen.get(key) if op == "cput" and self._conditional else None
+        return PluginCall("put" if op == "cput" and not expect else op, key, f"v{self._written}", expect or None)
+
+    def learn(self, call: PluginCall, answer: PluginAnswer) -> None:
+        """Remember what the key probably holds, so that most conditions hold."""
+        if answer.outcome == "ok":
+            self._seen[call.key] = call.value or answer.value

@@ -1,0 +1,1 @@
+"""Checkers that need evidence from Blackstart's own database."""

@@ -1,0 +1,1 @@
+"""Report figures that only Blackstart's own database has."""

@@ -34,10 +34,9 @@ cp -r "$root/docs/example-plug-in" "$home/plug-in"
   cd "$home/plug-in"
   export PATH="$home/wheel/bin:$PATH" STORE="$home/store"
   pip install --quiet --disable-pip-version-check .
-  python -c 'import acme.checker, acme.client, acme.fault, acme.machine' # also outside the command's own processes
-  trap 'cat "$STORE"/*.pid | xargs kill' EXIT
-  for host in 11 12 13; do python -m acme.store "$STORE" "127.0.0.$host"; done
+  python -c 'import acme.checker, acme.client, acme.fault, acme.machine, acme.system' # also outside the command's own processes
   blackstart run day.yaml --targets targets.yaml
+  grep -q "<h2>Database files" runs/*/report.html
   blackstart run day.yaml --runtime simulated --seed 7
 )
 

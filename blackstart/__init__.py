@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from blackstart.fault import Fault, Spec
     from blackstart.machine import Machine
     from blackstart.options import Options
+    from blackstart.system import System
 
 __all__ = [
     "Change",
@@ -36,11 +37,12 @@ __all__ = [
     "Replaced",
     "Result",
     "Spec",
+    "System",
     "__version__",
     "step",
 ]
 __version__: str
-_MODULES = ("errors", "change", "checker", "machine", "capabilities", "options", "fault")
+_MODULES = ("errors", "change", "checker", "machine", "system", "capabilities", "options", "fault")
 
 
 def __getattr__(name: str) -> Any:

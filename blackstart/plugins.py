@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from importlib import metadata
-from typing import Any
+from typing import Any, TypeVar
 
+from blackstart.errors import InputError
+
+T = TypeVar("T")
 NAME_PATTERN = r"^[a-z][a-z0-9-]*\.[a-z][a-z0-9-]*$"
 """No built-in name has a dot, so a later release cannot collide with a plug-in."""
 
@@ -29,6 +32,14 @@ def plug_ins(what: str, bases: tuple[type[Any], ...], attributes: Sequence[str] 
         except Exception as error:
             print(f"warning: the {what} plug-in {point.value} is left out: {error}", file=sys.stderr)
     return found
+
+
+def choose(what: str, name: str, installed: Mapping[str, T]) -> T:
+    """The plug-in of that name. Raises :class:`InputError`, which lists those that are installed."""
+    if name not in installed:
+        hint = f"Install its plug-in in the same environment. Installed: {', '.join(installed) or 'none'}."
+        raise InputError(f"there is no {what} '{name}'", hint=hint)
+    return installed[name]
 
 
 def _check(plug_in: object, bases: tuple[type[Any], ...], attributes: Sequence[str]) -> None:

@@ -15,6 +15,8 @@ from loadgen.profiles import OpName
 
 EXIT_OK, EXIT_CONFIG, EXIT_FAILED = 0, 2, 4
 TABLE = "blackstart-canaries"
+CANARY = "here"
+"""The zone of a single canary that runs on the controller's machine."""
 ENDPOINT_NAME = r"[A-Za-z0-9\[][A-Za-z0-9._:\[\]-]{0,62}"
 FRESH_EVERY = 10
 OWNER = ".owner"

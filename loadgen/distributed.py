@@ -19,16 +19,7 @@ from typing import Any
 import gevent
 
 from loadgen.config import CONTROL_POLL_S, LoadConfig
-from loadgen.driver import (
-    EXIT_FAILED,
-    EXIT_OK,
-    NS,
-    StatsFile,
-    _on_signals,
-    finished_line,
-    run_seconds,
-    second_line,
-)
+from loadgen.seconds import EXIT_FAILED, EXIT_OK, NS, StatsFile, finished_line, on_signals, run_seconds, second_line
 from loadgen.stats import LoadSecond
 from reports.rundir.clock import boot_ns
 
@@ -162,7 +153,7 @@ class Master:
 def run_master(config: LoadConfig, config_path: str) -> int:
     """Start the workers, add up what they report, until all have finished."""
     master = Master(config, config_path)
-    _on_signals(master.terminate)
+    on_signals(master.terminate)
     if master.assemble():
         line = {"event": "ready", "boot": boot_ns() / NS, "pid": os.getpid(), "az": config.az}
         master.stats.write({**line, "writer": config.writer, "workers": config.workers})
@@ -182,7 +173,7 @@ def run_worker(config: LoadConfig, index: int, master_port: int) -> int:
     environment = environment_for(session)
     runner = environment.create_worker_runner("127.0.0.1", master_port)
     environment.parsed_options = argparse.Namespace()  # else Locust would read the command line's configuration files
-    _on_signals(session.stop)
+    on_signals(session.stop)
     parent = os.getppid()
     while runner.worker_state != "running" and not session.stopped():
         _stop_if_orphaned(session, parent)

@@ -14,79 +14,27 @@ from __future__ import annotations
 import argparse
 import logging
 import os
-import signal
 import sys
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
-import gevent
 import msgspec
 
-from loadgen.config import CONTROL_POLL_S, LoadConfig, load
+from loadgen.config import LoadConfig, load
+from loadgen.seconds import (
+    EXIT_CONFIG,
+    EXIT_FAILED,
+    EXIT_OK,
+    StatsFile,
+    finished_line,
+    on_signals,
+    run_seconds,
+    second_line,
+)
 from loadgen.stats import LoadSecond
-from reports.rundir.clock import boot_ns, wait_out_error
-
-EXIT_OK, EXIT_CONFIG, EXIT_FAILED = 0, 2, 4
-DRAIN_MARGIN_S = 1.0
-NS = 1_000_000_000
+from reports.rundir.clock import wait_out_error
 
 Emit = Callable[[dict[str, Any]], None]
-
-
-class StatsFile:
-    """JSON lines, each one ``write`` in append mode."""
-
-    def __init__(self, path: str) -> None:
-        Path(path).parent.mkdir(parents=True, exist_ok=True)
-        self._fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
-
-    def write(self, line: dict[str, Any]) -> None:
-        os.write(self._fd, msgspec.json.encode(line) + b"\n")
-
-
-def second_line(second: int, start_s: float, window: LoadSecond) -> dict[str, Any]:
-    """The line of second ``second`` since the start."""
-    return {"second": second, "boot": round(start_s + second, 3), **window.line()}
-
-
-def finished_line(totals: LoadSecond, error: str | None) -> dict[str, Any]:
-    """The last line: totals of the whole load, and why it ended early if it did. The totals are apart, so that whoever
-    adds up the lines of a file does not count everything twice."""
-    return {"event": "finished", "boot": boot_ns() / NS, "error": error, "totals": totals.line()}
-
-
-def run_seconds(session: Any, busy: Callable[[], bool], emit: Callable[[int, LoadSecond], None]) -> None:
-    """Wait for the start, then close a window every second until the session stopped and nobody is ``busy``.
-
-    After the stop the users have one attempt's time bound and a margin to finish; then they are given up.
-    """
-    session.await_start()
-    if session.start_s is None:
-        return
-    second, drain_until_s = 0, float("inf")
-    while True:
-        ahead_s = second + 1 - session.elapsed_s
-        if ahead_s > 0:
-            gevent.sleep(min(ahead_s, CONTROL_POLL_S))
-            session.poll()
-        stopped = session.stopped()
-        if stopped and drain_until_s == float("inf"):
-            drain_until_s = session.elapsed_s + session.config.timeouts.attempt_s + DRAIN_MARGIN_S
-        end_s = second + 1.0
-        if stopped and session.stop_s is not None:
-            end_s = min(end_s, session.stop_s - session.start_s)
-        # Looked late, on a busy machine, and all over by now: the seconds until the stop are still to be told.
-        last = session.failure is not None or session.stop_s is None or end_s >= session.stop_s - session.start_s
-        done = stopped and last and (not busy() or session.elapsed_s >= drain_until_s)
-        if not done and session.elapsed_s < second + 1:
-            continue
-        window = session.end_second(end_s, last=done)
-        if window != LoadSecond() or not done:
-            emit(second, window)
-        second += 1
-        if done:
-            return
 
 
 def run_local(config: LoadConfig) -> int:
@@ -97,7 +45,7 @@ def run_local(config: LoadConfig) -> int:
     stats = StatsFile(config.stats)
     session = Session(config)
     runner = environment_for(session).create_local_runner()
-    _on_signals(session.stop)
+    on_signals(session.stop)
     runner.start(config.users, spawn_rate=config.users)
     runner.spawning_greenlet.join()
     stats.write(session.ready_line())
@@ -125,18 +73,13 @@ def run_sweep(config: LoadConfig) -> int:
 
     stats = StatsFile(config.stats)
     sweep = Sweep(config)
-    _on_signals(sweep.stop)
+    on_signals(sweep.stop)
     wait_out_error()
     sweep.run()
     if sweep.failure is None:
         sweep.close()
     stats.write(sweep.result())
     return EXIT_FAILED if sweep.failure else EXIT_OK
-
-
-def _on_signals(stop: Callable[[], None]) -> None:
-    for number in (signal.SIGTERM, signal.SIGINT):
-        gevent.signal_handler(number, stop)
 
 
 def parse(argv: list[str] | None) -> argparse.Namespace:

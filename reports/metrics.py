@@ -15,7 +15,7 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.core.keys import encode_hash
+from reports.dynamo.keys import key_slice
 from reports.phrases import distinct
 from reports.rundir import (
     Availability,
@@ -327,7 +327,7 @@ def write_gaps(operations: Sequence[Operation], start_ns: int, slices: int) -> l
         item = (operation.table, operation.key)
         place = slice_of.get(item)
         if place is None:
-            place = slice_of[item] = (operation.table, encode_hash("S", operation.key)[0] * slices >> 8)
+            place = slice_of[item] = (operation.table, key_slice(operation.key, slices))
             ends.setdefault(place, [operation.intended_ns])
         if operation.outcome == "ok":
             ends[place].append(operation.ended_ns)

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 
-from cluster.core.keys import decode_key
 from reports.expectations import STEADY_STATE
 from reports.phrases import (
     agreeing,
@@ -368,13 +366,3 @@ def failures(verdict: Verdict) -> str:
         (load.skipped, counted(load.skipped, "more was", "more were") + " never sent"),
     )
     return ", ".join(text for count, text in outcomes if count)
-
-
-def key_in_words(key: str) -> str:
-    """A storage key that a scrub tells in hex as the item's key attributes, which is what somebody would look it up
-    by: ``"user-17", 3``. What is no item's key stays as it is."""
-    try:
-        found = decode_key(bytes.fromhex(key))
-    except ValueError:
-        return key
-    return ", ".join(value if kind == "N" else json.dumps(value, ensure_ascii=False) for kind, value in found)

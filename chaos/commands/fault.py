@@ -228,14 +228,14 @@ def inject(
 
 def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, Any]:
     """Resolve, guard, journal, inject and verify one fault whose lease is its whole length."""
-    from chaos.systems.dynamo.ad_hoc import inject_by_hand
+    from chaos.systems.dynamo.ad_hoc import inject_on_cluster
 
     if isinstance(it, Path):
         from chaos.systems.external.ad_hoc import inject_on_targets
 
         fault_id, active, effect = inject_on_targets(it, playbook, seed)
     else:
-        fault_id, active, effect = inject_by_hand(it, playbook, seed)
+        fault_id, active, effect = inject_on_cluster(it, playbook, seed)
     return {"id": fault_id, "targets": list(active.action.targets), "state": effect.state, "detail": effect.detail}
 
 

@@ -42,10 +42,11 @@ def scrub(
     import msgspec
 
     from chaos.commands.show import console, results
+    from chaos.engine.view import EMPTY
     from chaos.systems.dynamo.evidence.compare_regions import RegionScrub
     from chaos.systems.dynamo.evidence.scrub import scrub as run_scrub
     from chaos.systems.dynamo.evidence.scrub import scrub_reader_of
-    from chaos.systems.dynamo.watch import EMPTY, WATCHED
+    from chaos.systems.dynamo.watch import WATCHED
     from cluster.runtime.claims import Use
     from cluster.runtime.control import Control
 

@@ -14,7 +14,7 @@ from chaos.playbook.units import format_duration
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from chaos.planning.plan import Planned
+    from chaos.planning.planned import Planned
     from chaos.planning.prepare import Prepared
     from chaos.playbook.model import CanarySpec
     from chaos.playbook.probes import StopCondition
@@ -75,6 +75,7 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
 
     out = to or results()
     plan, playbook = prepared.plan, prepared.playbook
+    system = prepared.subject.system if isinstance(prepared.subject, ExternalTarget) else None
     out.print(f"[bold]{escape(plan.title)}[/bold]  [dim]{escape(str(prepared.path))}[/dim]")
     if playbook.description:
         out.print(escape(" ".join(playbook.description.split())), style="dim")
@@ -91,6 +92,7 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
             "targets" if isinstance(prepared.subject, ExternalTarget) else "topology",
             f"{prepared.subject.name}: {', '.join(zoned + unzoned)}",
         ),
+        *([("system", f"{system} is set up on these nodes, and torn down afterwards")] if system else []),
         ("load", load_text(prepared)),
         ("canaries", canary_text(playbook.canaries, foreign=isinstance(prepared.subject, ExternalTarget))),
         (

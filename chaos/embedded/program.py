@@ -8,6 +8,7 @@ from collections.abc import Callable
 from types import FrameType
 from typing import TYPE_CHECKING
 
+from chaos.embedded.api import respond
 from chaos.embedded.service import NO_WISHES, Service, Wishes
 
 if TYPE_CHECKING:
@@ -36,4 +37,4 @@ def serve(
         service.start()
         serving()
         gc.freeze()  # modules and nodes stay: collections after dropped tables need not go through them
-        service.run(ended)
+        service.run(respond, ended)

@@ -19,7 +19,6 @@ import msgspec
 
 from blackstart.errors import InputError, PlatformError
 from chaos.embedded.answers import BadRequests
-from chaos.embedded.api import respond
 from chaos.embedded.condition import LOOK_S as GLANCE_S
 from chaos.embedded.condition import Condition
 from chaos.embedded.witness import Witness
@@ -29,7 +28,7 @@ from cluster.embedded.door import Door
 from cluster.embedded.gate import Way
 from cluster.embedded.live import LiveSimulation, client_of
 from cluster.embedded.sockets import LOOPBACK
-from cluster.embedded.web import Desk
+from cluster.embedded.web import Desk, WaitingRequest
 from cluster.node.config import Limits, Peer, load
 from cluster.node.metrics import NodeMetrics, scraped
 from cluster.node.process import Node
@@ -192,8 +191,10 @@ class Service:
         await node.run()
         self.condition.begun(node)
 
-    def run(self, ended: Callable[[], bool] = lambda: False) -> None:
-        """Serve until somebody asks for the end, or ``ended`` says so."""
+    def run(
+        self, respond: Callable[[Service, WaitingRequest], tuple[int, Any]], ended: Callable[[], bool] = lambda: False
+    ) -> None:
+        """Serve until somebody asks for the end, or ``ended`` says so. ``respond`` answers the admin API."""
         with rare_collections():
             while not (self.ended or ended()):
                 faults = self._faults

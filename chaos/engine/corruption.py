@@ -11,22 +11,16 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
-from blackstart.capabilities import Damage
+from blackstart.capabilities import Damage, Disk
 from blackstart.nodes import ALL, NOTHING, Disturbance, Hurt
 from chaos.faults.damage import fingerprint, read_range
-from chaos.machines.cluster import ClusterMachine
 from reports.rundir import append_damage, read_ledger
 from reports.rundir.clock import boot_s
 from reports.rundir.ledger import DamageEntry
-from reports.rundir.tail import Tail
-
-if TYPE_CHECKING:
-    from chaos.systems.dynamo.watch import NodeCalls
-    from cluster.runtime.base import Cluster
 
 Emit = Callable[..., object]
 ReadBack = Callable[[DamageEntry], bytes | None]
@@ -34,15 +28,10 @@ ReadBack = Callable[[DamageEntry], bytes | None]
 
 SETTLE_S = 1.0
 """After a find in the log, until the view of who is whole can be believed to know of it."""
-POLL_S = 0.3
-SCRUB_TIMEOUT_S = 30.0
-MEND_S = 45.0
-"""After the last scrub, for what it found to be mended."""
 LOST_IN_LOG = ("lost votes", "damaged at rest")
 """What a damage to promised bytes must be called; taken for a torn tail, it would be votes forgotten in silence."""
 TELLING = ("tree-damage", "snapshot-installed", "tree-replayed", "recovered", "log-damage", "log-renewed",
            "archive-damage", "archive-repaired", "replica-damage", "healed")  # fmt: skip
-TELLING_BYTES = tuple(name.encode() for name in TELLING)
 
 
 class CorruptionLedger:
@@ -244,75 +233,5 @@ def covers(entry: DamageEntry, name: str, event: Mapping[str, Any]) -> bool:
     return event.get("file") == name and isinstance(offset, int) and begin <= offset < begin + length
 
 
-class NodeEvents:
-    """Follows the event files of a cluster's nodes and feeds the ledger, in a thread of its own."""
-
-    def __init__(self, cluster: Cluster, ledger: CorruptionLedger, whole: Callable[[], bool]) -> None:
-        self._ledger = ledger
-        self._whole = whole
-        self._tails = [Tail(node.events) for node in cluster.nodes.values() if node.disk is not None]
-        self._closing = threading.Event()
-        self._lock = threading.Lock()
-        self._thread = threading.Thread(target=self._run, name="ledger", daemon=True)
-
-    def start(self) -> None:
-        self._thread.start()
-
-    def include(self, events: Path) -> None:
-        """Follow the file of a node that was added."""
-        with self._lock:
-            self._tails.append(Tail(events))
-
-    def look(self) -> None:
-        """Read what the nodes have said since the last look."""
-        whole = self._whole()
-        with self._lock:
-            told: list[dict[str, Any]] = []
-            for tail in self._tails:
-                while lines := tail.lines():
-                    told += [msgspec.json.decode(line) for line in lines if any(name in line for name in TELLING_BYTES)]
-            # One node may tell of damage that another one mended: a find comes before its mending.
-            for event in sorted(told, key=lambda event: float(event.get("boot", 0.0))):
-                self._ledger.take(event)
-            if whole:
-                self._ledger.whole()
-
-    def close(self) -> None:
-        """Stop, after one more look."""
-        if self._closing.is_set():
-            return
-        self._closing.set()
-        if self._thread.is_alive():
-            self._thread.join(5.0)
-        self.look()
-        for tail in self._tails:
-            tail.close()
-
-    def _run(self) -> None:
-        while not self._closing.wait(POLL_S):
-            if self._ledger.entries:
-                self.look()
-
-
-def scrub_disks(control: NodeCalls, nodes: Iterable[str], check: Callable[[], None]) -> str:
-    """Have every node read all of its disk now; what came of it, in a sentence."""
-    read, bad, silent = 0, 0, []
-    for node in nodes:
-        check()
-        try:
-            answer = control.call(node, "scrub-disk", {}, SCRUB_TIMEOUT_S)
-            read, bad = read + int(answer["bytes"]), bad + int(answer["bad"])
-        except Exception as error:
-            # What this node has on its disk stays unread: an entry in it will show as not found.
-            silent.append(f"{node} ({error})")
-    said = f"disks read through: {read} bytes past the caches, {bad} bad places"
-    return said + (f"; no answer from {', '.join(silent)}" if silent else "")
-
-
-def reader(cluster: Cluster) -> ReadBack:
-    """Reads an entry's range through the mount of its node."""
-
-    def read_back(entry: DamageEntry) -> bytes | None:
-        return read_range(ClusterMachine(cluster).files(entry.node), entry.file, entry.offset, entry.length)
-
-    return read_back
+def reader(machine: Disk) -> ReadBack:
+    return lambda entry: read_range(machine.files(entry.node), entry.file, entry.offset, entry.length)

@@ -21,22 +21,17 @@ from chaos.engine.method import Method
 from chaos.engine.pause import MethodPause
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import Stopped, StopRequest, aborts
-from chaos.engine.system import OnHost, RunRecords, Transparent
+from chaos.engine.system import OnHost, RunRecords, unhealthy
 from chaos.nemesis.lockout import LockedOut, why_locked
 from chaos.planning.playable import ONE_PROCESS
-from chaos.plants import module_of
-from chaos.playbook.surges import surges_of
-from chaos.systems.dynamo.actions.capacity import WithCapacity
-from chaos.systems.dynamo.actions.restores import WithRestores
-from chaos.systems.dynamo.evidence.inspection import verify
-from chaos.systems.dynamo.releases.actions import Deployments
 
 if TYPE_CHECKING:
-    from chaos.engine.system import Ask, Canaries, Parts, RunLog, RunOptions, System
+    from chaos.engine.system import Ask, Canaries, InstrumentedSystem, Parts, RunLog, RunOptions
     from chaos.planning.prepare import Prepared
     from reports.rundir import RunDir, Verdict
 
 QUIESCE_S = 90.0
+SWEEP_S = 60.0
 CLEAR_LOOK_S = 0.25
 LISTENER_ERRORS_MAX = 10
 
@@ -50,7 +45,7 @@ class GameDay:
     """Whether a note says, before each fault, which zones and quorums it disturbs."""
 
     def __init__(
-        self, prepared: Prepared, options: RunOptions, stop: StopRequest, listener: Listener, system: System
+        self, prepared: Prepared, options: RunOptions, stop: StopRequest, listener: Listener, system: InstrumentedSystem
     ) -> None:
         self.prepared = prepared
         self.playbook = prepared.playbook
@@ -68,7 +63,6 @@ class GameDay:
         self.method: Method | None = None
         self.failure: BaseException | None = None
         """What the platform failed at; None where all that happened is about the database, the plan or a person."""
-        self._restores: WithRestores | None = None
         self._listener_errors: set[str] = set()
         self._look_away: Callable[[], None] = lambda: None
 
@@ -91,6 +85,7 @@ class GameDay:
     def _play(self, created: RunDir) -> Verdict:
         self.run, self.log = self.clock.begin(created)
         self.ledger = CorruptionLedger(self.run.ledger, self.run.start_boot_s, self.emit, self._boot_s)
+        self.system.records = RunRecords(self.run, self.emit, self.ledger)
         cluster = self.system.about.cluster
         self.emit("run", state="begin", playbook=self.prepared.name, seed=self.prepared.seed, cluster=cluster)
         try:
@@ -139,7 +134,7 @@ class GameDay:
         self._phase("resolve", self._resolve)
         if isinstance(self.system, OnHost):
             self._phase("preflight", self.system.look_before)
-        self._phase("deploy", lambda: self.system.deploy(RunRecords(self.run, self.emit, self.ledger)))
+        self._phase("deploy", self.system.set_up)
         self._phase("warm-up", self._warm_up)
         with self._host_sampled():
             self._phase("steady-before", self._steady_before)
@@ -149,7 +144,7 @@ class GameDay:
     def _backward(self) -> None:
         """What is always done, each step whatever became of the one before."""
         steps = {"rollback": self._roll_back, "quiesce": self._quiesce, "verify": self._verify}
-        steps["tear-down"] = self._tear_down
+        steps["tear-down"] = self.system.tear_down
         if isinstance(self.system, OnHost):
             steps["leftovers"] = self.system.look_after
         for name, step in steps.items():
@@ -217,35 +212,16 @@ class GameDay:
             raise InputError("the playbook cannot work")
 
     def _warm_up(self) -> None:
-        parts = self.parts = self._with_restores(self.system.warm_up())
+        parts = self.parts = self.system.warm_up()
         self.stop.check()
-        targets = parts.targets._replace(faults=WithCapacity(parts, surges_of(self.playbook)))
         self.method = method = Method(
-            self.playbook, self.plan, targets, self.ledger, self.clock, self.emit, self.stop, self._ask(),
+            self.playbook, self.plan, parts.targets, self.ledger, self.clock, self.emit, self.stop, self._ask(),
             explain=self.explains,
         )  # fmt: skip
         method.pause = MethodPause(self.run.path, self.clock, self.emit)
-        method.deployments = self._deployments(parts)
         method.preflight()
         self.monitor = Monitor(self.playbook, parts, self.clock, self.emit, self.stop)
         self.monitor.fault_in = lambda: bool(method.active)
-
-    def _deployments(self, parts: Parts) -> Deployments | None:
-        if parts.targets.fleet is None or not any(action.kind == "deploy" for action in self.plan.actions):
-            return None
-        name, path = self.options.plant, self.options.plant_path
-        alarms: Callable[[], list[str]] = list if parts.canaries is None else parts.canaries.firing
-        plant = module_of(name, path) if name and path else None
-        return Deployments(parts.targets.fleet, self.run.path, alarms, self.emit, plant)
-
-    def _with_restores(self, parts: Parts) -> Parts:
-        if not any(action.kind == "restore" for action in self.plan.actions):
-            return parts
-        kept = RunRecords(self.run, self.emit, self.ledger)
-        it = self._restores = WithRestores(
-            parts.targets.faults, parts.api, self.clock, kept, self.playbook.load.item_bytes
-        )
-        return parts._replace(targets=parts.targets._replace(faults=it), readings=[*parts.readings, it])
 
     def _ask(self) -> Ask | None:
         """A question that nobody answers must not keep faults in once the run is to end."""
@@ -305,22 +281,27 @@ class GameDay:
         if self._worth_verifying():
             whole = self.parts.targets.watch.wait_for(lambda view: view.lacking == 0, QUIESCE_S, self.stop.hurry.is_set)
             if not whole:
-                self.emit("note", text=f"not every group had its voters within {QUIESCE_S:g} s of the end of the load")
+                late = f"the system had not recovered {QUIESCE_S:g} s after the load ended"
+                self.emit("note", text="; ".join([late, *unhealthy(self.system)]))
 
     def _verify(self) -> None:
+        """Read every key once more, and collect the system's own evidence."""
         assert self.parts is not None
-        verify(self.playbook.verify, self.parts, RunRecords(self.run, self.emit, self.ledger), self.clock, self.stop)
-
-    def _tear_down(self) -> None:
-        if self._restores is not None:
-            self._restores.abandon()
-        self.system.tear_down()
+        if self.playbook.verify.logical == "all":
+            swept = self.parts.load.sweep(SWEEP_S, self.stop.check_hurry)
+            if swept["keys"] or swept["problems"]:
+                text = f"final read: {swept['answered']} of {swept['keys']} keys answered"
+                self.emit("note", text="; ".join([text, *swept["problems"]]))
+        for reader in self.parts.readings:
+            reader.finish(self.stop.check_hurry)
+        for title, lines in self.system.report().items():
+            self.emit("section", title=str(title), lines=[lines] if isinstance(lines, str) else [*map(str, lines)])
 
     def _conclude(self) -> Verdict:
         """Judge, and render what people and machines read."""
         from reports.conclude import conclude
 
-        seen = self.system.live_checks() if isinstance(self.system, Transparent) else []
+        seen = self.system.live_checks()
         self.emit("phase", phase="report", state="begin")
         verdict = conclude(self.run, also=seen)
         self.emit("phase", phase="report", state="end")

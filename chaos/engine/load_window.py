@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from loadgen.stats import bucket_of, percentile_ms
@@ -49,3 +49,9 @@ class LoadWindow:
 
 def _answered(line: Line) -> int:
     return int(line["ok"] + line["failed"] + line["unknown"])
+
+
+def within(lines: Mapping[str, Sequence[Line]], until: float, seconds: float) -> list[Line]:
+    """Of the lines of all zones, those whose second lies wholly within the last ``seconds`` before ``until``."""
+    newest = [line for own in lines.values() for line in own[-int(seconds + 10) :]]
+    return [line for line in newest if until - seconds <= line["boot"] and line["boot"] + 1 <= until]

@@ -20,16 +20,8 @@ from blackstart.nodes import ALL, NOTHING, Disturbance
 from chaos.engine.pause import MethodPause
 from chaos.planning.growth import with_added
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
-from chaos.planning.plan import (
-    Planned,
-    RunPlan,
-    disturbance,
-    pairs_of,
-    patience_of,
-    resolve_late,
-    to_guard,
-)
-from chaos.playbook.actions import DeployAction
+from chaos.planning.plan import RunPlan, disturbance, pairs_of, patience_of, resolve_late, to_guard
+from chaos.planning.planned import Planned
 from chaos.playbook.model import Playbook
 from reports.phrases import named
 
@@ -41,8 +33,7 @@ if TYPE_CHECKING:
     from chaos.engine.corruption import CorruptionLedger
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import Ask, Clock, Emit, Injection, Scheduler, Targets, Work
-    from chaos.systems.dynamo.releases.actions import Deployments
-    from chaos.systems.dynamo.watch import View
+    from chaos.engine.view import View
 
 BUDGET_POLL_S = 0.4
 ATTEMPTS_MAX = 4
@@ -95,7 +86,7 @@ class Method:
         self.finished: set[int] = set()
         """Numbers of the actions that are over."""
         self.pause = MethodPause(None, clock, emit)
-        self.deployments: Deployments | None = None
+        self.procedures = targets.procedures
         self._turn = threading.Lock()
         self._unconfirmed: set[int] = set()
 
@@ -106,11 +97,8 @@ class Method:
         held against the budget when the fault is injected, as everything is once more.
         """
         for action in self.plan.actions:
-            written = self.playbook.method[action.number]
-            if isinstance(written, DeployAction):
-                if self.deployments is None:
-                    raise InputError(f"'{action.name}': releases are deployed only to Blackstart's own clusters")
-                self.deployments.prepare(action, written.with_)
+            if action.kind in self.procedures:
+                self.procedures[action.kind].prepare(action)
             elif action.kind != "human":
                 self.faults.preflight(action.kind, Spec(action.name, action.targets, action.options))
         for action, total in to_guard(self.plan, self.playbook, self.nodes):
@@ -149,8 +137,8 @@ class Method:
         if action.kind == "human":
             self._ask_person(action)
             return
-        if isinstance(written := self.playbook.method[action.number], DeployAction) and self.deployments is not None:
-            for wait_s in self.deployments.play(action, written.with_, self._turn, self._under_fault):
+        if action.kind in self.procedures:
+            for wait_s in self.procedures[action.kind].play(action, self._turn, self._under_fault):
                 yield self.clock.now() + wait_s
             return
         patience_s = patience_of(action, self.playbook)

@@ -16,8 +16,6 @@ from chaos.planning.prepare import ExternalTarget
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.units import format_duration
 from cluster.documents.variables import escape
-from cluster.topology import DIRECTORY
-from loadgen.profiles import profile_named
 
 if TYPE_CHECKING:
     from chaos.engine.system import About, RunOptions
@@ -126,23 +124,8 @@ def required_checks(prepared: Prepared, about: About, options: RunOptions) -> li
     without = set(about.unseen)
     if verify.logical == "none":
         without |= {"durability", "linearizability", "eventual_reads", "transactions"}
-    if verify.scrub == "none":
-        without |= {"replicas_agree", "archive_agrees"}
     if not prepared.playbook.canaries.enabled:
         without |= {"canaries", "alarms"}
-    if verify.fair_share == "none":
-        without.add("fair_share")
-    if verify.dependencies == "none":
-        without.add("dependencies")
-    if not profile_named(prepared.playbook.load.profile).streamed:
-        without.add("stream")
-    if not any(action.kind == "deploy" for action in prepared.plan.actions):
-        without.add("deployments")
-    # Between regions, nothing but the last writer's win is promised.
-    regions = not isinstance(prepared.subject, ExternalTarget) and prepared.subject.regions
-    without |= {"durability", "linearizability", "eventual_reads"} if regions else {"regions"}
-    if not any(action.kind == "restore" for action in prepared.plan.actions):
-        without.add("restores")
     if options.keep:
         without.add("leftovers")
     if not any(action.kind == "bit-rot" for action in prepared.plan.actions):
@@ -160,7 +143,7 @@ def not_tested(tried: set[str], *, external: bool) -> list[str]:
 def write_resolved(prepared: Prepared, run: RunDir) -> None:
     """Keep the playbook as resolved, and its topology where Blackstart does not come with it."""
     run.playbook.write_text(resolved_playbook(prepared), encoding="utf-8")
-    if not isinstance(prepared.subject, ExternalTarget) and not has_shipped_topology(prepared):
+    if not isinstance(prepared.subject, ExternalTarget) and not prepared.has_shipped_topology:
         value = written(prepared.topology.as_data())
         text = str(yaml.safe_dump(value, sort_keys=False, allow_unicode=True))
         run.path.joinpath(TOPOLOGY).write_text(text, encoding="utf-8")
@@ -170,7 +153,7 @@ def resolved_playbook(prepared: Prepared) -> str:
     """The playbook with every default, every variable and the seed written out; it can be played as it stands."""
     value = prepared.playbook.model_dump(by_alias=True, mode="json")
     value["seed"] = prepared.seed
-    value["topology"] = prepared.topology_path.stem if has_shipped_topology(prepared) else TOPOLOGY
+    value["topology"] = prepared.topology_path.stem if prepared.has_shipped_topology else TOPOLOGY
     head = f"# {prepared.path.name} as resolved: blackstart run on this file plays the same schedule again.\n"
     return head + str(yaml.safe_dump(written(value), sort_keys=False, allow_unicode=True))
 
@@ -184,11 +167,6 @@ def written(item: Any, key: str = "") -> Any:
     if isinstance(item, str):
         return escape(item)
     return format_duration(item) if key in DURATIONS and isinstance(item, int | float) else item
-
-
-def has_shipped_topology(prepared: Prepared) -> bool:
-    """Whether the run's topology is there wherever Blackstart is."""
-    return prepared.topology_path.resolve().parent == DIRECTORY
 
 
 TOPOLOGY = "topology.yaml"

@@ -44,6 +44,11 @@ class StopRequest:
         """Sleep, but not past a request; whether there is one."""
         return self._event.wait(max(0.0, seconds))
 
+    def check_hurry(self) -> None:
+        """Raise :class:`Stopped` if even the final verification is to be skipped."""
+        if self.hurry.is_set():
+            raise Stopped("a second Ctrl-C")
+
     def check(self) -> None:
         """Raise :class:`Stopped` where the run was asked to end."""
         if self._event.is_set():

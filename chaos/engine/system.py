@@ -1,22 +1,20 @@
-"""What a game day needs of the system that it breaks.
+"""What a game day needs besides :class:`blackstart.System`: a clock, load, an observer and a way to inject faults.
 
-:class:`~chaos.engine.game.GameDay` knows the phases and :class:`~chaos.engine.method.Method` the actions; neither knows
-whether nodes are containers, processes or coroutines. A system fills in the protocols below. Only :class:`System` is
-required whole; a system that cannot be looked into has no :class:`Inspector`, and says in :class:`About` which checks
-it has no evidence for.
-
-Other people's systems are :class:`chaos.systems.external.system.ExternalSystem`.
-Ours are :class:`chaos.systems.dynamo.deployed.ClusterSystem` (docker and local, on the machine's clock) and
-:class:`chaos.systems.dynamo.simulated.system.SimulatedSystem` (virtual time). ``tests/helpers/platform/smallest_system.py`` is the
-smallest one that plays a whole game day. A system on the real clock can use :mod:`chaos.engine.realtime`.
+:mod:`chaos.systems.external` provides these for any plug-in or target file, and :mod:`chaos.systems.dynamo` for
+Blackstart's own database. The engine does not know whether nodes are containers, processes or coroutines.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from abc import abstractmethod
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
+
+from blackstart.system import System
+from chaos.planning.planned import Planned
 
 if TYPE_CHECKING:
     from blackstart.capabilities import Damage
@@ -26,10 +24,8 @@ if TYPE_CHECKING:
     from chaos.engine.corruption import CorruptionLedger
     from chaos.engine.host_sampler import Unmarked
     from chaos.engine.probes.asking import ProbeTarget
-    from chaos.systems.dynamo.actions.restores import ApiAccess
-    from chaos.systems.dynamo.releases.fleet import DeployableFleet
-    from chaos.systems.dynamo.watch import View
-    from reports.rundir import CheckResult, DamageEntry, RunDir, Scrub
+    from chaos.engine.view import View
+    from reports.rundir import CheckResult, RunDir
 
 Emit = Callable[..., object]
 """``emit(event, **fields)`` writes an event to the run's timeline."""
@@ -211,28 +207,18 @@ class Faults(Protocol):
         ...
 
 
-class Inspector(Protocol):
-    """Looks at what no client can see."""
+class Procedure(Protocol):
+    """A kind of action that takes many steps and has no undo, such as a deployment."""
 
-    def call(self, node: str, method: str, params: Any = None, timeout_s: float = 2.0) -> Any:
-        """Ask a node directly."""
+    def prepare(self, action: Planned) -> None:
+        """Called before the load starts. Raises :class:`~blackstart.errors.InputError` if the action cannot work."""
         ...
 
-    def scrub(self, tell: Emit, *, heal: bool = False) -> Scrub:
-        """Compare all replicas with each other and with the archived log. ``heal`` rebuilds those that differ;
-        otherwise every disk is read as well."""
+    def play(
+        self, action: Planned, turn: AbstractContextManager[Any], under_fault: Callable[[], Collection[str]]
+    ) -> Iterator[float]:
+        """Run the action, yielding the seconds to wait between steps. No fault is injected while ``turn`` is held."""
         ...
-
-    def follow(self) -> None:
-        """Let the corruption ledger learn what the nodes have found and mended so far."""
-        ...
-
-    def read_back(self, entry: DamageEntry) -> bytes | None:
-        """What stands at the place of a damage now; None where the file is gone."""
-        ...
-
-
-# The whole.
 
 
 @dataclass(frozen=True, slots=True)
@@ -263,10 +249,8 @@ class Targets(NamedTuple):
     nodes: Sequence[NodeRef]
     watch: Watch
     faults: Faults
-    fleet: DeployableFleet | None = None
-    """None where the nodes cannot be given another release."""
-    grow: Callable[[Sequence[str]], None] | None = None
-    """Starts one more storage node in each of these racks."""
+    procedures: Mapping[str, Procedure] = {}
+    """By the kind of action."""
     active_harm: Callable[[], Sequence[Disturbance]] = tuple
     """What each active fault disturbs, whoever injected it. Not needed where only one method can inject faults."""
 
@@ -277,36 +261,29 @@ class Parts(NamedTuple):
     targets: Targets
     load: Load
     canaries: Canaries | None = None
-    inspector: Inspector | None = None
     gone: Callable[[], str | None] = lambda: None
     """Who removed the system during the run; None while it is there."""
     readings: Sequence[EvidenceReader] = ()
     probe_target: Callable[[str], ProbeTarget] | None = None
     """How a probe reaches the node that it names."""
-    api: ApiAccess | None = None
 
 
-class System(Protocol):
-    """Nodes that are deployed, broken and taken down as one."""
+class InstrumentedSystem(System):
+    """A system together with its load, canaries and observers."""
 
-    @property
-    def about(self) -> About: ...
+    about: About
+    clock: Clock
+    scheduler: Scheduler
+    records: RunRecords
+    """Assigned before :meth:`set_up` is called."""
 
-    @property
-    def clock(self) -> Clock: ...
-
-    @property
-    def scheduler(self) -> Scheduler: ...
-
-    def deploy(self, records: RunRecords) -> None: ...
-
+    @abstractmethod
     def warm_up(self) -> Parts:
-        """Return once the load's table is there and every group has its voters."""
-        ...
+        """Wait until the system is healthy and the load is ready to start."""
 
-    def tear_down(self) -> None:
-        """Close everything and leave nothing behind, however far the run had come."""
-        ...
+    def live_checks(self) -> list[CheckResult]:
+        """The results of checks that ran during the game day and cannot be repeated from the run directory."""
+        return []
 
 
 @runtime_checkable
@@ -320,8 +297,14 @@ class OnHost(Protocol):
         ...
 
 
-@runtime_checkable
-class Transparent(Protocol):
-    """A system with checks that run inside it, and cannot be repeated from the run directory."""
-
-    def live_checks(self) -> list[CheckResult]: ...
+def unhealthy(system: System) -> list[str]:
+    """Each node that is down or fails its health check, with the reason."""
+    found = []
+    for node in system.nodes:
+        try:
+            why = "it is not running" if system.machine.process(node) is None else system.health(node)
+        except Exception as error:
+            why = f"its health check failed: {error}"
+        if why:
+            found.append(f"{node}: {why}")
+    return found

@@ -17,8 +17,9 @@ from blackstart.nodes import GroupView
 from chaos.explore.cluster import ExploredCluster
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.scenario import Action, Skipped
-from chaos.faults.damage import DamageRequest, choose
+from chaos.faults.damage import DamageRequest
 from chaos.machines.simulated import SimFiles
+from chaos.systems.dynamo.faults.bit_rot import choose
 from cluster.sim.disk import DiskProfile
 
 SCRUB_LIMIT_S = 5.0

@@ -1,7 +1,8 @@
 """All faults by name.
 
 A fault needs no registration. It is a subclass of ``Fault`` or ``Kind`` with a ``name``, either in one of
-:data:`PACKAGES` or behind an entry point of the group ``blackstart.faults``.
+:data:`PACKAGES` or behind an entry point of the group ``blackstart.faults``. A fault in a later package replaces one
+of the same name, which lets a system refine a generic fault.
 """
 
 from __future__ import annotations

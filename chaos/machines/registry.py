@@ -6,9 +6,8 @@ import pkgutil
 from collections.abc import Mapping
 from functools import cache
 
-from blackstart.errors import InputError
 from blackstart.machine import Machine
-from blackstart.plugins import plug_ins
+from blackstart.plugins import choose, plug_ins
 from chaos.machines import record as records
 from chaos.machines.cluster import ClusterMachine
 from cluster import runtime
@@ -42,10 +41,7 @@ def connect(record: records.TargetRecord) -> Machine:
     """The machine with the nodes of a target file."""
     made: Machine
     if record.machine:
-        if record.machine not in installed():
-            hint = f"Install its plug-in in the same environment. Installed: {', '.join(installed()) or 'none'}."
-            raise InputError(f"there is no machine '{record.machine}'", hint=hint)
-        made = installed()[record.machine](record.id, record.members, record.directory)
+        made = choose("machine", record.machine, installed())(record.id, record.members, record.directory)
     elif record.on_hosts:
         made = pkgutil.resolve_name(BUILT_IN["hosts"])(record)
     else:

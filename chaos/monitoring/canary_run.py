@@ -10,8 +10,9 @@ import os
 import shutil
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
@@ -19,16 +20,19 @@ from typing import TYPE_CHECKING, Any, Protocol
 import msgspec
 
 from blackstart.errors import InputError
+from canaries.alarms import ZONE
+from canaries.config import Endpoint
 from canaries.series import copy_database
 from chaos.nemesis.journal import host_boot_id
 from chaos.systems.dynamo.releases.watchers import announce
 from cluster.runtime.state import clusters
-from reports.rundir import EventLog, RunDir, read_events
+from reports.rundir import EventLog, Plan, Probe, RunDir, read_events
 from reports.rundir.clock import boot_s
 from reports.rundir.tail import Tail
 
 if TYPE_CHECKING:
-    from chaos.monitoring.target import MonitorTarget
+    from canaries.fleet import CanaryFleet
+    from loadgen.fleet import Credentials, Launcher
 
 KEEP_BYTES = 16 << 20
 """Of every canary's probes, some 60,000: the series has the windows of the weeks before."""
@@ -42,6 +46,41 @@ REMEMBERED_BYTES = 4 << 20
 """How much of the event log is read back after a restart."""
 EVENTS_BYTES = REMEMBERED_BYTES // 2
 """An event log of this size is moved aside, in the place of the one before."""
+
+
+class Companion(Protocol):
+    """Does beside the canaries what is particular to that which they watch."""
+
+    def prepare(self, table: str) -> Sequence[Endpoint]:
+        """Make ready what the canaries need; the endpoints as they are to be tried. Raises errors for users."""
+
+    def watch(self, fleet: CanaryFleet) -> None:
+        """The canaries are there: from now on :meth:`look` is called several times a second."""
+
+    def look(self, probes: Sequence[Probe]) -> None:
+        """Take a look, and note what the canaries met since the last one; it must not wait for anybody."""
+
+    def close(self) -> None:
+        """The canaries have ended, or never began; idempotent."""
+
+
+@dataclass(frozen=True, slots=True)
+class MonitorTarget:
+    """``id`` names the directory: canaries that are started on the same again go on in it."""
+
+    id: str
+    name: str
+    """For a person, in a sentence."""
+    canaries: tuple[str, ...]
+    """One process each, in the zone of this name."""
+    endpoints: tuple[Endpoint, ...]
+    """As the canaries reach them."""
+    credentials: Credentials
+    launcher: Launcher
+    plan: Plan
+    companion: Callable[[CanaryRun], Companion]
+    each: str = ZONE
+    """What the endpoints' names stand for: ``zone``, or ``endpoint`` where each is a database of its own."""
 
 
 class EventListener(Protocol):

@@ -7,17 +7,20 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from blackstart.errors import PlatformError
+from canaries.config import Endpoint
 from chaos.monitoring.active_faults import ObservedFault, active_faults
+from chaos.monitoring.canary_run import MonitorTarget
 from chaos.systems.dynamo.watch import Watcher
 from cluster.runtime.state import load
+from loadgen.fleet import Credentials
 from reports.phrases import distinct
-from reports.rundir import UNSEEN
+from reports.rundir import UNSEEN, NodeInfo, Plan
 
 if TYPE_CHECKING:
-    from canaries.config import Endpoint
     from canaries.fleet import CanaryFleet
     from chaos.monitoring.canary_run import CanaryRun
     from cluster.runtime.base import Cluster
@@ -117,3 +120,29 @@ class ClusterObserver:
         if self._watcher is not None:
             self._watcher.close()
             self._control.close()
+
+
+def cluster_target(cluster: Cluster) -> MonitorTarget:
+    """A cluster of this machine: a canary in every zone of its first region, and an eye on the nodes."""
+
+    zones = tuple(az for az in sorted(cluster.endpoints) if cluster.topology.region_of(az) == cluster.region)
+    return MonitorTarget(
+        id=cluster.id,
+        name=f"cluster {cluster.id}",
+        canaries=zones,
+        endpoints=tuple(Endpoint(az, cluster.zone_endpoints(az)[0], zone=az) for az in zones),
+        credentials=Credentials(cluster.access_key, cluster.secret_key, cluster.region),
+        launcher=partial(cluster.client, canary=True),
+        plan=Plan(
+            playbook="canaries",
+            title=f"Canaries on cluster {cluster.id}",
+            tags=["canaries"],
+            runtime=cluster.kind,
+            cluster=cluster.id,
+            region=cluster.region,
+            topology=cluster.topology.name,
+            nodes=[NodeInfo(name=n.name, role=n.role, az=n.az, rack=n.rack) for n in cluster.nodes.values()],
+            checks=[],
+        ),
+        companion=partial(ClusterObserver, cluster),
+    )

@@ -55,7 +55,7 @@ class KnownEndpoint(msgspec.Struct):
 
 
 class EndpointTables:
-    """Companion of canaries at endpoints; see :class:`chaos.monitoring.target.Companion`."""
+    """Companion of canaries at endpoints; see :class:`chaos.monitoring.canary_run.Companion`."""
 
     def __init__(
         self,

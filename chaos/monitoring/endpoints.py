@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Final
 from pydantic import model_validator
 
 from blackstart.errors import InputError
-from canaries.config import ENDPOINT_NAME, Endpoint
+from canaries.config import CANARY, ENDPOINT_NAME, Endpoint
 from canaries.plan import STEPS
-from chaos.monitoring.target import MonitorTarget
+from chaos.monitoring.canary_run import MonitorTarget
 from chaos.playbook.model import CanarySpec
 from loadgen.address import Address, on_aws, region_of
 from reports.rundir import Plan
@@ -23,8 +23,6 @@ if TYPE_CHECKING:
     from loadgen.aws_credentials import KeyChain
     from loadgen.profiles import OpName
 
-CANARY: Final = "here"
-"""The one canary: where it runs."""
 EACH: Final = "endpoint"
 
 

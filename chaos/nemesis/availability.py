@@ -15,7 +15,7 @@ from blackstart.errors import InputError
 from chaos.faults.per_node import PerNode
 from chaos.faults.registry import AnyFault, faults
 from chaos.nemesis.healing import occupied_by
-from chaos.planning.plan import Planned
+from chaos.planning.planned import Planned
 from chaos.playbook.actions import SERIES
 from cluster.runtime.host import DirectHost
 from cluster.runtime.processes import freezer_root

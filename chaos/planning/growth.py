@@ -13,7 +13,7 @@ from chaos.playbook.actions import GrowAction
 from cluster.growth import Added, plan_growth
 
 if TYPE_CHECKING:
-    from chaos.planning.plan import Planned
+    from chaos.planning.planned import Planned
 
 KIND = "grow"
 

@@ -14,6 +14,7 @@ from blackstart.errors import InputError
 from blackstart.nodes import ALL, CLIENT, NOTHING, Disturbance, GroupView, Hurt, NodeRef, Pair
 from chaos.machines.database import Database
 from chaos.planning import growth
+from chaos.planning.planned import Planned
 from chaos.planning.targets import needs_live_cluster, resolve
 from chaos.playbook.actions import (
     DeployAction,
@@ -26,23 +27,6 @@ from chaos.playbook.actions import (
 )
 from chaos.playbook.model import TABLE, Playbook, method_end
 from chaos.playbook.units import format_duration
-
-
-class Planned(NamedTuple):
-    """One action of the method with everything decided that can be. Times are seconds from the start of the method."""
-
-    number: int
-    """Its place in the playbook's method, from 0."""
-    name: str
-    kind: str
-    start_s: float
-    end_s: float
-    target_set: str
-    targets: tuple[str, ...]
-    late: bool
-    """Targets are decided when the action starts; ``targets`` is empty until then."""
-    options: dict[str, Any]
-    undo: str
 
 
 class RunPlan(NamedTuple):

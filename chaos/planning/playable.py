@@ -7,7 +7,7 @@ from typing import Any
 
 from blackstart.errors import InputError
 from chaos.faults.registry import faults
-from chaos.planning.plan import Planned
+from chaos.planning.planned import Planned
 from chaos.playbook import Playbook
 
 RUNTIMES = ("docker", "local", "embedded", "simulated")

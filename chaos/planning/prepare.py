@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING
 
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, NOTHING, NodeRef
+from blackstart.plugins import choose
 from chaos.planning.guard import assess, enforce, over_budget
-from chaos.planning.plan import Planned, RunPlan, disturbance, make_plan, patience_of, to_guard
+from chaos.planning.plan import RunPlan, disturbance, make_plan, patience_of, to_guard
+from chaos.planning.planned import Planned
 from chaos.planning.regions import check_regions
 from chaos.planning.series import unroll
 from chaos.planning.targets import in_regions
@@ -21,6 +23,8 @@ from chaos.planning.unmet import unmet
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook, load
 from chaos.playbook.units import format_duration
+from cluster import serving
+from cluster import topology as topologies
 from cluster.core.placement import REPLICAS
 from cluster.documents.source import name_of
 from cluster.documents.variables import Variables, settings
@@ -37,6 +41,8 @@ class ExternalTarget:
     name: str
     client: str | None
     locustfile: str | None
+    system: str | None
+    """The name of the plug-in that sets it up and tears it down."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,6 +71,10 @@ class Prepared:
         return self.subject
 
     @property
+    def has_shipped_topology(self) -> bool:
+        return self.topology_path.resolve().parent == topologies.DIRECTORY
+
+    @property
     def name(self) -> str:
         """The playbook's name, as run directories and verdicts call it."""
         return self.path.stem
@@ -85,8 +95,6 @@ def prepare(
     ``shared``: the values are for other playbooks, too. ``running``: the topology to take in place of the playbook's,
     and ``nodes`` those that its cluster has by now.
     """
-    from cluster import serving
-    from cluster import topology as topologies
 
     variables = Variables(os.environ, settings(values))
     playbook, path = load(name, variables, own_topology=running is None)
@@ -113,9 +121,7 @@ def planned(
 ) -> Prepared:
     """Decide the seed, and with it the schedule."""
     for name in playbook.verify.checks:
-        if name not in installed():
-            hint = f"Install its plug-in in the same environment. Installed: {', '.join(installed()) or 'none'}."
-            raise InputError(f"verify.checks: there is no checker plug-in '{name}'", hint=hint)
+        choose("checker plug-in", name, installed())
     given = seed if seed is not None else playbook.seed
     chosen = secrets.randbits(31) if given is None else given
     playbook = unroll(playbook, nodes, chosen)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaos.planning.plan import Planned
+from chaos.planning.planned import Planned
 from chaos.playbook.actions import FaultAction
 from chaos.playbook.model import TABLE, Playbook
 from cluster.core.api_faults import KINDS

@@ -1,1 +1,1 @@
-"""The systems under test. Each implements :class:`chaos.engine.system.System`."""
+"""The systems under test. Each implements :class:`blackstart.System`."""

@@ -181,6 +181,7 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             scrub=scrubbed(evidence.run),
             places=_places(plan, verdict.faults),
             fault_place={fault.name: wording.place(fault.targets, plan.nodes) for fault in verdict.faults},
+            sections=[(it["title"], it["lines"]) for it in evidence.events if it["event"] == "section"],
             shared=plan.shared or _shared(plan),
             not_tested=plan.not_tested or _not_tested(plan),
             events=_event_rows(evidence.events),

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from reports.dynamo.keys import key_in_words
 from reports.phrases import counted, listed, seconds
 from reports.rundir import RunDir, RunDirError, Scrub, ScrubGroup, ScrubReplica
-from reports.wording import key_in_words
 
 
 @dataclass(frozen=True, slots=True)

@@ -36,6 +36,7 @@ notify     receiver, result: told | failing (it is tried again) | given-up | lef
            notices: [{id, alarm, state: fired | cleared}], empty where it was a heartbeat
 deployment name, number, release, state, text, restarting: [node], runs: {node: the release of its process},
            longest_pause_s; once it goes back, cause and why
+section    title, lines: [str]: a section that the system adds to the report
 note       text: for the reader of the timeline
 ========== =====================================================================================================
 

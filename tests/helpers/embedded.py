@@ -12,6 +12,7 @@ from typing import Any
 import boto3
 from botocore.config import Config
 
+from chaos.embedded.api import respond
 from chaos.embedded.service import Service
 from chaos.plants import Planted
 from cluster.runtime import embedded
@@ -39,7 +40,7 @@ def serving(home: Path, plant: Planted | None = None, **topology: Any) -> Iterat
             with Service(record, plant) as service:
                 service.start()
                 ready.set()
-                service.run(ended.is_set)
+                service.run(respond, ended.is_set)
         except BaseException as error:
             failed.append(error)
         finally:

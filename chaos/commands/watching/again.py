@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     import typer
 
     from canaries.notify.file import NotifyFile
-    from chaos.monitoring.target import MonitorTarget
+    from chaos.monitoring.canary_run import MonitorTarget
 
 ONCE: Final = ("seconds", "yes", "force")
 """Options that hold for one start only."""

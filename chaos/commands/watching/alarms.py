@@ -79,13 +79,17 @@ def played(file: str, watch: WatchRequest | None = None) -> tuple[list[CaseOutco
         return promtool_trial.tried(*promtool_file.parse(text, name), Path(file).parent), True
     rules, document = parse(text, name, os.environ)
     if watch is not None:
-        LocatedRules(rules, document).refuse_never_firing(watch)
+        refuse_never_firing(LocatedRules(rules, document), watch)
     if not rules.tests and (watch is None or not rules.rules):
         raise InputError(f"{name}: has no tests", hint="'blackstart schema rules --example' prints some.")
     outcomes = tried(rules, document)
     for text in caveats(LocatedRules(rules, document), watch):
         print(text, file=sys.stderr)
     return outcomes, False
+
+
+def refuse_never_firing(rules: LocatedRules, watch: WatchRequest) -> None:
+    rules.refuse_never_firing([endpoint.az for endpoint in watch.endpoints], watch.probing.operations, watch.spec)
 
 
 def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
@@ -95,7 +99,7 @@ def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
 
     if watch is None:
         try:
-            rules.refuse_never_firing(wanted_by(None, (), None, {}))
+            refuse_never_firing(rules, wanted_by(None, (), None, {}))
         except DocumentError as error:  # not refused, because other settings may suit the rule
             yield from (f"warning: with the canaries' default settings: {problem}" for problem in error.problems)
         yield "not checked: whether your canaries send the probes that the rules need; give --watch or --interval"

@@ -27,8 +27,7 @@ if TYPE_CHECKING:
     from canaries.overview import Overview
     from canaries.series import Series
     from canaries.watch.file import SecondSource
-    from chaos.monitoring.canary_run import CanaryRun
-    from chaos.monitoring.target import Companion, MonitorTarget
+    from chaos.monitoring.canary_run import CanaryRun, Companion, MonitorTarget
     from chaos.playbook.model import CanarySpec
     from cluster.runtime.base import Cluster
     from cluster.runtime.claims import Use
@@ -107,7 +106,7 @@ def canaries(
     from canaries.rules.budget import store_objectives
     from chaos.commands.watching.again import command_of, take_leave
     from chaos.monitoring.canary_run import CanaryRun
-    from chaos.monitoring.target import cluster_target
+    from chaos.monitoring.cluster_observer import cluster_target
 
     if show is not None:
         show_breakdown(show, out, by, last, as_json=as_json)

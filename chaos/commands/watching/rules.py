@@ -12,8 +12,9 @@ from blackstart.errors import InputError
 if TYPE_CHECKING:
     from canaries.alarms import Rule
     from canaries.rules.file import RulesFile
-    from chaos.commands.watching.canaries import WatchRequest
+    from chaos.playbook.model import CanarySpec
     from cluster.documents.tree import Document
+    from loadgen.profiles import OpName
 
 USUAL_ZONES = ("a", "b", "c")
 RulesOption = Annotated[
@@ -35,15 +36,15 @@ class LocatedRules(NamedTuple):
         warnings = [f"in {self.document.name}, {text}" for text in unknown_zones(self.file, self.document, zones)]
         return applied(self.file, self.document, zones, window_s, strict=False), warnings
 
-    def refuse_never_firing(self, watch: WatchRequest) -> None:
+    def refuse_never_firing(self, zones: Sequence[str], operations: Sequence[OpName], spec: CanarySpec) -> None:
         """Raise an error for users that names each rule which can never fire with these canaries."""
         from canaries.rules.applied import applied
         from canaries.rules.feasibility import ProbeSchedule, never_firing
         from cluster.documents.problems import DocumentError
 
-        zones = [endpoint.az for endpoint in watch.endpoints] or self._zones_of_cluster()
-        rules = applied(self.file, self.document, zones, watch.spec.window)
-        schedule = ProbeSchedule(dict.fromkeys(zones, watch.probing.operations), watch.spec.interval, watch.spec.window)
+        zones = zones or self._zones_of_cluster()
+        rules = applied(self.file, self.document, zones, spec.window)
+        schedule = ProbeSchedule(dict.fromkeys(zones, operations), spec.interval, spec.window)
         dead = never_firing(rules, schedule)
         places = {rule.alert: self.document.where(("rules", at)) for at, rule in enumerate(self.file.rules)}
         if problems := [f"{places[rule.alert]}: {dead[rule.name]}" for rule in rules if rule.name in dead]:

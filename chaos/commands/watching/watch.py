@@ -35,8 +35,7 @@ if TYPE_CHECKING:
     from canaries.overview import Overview
     from canaries.rules.budget import ErrorBudget
     from canaries.series import Series
-    from chaos.monitoring.canary_run import CanaryRun
-    from chaos.monitoring.target import Companion
+    from chaos.monitoring.canary_run import CanaryRun, Companion
     from cluster.runtime.claims import Use
 
 LOOK_S = 0.25

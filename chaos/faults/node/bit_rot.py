@@ -1,8 +1,8 @@
 """Bit rot: bytes of a node's files change at rest.
 
 It has no undo, because restoring the bytes would prove nothing: the system has to find and repair the damage, and the
-corruption ledger records whether it did. In Blackstart's own database the places are chosen by the files' format. In
-other systems any written sector of the files that the target file names may be chosen.
+corruption ledger records whether it did. Any written sector of the files that the target file names may be chosen.
+A system that knows its file format overrides :meth:`BitRot.places`.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import random
 from collections.abc import Sequence
 from fnmatch import fnmatchcase
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from pydantic import Field, model_validator
 
@@ -20,10 +20,20 @@ from blackstart.errors import FaultRefused
 from blackstart.fault import Fault, Harm, Spec
 from blackstart.machine import Machine
 from blackstart.options import Strict
-from chaos.faults.damage import SECTOR_BYTES, DamageRequest, choose, fingerprint, make, read_range
-from chaos.machines.database import Database
+from chaos.faults.damage import SECTOR_BYTES, DamageRequest, fingerprint, make, read_range
 from cluster.runtime.host import HostError
-from cluster.store.anatomy import Extent
+
+
+class Sector(NamedTuple):
+    """A range of a file of unknown format, with the fields that :func:`make` reads."""
+
+    file: str
+    offset: int
+    length: int
+    what: str = "a written sector"
+    live: bool = True
+    groups: tuple[str, ...] = ()
+    older: None = None
 
 
 class BitRotOptions(Strict):
@@ -68,8 +78,6 @@ class BitRot(Fault[BitRotOptions, Disk]):
         return "log-damaged" if self.options.place == "log" else "none"
 
     def check(self, machine: Disk, spec: Spec) -> None:
-        if isinstance(machine, Database):
-            return
         if self.options.mode == "helix" or self.options.space == "free" or self.options.of:
             raise FaultRefused("bit-rot does not know these files' format: leave out 'helix', 'space' and 'of'")
         for node in spec.targets:
@@ -85,14 +93,10 @@ class BitRot(Fault[BitRotOptions, Disk]):
     def prepare(self, machine: Disk, spec: Spec, lease: Lease) -> Change:
         options, rng = self.options, random.Random(spec.seed)
         request = DamageRequest(options.place, options.mode, options.of or "", options.space, options.count)
-        if isinstance(machine, Database):
-            disks = {node: machine.files(node) for node in spec.targets}
-            self.damage = choose(lease.id, request, disks, spec.groups, spec.avoid, rng)
-        else:
-            self.damage = self._any_sectors(machine, spec, lease, request, rng)
+        self.damage = self.places(machine, spec, lease, request, rng)
         return machine.corrupt(self.damage).then(Change(lambda: describe(self.damage)))
 
-    def _any_sectors(
+    def places(
         self, machine: Disk, spec: Spec, lease: Lease, request: DamageRequest, rng: random.Random
     ) -> list[Damage]:
         found: list[Damage] = []
@@ -121,7 +125,7 @@ class BitRot(Fault[BitRotOptions, Disk]):
         """Damage outlasts a restart."""
 
 
-def written_sectors(files: DataFiles, pattern: str, rng: random.Random) -> list[Extent]:
+def written_sectors(files: DataFiles, pattern: str, rng: random.Random) -> list[Sector]:
     """The sectors of one matching file that are not all zeros: logs are often allocated long before they are used."""
     names = sorted(name for name, size in files.list().items() if size and fnmatchcase(name, pattern))
     for name in rng.sample(names, len(names)):
@@ -130,9 +134,7 @@ def written_sectors(files: DataFiles, pattern: str, rng: random.Random) -> list[
         except HostError:  # removed since, or a symbolic link, which is never followed
             continue
         sectors = ((at, data[at : at + SECTOR_BYTES]) for at in range(0, len(data), SECTOR_BYTES))
-        if found := [
-            Extent(name, at, len(sector), "a written sector", True) for at, sector in sectors if sector.strip(b"\0")
-        ]:
+        if found := [Sector(name, at, len(sector)) for at, sector in sectors if sector.strip(b"\0")]:
             return found
     return []
 

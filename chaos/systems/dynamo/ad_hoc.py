@@ -7,12 +7,14 @@ from typing import TYPE_CHECKING
 
 from blackstart.errors import FaultRefused
 from chaos.engine.ad_hoc import LEDGER, AdHocFault, inject_ad_hoc, plan_ad_hoc, unrecorded
-from chaos.engine.corruption import CorruptionLedger, NodeEvents, reader
+from chaos.engine.corruption import CorruptionLedger, reader
+from chaos.engine.view import View
 from chaos.machines.registry import machine_of
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget
 from chaos.planning.targets import node_refs
-from chaos.systems.dynamo.watch import View, Watcher
+from chaos.systems.dynamo.evidence.node_events import NodeEvents
+from chaos.systems.dynamo.watch import Watcher
 from cluster.runtime import control
 
 if TYPE_CHECKING:
@@ -20,7 +22,7 @@ if TYPE_CHECKING:
     from cluster.runtime.base import Cluster
 
 
-def inject_by_hand(cluster: Cluster, playbook: Playbook, seed: int) -> AdHocFault:
+def inject_on_cluster(cluster: Cluster, playbook: Playbook, seed: int) -> AdHocFault:
     """Inject the playbook's only action. The reaper reverts it when its lease, which is its whole length, ends."""
     plan = plan_ad_hoc(playbook, node_refs(cluster), seed)
     ledger = CorruptionLedger(cluster.state_dir / LEDGER, 0.0, unrecorded)
@@ -45,7 +47,7 @@ def catch_up(ledger: CorruptionLedger, cluster: Cluster, view: View) -> None:
         return
     NodeEvents(cluster, ledger, lambda: view.whole).close()  # which looks once more, and here for the first time
     with suppress(FaultRefused):  # a node that is off: what is on its disk counts as damaged until it is back
-        ledger.settle(reader(cluster))
+        ledger.settle(reader(machine_of(cluster)))
 
 
 def unwell(view: View) -> str:

@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 import msgspec
 
 from blackstart.errors import PlatformError
-from chaos.engine.canary import RealCanaries, canaries_of
-from chaos.engine.corruption import NodeEvents, reader
+from chaos.engine.canary import RealCanaries
+from chaos.engine.corruption import reader
 from chaos.engine.realtime import RealClock, Threads
-from chaos.engine.stop import Stopped, StopRequest
+from chaos.engine.stop import StopRequest
 from chaos.engine.system import About, Emit, Parts, Targets
 from chaos.machines.registry import machine_of
 from chaos.nemesis import reaper
@@ -29,9 +29,12 @@ from chaos.playbook.surges import surges_of
 from chaos.systems.dynamo.actions.drill import Clocks
 from chaos.systems.dynamo.actions.growth import grow
 from chaos.systems.dynamo.actions.restores import ApiAccess, in_thread
+from chaos.systems.dynamo.canaries import canaries_of
+from chaos.systems.dynamo.evidence.node_events import NodeEvents
 from chaos.systems.dynamo.evidence.scrub import damage_told, reader_of, scrub
 from chaos.systems.dynamo.releases.build import build
 from chaos.systems.dynamo.releases.real import RealFleet
+from chaos.systems.dynamo.system import DynamoSystem
 from chaos.systems.dynamo.traffic import Traffic
 from chaos.systems.dynamo.watch import Watcher
 from cluster.runtime.base import NetworkKept, RuntimeFailed
@@ -42,7 +45,7 @@ from reports.rundir.clock import boot_ns
 if TYPE_CHECKING:
     import subprocess
 
-    from chaos.engine.system import EvidenceReader, RunOptions, RunRecords
+    from chaos.engine.system import EvidenceReader, RunOptions
     from chaos.planning.prepare import Prepared
     from cluster.runtime.base import Cluster
     from cluster.runtime.control import Control
@@ -65,26 +68,23 @@ class Closes(Protocol):
 Part = TypeVar("Part", bound=Closes)
 
 
-class ClusterSystem:
-    """Implements :class:`chaos.engine.system.System` on docker or local. ``progress`` receives the steps of the
-    deployment."""
+class ClusterSystem(DynamoSystem):
+    """A new cluster on docker or local. ``progress`` receives the steps of its deployment."""
 
     def __init__(self, prepared: Prepared, options: RunOptions, stop: StopRequest, progress: Progress) -> None:
         from cluster.runtime import choose
 
-        self.playbook = prepared.playbook
-        self.topology = prepared.topology
-        self.seed = prepared.seed
-        self.options = options
+        super().__init__(prepared, options)
         self.stop = stop
         self.progress = progress
         self.runtime = choose(options.runtime, self.topology)
         if self.playbook.release is not None:
             self.runtime.release = build(self.playbook.release, engine=getattr(self.runtime, "api", None))
-        self.about = About(self.runtime.kind, f"bs{secrets.token_hex(3)}", shared_in(self.topology))
+        self.about = About(
+            self.runtime.kind, f"bs{secrets.token_hex(3)}", shared_in(self.topology), self.inapplicable_checks()
+        )
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
-        self.records: RunRecords
         self.cluster: Cluster | None = None
         self.reaper: subprocess.Popen[bytes] | None = None
         self._closing = contextlib.ExitStack()
@@ -96,8 +96,8 @@ class ClusterSystem:
         self._before: Snapshot = {}
         self._errors: list[str] = []
 
-    def deploy(self, records: RunRecords) -> None:
-        self.records = records
+    def set_up(self) -> None:
+        records = self.records
         self.stop.check()
         cluster = self.cluster = self.runtime.up(
             self.topology,
@@ -108,6 +108,7 @@ class ClusterSystem:
             labels={"blackstart.run": records.run.path.name},
         )
         self._use = self._open(Use(cluster.state_dir, GAME_DAY, records.run.path.name))
+        self.machine = machine_of(cluster)
         self._marks = OwnerMarks(cluster.id, (cluster.subnet.rsplit(".", 1)[0] + ".",))
         records.emit("note", text=f"cluster {cluster.id} is up on {cluster.kind}")
 
@@ -140,7 +141,7 @@ class ClusterSystem:
         self.stop.check()
         self._await_redundancy(watcher)
         self.reaper = reaper.start(cluster.id, cluster.state_dir)
-        faults = self._open(Nemesis(machine_of(cluster), self.playbook.safety.lease))
+        faults = self._open(Nemesis(self.machine, self.playbook.safety.lease))
         faults.hold(lambda text: emit("note", text=text))
         inspector = ClusterInspector(cluster, control, watcher, events, self.stop, run.start_boot_s)
 
@@ -148,10 +149,10 @@ class ClusterSystem:
             for name in grow(cluster, control, racks, watcher.include):
                 events.include(cluster.nodes[name].events)
 
-        fleet = RealFleet(cluster, control)
-        targets = Targets(node_refs(cluster), watcher, faults, fleet, add_nodes, faults.active_harm)
+        targets = Targets(node_refs(cluster), watcher, faults, active_harm=faults.active_harm)
         api = ApiAccess(lambda: calls_to(cluster, cluster.region), in_thread, Clocks(time.time, boot_ns))
-        return Parts(targets, traffic, canaries, inspector, self._use.told, api=api, readings=readings)
+        parts = Parts(targets, traffic, canaries, self._use.told, readings)
+        return self.extended(parts, inspector, api, RealFleet(cluster, control), add_nodes)
 
     def _readings(self, cluster: Cluster) -> list[EvidenceReader]:
         from chaos.systems.dynamo.evidence.global_table import GlobalTable
@@ -192,6 +193,7 @@ class ClusterSystem:
         )
 
     def tear_down(self) -> None:
+        super().tear_down()
         try:
             self._closing.close()
         finally:
@@ -269,7 +271,7 @@ def shared_in(topology: Topology) -> Sequence[str]:
 
 
 class ClusterInspector:
-    """Implements :class:`chaos.engine.system.Inspector` over the cluster's own control protocol."""
+    """Implements :class:`Inspector` over the control protocol."""
 
     def __init__(
         self,
@@ -286,19 +288,15 @@ class ClusterInspector:
         self._stop = stop
         self.call = control.call
         self.follow = events.look
-        self.read_back = reader(cluster)
+        self.read_back = reader(machine_of(cluster))
 
     def scrub(self, tell: Emit, *, heal: bool = False) -> Scrub:
         result = scrub(
-            self._cluster, self, self._watcher.view, self._watcher.roles, self._check_hurry,
+            self._cluster, self, self._watcher.view, self._watcher.roles, self._stop.check_hurry,
             reader=reader_of(self._cluster), heal=heal, disks=not heal, tell=tell,
         )  # fmt: skip
         told = [event for event in damage_told(self._cluster) if event.get("boot", self._since_s) >= self._since_s]
         return msgspec.structs.replace(result, background=told)
-
-    def _check_hurry(self) -> None:
-        if self._stop.hurry.is_set():
-            raise Stopped("a second Ctrl-C")
 
 
 def copy_from(source: Path, offset: int, target: Path) -> None:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from blackstart.errors import InputError, PlatformError
+from chaos.machines.registry import machine_of
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.systems.dynamo.deployed import ClusterSystem, Progress
@@ -16,7 +17,7 @@ from loadgen.table import Admin, TableFailed
 
 if TYPE_CHECKING:
     from chaos.engine.stop import StopRequest
-    from chaos.engine.system import RunOptions, RunRecords
+    from chaos.engine.system import RunOptions
     from chaos.planning.prepare import Prepared
     from cluster.runtime.base import Cluster
 
@@ -39,7 +40,7 @@ def refuse_in_use(cluster: Cluster) -> None:
 
 
 class RunningCluster(ClusterSystem):
-    """Implements :class:`chaos.engine.system.System`."""
+    """A cluster that was started earlier, as with ``run --cluster``."""
 
     def __init__(
         self, prepared: Prepared, options: RunOptions, stop: StopRequest, progress: Progress, running: Cluster
@@ -56,13 +57,13 @@ class RunningCluster(ClusterSystem):
                     hint=f"The load needs a new one. If it can go: aws dynamodb delete-table --table-name {table}",
                 )
 
-    def deploy(self, records: RunRecords) -> None:
-        self.records, cluster = records, self._running
+    def set_up(self) -> None:
+        records, cluster = self.records, self._running
         with state.lock():
             refuse_in_use(cluster)
             self._use = self._open(claims.Use(cluster.state_dir, claims.GAME_DAY, records.run.path.name))
         self._events_from = cluster.events_mark(list(cluster.nodes))
-        self.cluster = cluster
+        self.cluster, self.machine = cluster, machine_of(cluster)
         self._closing.callback(self._delete_tables)
         records.emit("note", text=f"cluster {cluster.id} runs on {cluster.kind}, and stays up")
 

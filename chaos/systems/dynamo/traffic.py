@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from blackstart.errors import PlatformError
+from chaos.engine.load_window import within
 from chaos.playbook.model import TABLE
 from reports.rundir.clock import boot_s
 
@@ -204,9 +205,3 @@ class Traffic:
             self.lines[az].append(line)
             fields = {key: value for key, value in line.items() if key not in ("boot", "by_op", "latency")}
             self.emit("load", az=az, **fields)
-
-
-def within(lines: Mapping[str, Sequence[Line]], until: float, seconds: float) -> list[Line]:
-    """Of the lines of all zones, those whose second lies wholly within the last ``seconds`` before ``until``."""
-    newest = [line for own in lines.values() for line in own[-int(seconds + 10) :]]
-    return [line for line in newest if until - seconds <= line["boot"] and line["boot"] + 1 <= until]

@@ -17,7 +17,7 @@ from chaos.nemesis.nemesis import Nemesis
 from chaos.systems.external import file
 from chaos.systems.external.health import TargetHealth
 from chaos.systems.external.locks import occupied, records
-from chaos.systems.external.resolve import find, nodes_of, refuse_impossible
+from chaos.systems.external.resolve import find, nodes_of, refuse_impossible, system_on
 from cluster.documents.variables import Variables
 from cluster.runtime import claims
 from cluster.runtime.engine import at_once
@@ -35,7 +35,7 @@ def inject_on_targets(path: Path, playbook: Playbook, seed: int) -> AdHocFault:
     record = next(earlier, None) or find(path, variables).record
     plan = plan_ad_hoc(playbook, nodes_of(record), seed)
     with occupied(record, "fault inject") as machine:
-        health = TargetHealth(machine, targets.roles, unrecorded)
+        health = TargetHealth(machine, targets.roles, unrecorded, system_on(machine, targets))
         at_once(health.poll, machine.nodes)
         refuse_impossible(plan, playbook, machine, health.view.group_views())
         ledger = CorruptionLedger(record.directory / LEDGER, 0.0, unrecorded)

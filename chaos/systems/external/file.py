@@ -125,6 +125,9 @@ class TargetFile(Strict):
     labels: dict[str, str] = Field(default={}, description="only containers with all these labels")
     ssh_config: str | None = Field(default=None, description="for hosts: a file in the place of ~/.ssh/config")
     machine: str | None = Field(default=None, pattern=NAME_PATTERN, description="a plug-in that runs the nodes")
+    system: str | None = Field(
+        default=None, pattern=NAME_PATTERN, description="a plug-in that sets the system up and tears it down"
+    )
     roles: dict[Word, TargetRole] = Field(default={})
     nodes: dict[Word, TargetNode] = Field(default={}, max_length=NODES_MAX)
     load: OwnLoad | None = None
@@ -154,7 +157,7 @@ class TargetFile(Strict):
         return self
 
     def digest(self) -> str:
-        return hashlib.sha256(self.model_dump_json().encode()).hexdigest()
+        return hashlib.sha256(self.model_dump_json(exclude={"system"}).encode()).hexdigest()
 
     @property
     def on_hosts(self) -> bool:
@@ -199,6 +202,7 @@ KIND = DocumentKind(
     about="a target file is a mapping with 'compose', 'labels' or 'nodes'",
     hints={
         "machine": "is not of the form vendor.machine",
+        "system": "is not of the form vendor.system",
         "select": SELECTOR,
         "client": "is not FILE.py:CLASS",
         "az": _WORD,

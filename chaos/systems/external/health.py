@@ -10,9 +10,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from blackstart.nodes import GroupView
+from blackstart.system import System
 from chaos.engine.probes.asking import ProbeTarget, objection
+from chaos.engine.view import View, WatchedGroup
 from chaos.playbook.questions import ADDRESS, Question
-from chaos.systems.dynamo.watch import View, WatchedGroup
 
 if TYPE_CHECKING:
     from blackstart.machine import HealthCheck, Machine
@@ -50,16 +51,23 @@ def groups_of(machine: Machine, roles: Mapping[str, TargetRole]) -> list[GroupVi
     ]
 
 
+def _reason(result: object) -> str:
+    """Rejects a plug-in's ``False`` or missing return value, either of which would read as healthy."""
+    return result if isinstance(result, str) else f"health() returned {result!r}, not a reason or the empty string"
+
+
 class TargetHealth:
     """Implements :class:`chaos.engine.system.Watch`, with a thread for each node."""
 
-    def __init__(self, machine: Machine, roles: Mapping[str, TargetRole], emit: Emit) -> None:
+    def __init__(
+        self, machine: Machine, roles: Mapping[str, TargetRole], emit: Emit, system: System | None = None
+    ) -> None:
         self.roles = {name: member.role for name, member in machine.nodes.items()}
         self.trouble = dict.fromkeys(self.roles, UNASKED)
         """What is wrong with each node; empty where it is well."""
         self.damaged: set[str] = set()
         """Nodes whose files we have damaged. Refusing to serve is a right answer to that, so nobody waits for them."""
-        self._machine = machine
+        self._machine, self._system = machine, system
         self._emit = emit
         self._groups = groups_of(machine, roles)
         self._leader_questions = {role: spec.leader for role, spec in roles.items()}
@@ -113,7 +121,7 @@ class TargetHealth:
     def unchecked(self) -> list[str]:
         """The nodes that have no health check, so that it is only known whether they run."""
         with self._lock:
-            return sorted(name for name, check in self._own_checks.items() if check is None)
+            return sorted(name for name, check in self._own_checks.items() if check is None and self._system is None)
 
     @property
     def delay_s(self) -> float:
@@ -175,6 +183,8 @@ class TargetHealth:
                     why = f"{wrong} ({question.asks().replace(ADDRESS, who.address)})"
             elif not why and (check := self._own_check(name)):
                 why, began = check.trouble, check.began_wall_s
+            if not why and self._system is not None:
+                why = _reason(self._system.health(name))
             leads = not why and leader is not None and not objection(leader, who)
             if self._machine.process(name) != process:
                 return
@@ -183,7 +193,7 @@ class TargetHealth:
         self._learn(name, process, why, leads=leads, began_wall_s=began)
 
     def _own_check(self, name: str) -> HealthCheck | None:
-        if name in self.unchecked():  # a container cannot gain one
+        if name in self._own_checks and self._own_checks[name] is None:  # a container cannot gain one
             return None
         check = self._machine.health_check(name)
         with self._lock:

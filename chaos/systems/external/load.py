@@ -18,13 +18,12 @@ import msgspec
 from blackstart import Node
 from blackstart.errors import InputError, PlatformError
 from blackstart.nodes import NodeRef, select
-from canaries.config import Endpoint
+from canaries.config import CANARY, Endpoint
 from canaries.fleet import CanaryFleet
 from chaos.engine.canary import RealCanaries
+from chaos.engine.load_window import within
 from chaos.engine.probes.asking import execute_here
-from chaos.monitoring.endpoints import CANARY
 from chaos.playbook.questions import ADDRESS
-from chaos.systems.dynamo.traffic import within
 from cluster.runtime.base import RuntimeFailed, tail
 from cluster.runtime.state import write_private
 from loadgen.custom.driver import SWEPT

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import os
 import secrets
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -14,6 +15,8 @@ import msgspec
 from blackstart.errors import InputError
 from blackstart.fault import Spec
 from blackstart.nodes import GroupView, NodeRef, select
+from blackstart.plugins import choose, plug_ins
+from blackstart.system import System
 from chaos.errors import FileProblems
 from chaos.faults.registry import faults
 from chaos.machines.database import Database
@@ -21,7 +24,8 @@ from chaos.machines.registry import connect, release
 from chaos.nemesis.availability import clash
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import assess, enforce
-from chaos.planning.plan import Planned, RunPlan, to_guard
+from chaos.planning.plan import RunPlan, to_guard
+from chaos.planning.planned import Planned
 from chaos.planning.prepare import ExternalTarget, Prepared, alarms_of, check_alarms, planned
 from chaos.playbook import Playbook, load
 from chaos.playbook.model import parse_mode
@@ -45,6 +49,21 @@ class ResolvedTargets(ExternalTarget):
     record: TargetRecord
 
 
+@cache
+def installed() -> Mapping[str, type[System]]:
+    """The plug-ins of the entry point group ``blackstart.systems``."""
+    return plug_ins("system", (System,))
+
+
+def system_on(machine: Machine, targets: file.TargetFile) -> System | None:
+    """An instance of the target file's system plug-in, if it names one."""
+    if targets.system is None:
+        return None
+    system = choose("system", targets.system, installed())()
+    system.machine = machine
+    return system
+
+
 def find(path: Path, variables: Variables) -> ResolvedTargets:
     """Read a target file and look its nodes up."""
     targets = file.load(path, variables)
@@ -52,7 +71,12 @@ def find(path: Path, variables: Variables) -> ResolvedTargets:
     record = msgspec.structs.replace(record, digest=targets.digest())
     own = targets.load
     return ResolvedTargets(
-        targets.compose or path.stem, own.client if own else None, own.locustfile if own else None, targets, record
+        targets.compose or path.stem,
+        own.client if own else None,
+        own.locustfile if own else None,
+        targets.system,
+        targets,
+        record,
     )
 
 
@@ -66,23 +90,25 @@ def prepare_external(
     """As :func:`chaos.planning.prepare.prepare`, with a target file in the place of a topology."""
     variables = Variables(os.environ, settings(values))
     playbook, playbook_path = load(name, variables, own_topology=False)
-    aimed = find(path, variables)
+    resolved = find(path, variables)
     if not shared:
         variables.refuse_unused(name_of(playbook_path))
-    if problems := list(unjudgeable(playbook, aimed.targets)):
+    if problems := list(unjudgeable(playbook, resolved.targets)):
         raise FileProblems(name_of(playbook_path), problems)
     canaries = playbook.canaries.model_copy(update={"enabled": wants_canaries(playbook)})
-    playbook = playbook.model_copy(update={"canaries": canaries, "topology": aimed.name})
-    nodes = nodes_of(aimed.record)
-    prepared = planned(playbook, playbook_path, aimed, path, nodes, seed, variables)
-    machine = connect(aimed.record)
+    checkers = choose("system", resolved.system, installed()).checkers if resolved.system else ()
+    verify = playbook.verify.model_copy(update={"checks": list(dict.fromkeys([*playbook.verify.checks, *checkers]))})
+    playbook = playbook.model_copy(update={"canaries": canaries, "verify": verify, "topology": resolved.name})
+    nodes = nodes_of(resolved.record)
+    prepared = planned(playbook, playbook_path, resolved, path, nodes, seed, variables)
+    machine = connect(resolved.record)
     try:
-        refuse_impossible(prepared.plan, prepared.playbook, machine, groups_of(machine, aimed.targets.roles))
+        refuse_impossible(prepared.plan, prepared.playbook, machine, groups_of(machine, resolved.targets.roles))
     finally:
         release(machine)
-    if aimed.targets.load is not None:
-        check_load(aimed.targets.load, path.resolve().parent, playbook.load, nodes)
-        check_alarms(playbook, sorted({node.az for node in select(aimed.targets.load.select, nodes)}))
+    if resolved.targets.load is not None:
+        check_load(resolved.targets.load, path.resolve().parent, playbook.load, nodes)
+        check_alarms(playbook, sorted({node.az for node in select(resolved.targets.load.select, nodes)}))
     return prepared
 
 

@@ -1,25 +1,27 @@
-"""Somebody else's containers or hosts as the system of a game day. They run before it, and run on after it."""
+"""The nodes of a target file as the system under test."""
 
 from __future__ import annotations
 
 import contextlib
 import time
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
 from blackstart.errors import Deviation
+from blackstart.system import System
 from chaos.engine.realtime import RealClock, Threads
-from chaos.engine.system import About, Parts, Targets
+from chaos.engine.system import About, InstrumentedSystem, Parts, Targets
 from chaos.machines.docker.containers import Containers
 from chaos.machines.record import KIND
 from chaos.nemesis import reaper
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.nemesis.nemesis import Nemesis
-from chaos.systems.external.health import TargetHealth, probe_target
+from chaos.systems.external.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.external.load import CustomLoad
 from chaos.systems.external.locks import occupied, refuse_taken
-from chaos.systems.external.resolve import ResolvedTargets
+from chaos.systems.external.resolve import ResolvedTargets, system_on
 from cluster.runtime import engine
 from cluster.runtime.claims import GAME_DAY
 from reports.phrases import every
@@ -28,10 +30,9 @@ from reports.rundir import CHECKS, CheckResult, Leftovers
 if TYPE_CHECKING:
     import subprocess
 
-    from blackstart.machine import Machine
     from chaos.engine.host_sampler import Unmarked
     from chaos.engine.stop import StopRequest
-    from chaos.engine.system import Canaries, RunRecords
+    from chaos.engine.system import Canaries
     from chaos.planning.prepare import Prepared
 
 FIRST_ANSWERS_S = 3.0
@@ -59,8 +60,10 @@ def recovered(health: TargetHealth) -> CheckResult:
     return result(result="ok", why=f"{nodes} running at the end{but}; {known}")
 
 
-class ExternalSystem:
-    """Implements :class:`chaos.engine.system.System`."""
+class ExternalSystem(InstrumentedSystem):
+    """Only a system plug-in sets anything up or tears it down. Otherwise the nodes are taken and left running."""
+
+    name = "external"
 
     def __init__(self, prepared: Prepared, stop: StopRequest) -> None:
         assert isinstance(prepared.subject, ResolvedTargets)
@@ -75,22 +78,32 @@ class ExternalSystem:
         self.about = About(KIND, self.record.id, shared, frozenset(CHECKS) - seen, unmarked)
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
-        self.records: RunRecords
-        self.machine: Machine
+        self._plug_in: System | None = None
         self._health: TargetHealth | None = None
         self._load: CustomLoad | None = None
         self._closing = contextlib.ExitStack()
         self._before: tuple[Snapshot, list[str]] | None = None
 
-    def deploy(self, records: RunRecords) -> None:
-        """Nothing is deployed: the nodes are taken as they are."""
-        self.records = records
-        self.machine = self._closing.enter_context(occupied(self.record, GAME_DAY, records.run.path.name))
+    def set_up(self) -> None:
+        self.machine = self._closing.enter_context(occupied(self.record, GAME_DAY, self.records.run.path.name))
+        self._plug_in = system_on(self.machine, self.targets)
+        if self._plug_in is not None:
+            self._closing.callback(self._plug_in.tear_down)
         self._closing.callback(self._keep_output, time.time())
+        if self._plug_in is not None:
+            self.records.emit("note", text=f"setting up {self._plug_in.name} on {', '.join(self.nodes)}")
+            self._plug_in.set_up()
+
+    def health(self, node: str) -> str:
+        """The latest result: a check that hangs must not block the caller."""
+        return UNASKED if self._health is None else self._health.trouble[node]
+
+    def report(self) -> Mapping[str, Sequence[str]]:
+        return {} if self._plug_in is None else self._plug_in.report()
 
     def warm_up(self) -> Parts:
         machine, emit = self.machine, self.records.emit
-        health = TargetHealth(machine, self.targets.roles, emit)
+        health = TargetHealth(machine, self.targets.roles, emit, self._plug_in)
         self._closing.callback(health.close)
         health.start()
         self._await_health(health)

@@ -12,9 +12,9 @@ from typing import Any
 
 from reports.checkers.dynamo.replicas_agree import missing_partitions, missing_replicas, planned_partitions
 from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.dynamo.keys import key_in_words
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding, RunDir, Scrub, ScrubGroup
-from reports.wording import key_in_words
 
 NAME = "archive_agrees"
 AWAY = "the archive cannot be read"

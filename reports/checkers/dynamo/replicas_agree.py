@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.dynamo.keys import key_in_words
 from reports.phrases import counted
 from reports.rundir import (
     CheckResult,
@@ -20,7 +21,6 @@ from reports.rundir import (
     read_events,
     read_ledger,
 )
-from reports.wording import key_in_words
 
 NAME = "replicas_agree"
 LOAD_TABLE = "load"
@@ -64,6 +64,7 @@ def check(
         looked_at += len(group.replicas)
         findings.extend(_differences(group))
         doubts.extend(missing_replicas(group))
+    doubts += [f"the disk of {disk.node} could not be read: {disk.error}" for disk in disks if disk.error is not None]
     findings += [_told(event) for event in scrub.background if _unexplained(event, damaged)]
     findings += [
         {"what": f"the disk of {disk.node} has {counted(disk.bad, 'bad place')}", "node": disk.node}

@@ -3,12 +3,12 @@
 from collections.abc import Callable
 from types import SimpleNamespace
 
+from chaos.engine.load_window import within
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Parts, Targets
+from chaos.engine.view import EMPTY
 from chaos.playbook import parse
-from chaos.systems.dynamo.traffic import within
-from chaos.systems.dynamo.watch import EMPTY
 from loadgen.stats import LoadSecond
 
 METHOD = "title: t\ntargets: {b: {select: az=b}}\nmethod: [{action: power-off, targets: b, for: 1s}]\n"

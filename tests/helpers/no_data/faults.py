@@ -23,14 +23,14 @@ from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.method import ActiveFault, Method, NoTargets
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Targets
+from chaos.engine.view import EMPTY
 from chaos.faults.node.outage import Outage
 from chaos.faults.per_node import PerNode, _Target
 from chaos.faults.registry import faults
 from chaos.machines.linux import Victim
 from chaos.machines.registry import machine_types
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
-from chaos.planning.plan import Planned
-from chaos.systems.dynamo.watch import EMPTY
+from chaos.planning.planned import Planned
 from cluster.runtime.base import Process
 from cluster.runtime.host import HostError
 from cluster.sim.simulation import Simulation

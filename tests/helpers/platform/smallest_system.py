@@ -15,10 +15,11 @@ from blackstart.fault import Spec
 from blackstart.nodes import NodeRef
 from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest
-from chaos.engine.system import About, Parts, RunOptions, RunRecords, Targets
+from chaos.engine.system import About, InstrumentedSystem, Parts, RunOptions, Targets
+from chaos.engine.view import EMPTY, View
+from chaos.machines.simulated import SimulatedMachine
 from chaos.planning.prepare import prepare
 from chaos.systems.dynamo.simulated.clock import HostClock, VirtualTime
-from chaos.systems.dynamo.watch import EMPTY, View
 from cluster.sim.simulation import Simulation
 from reports.rundir import CHECKS, HistoryWriter, RunDir
 
@@ -125,24 +126,26 @@ class Switch:
         return None
 
 
-class SmallestSystem:
-    """Implements :class:`chaos.engine.system.System`, and no more of that module than it must."""
-
+class SmallestSystem(InstrumentedSystem):
     def __init__(self, nodes: Sequence[NodeRef], stop: StopRequest) -> None:
         self.sim = Simulation(1)
         self.about = About("dictionary", "none", (), frozenset(CHECKS) - {"durability", "linearizability"})
         self.clock = self.scheduler = VirtualTime(self.sim, stop)
-        self.nodes = nodes
+        self.planned_nodes = nodes
+        self.machine = SimulatedMachine(self.sim, (), {})
         self.downs = 0
         self.store: Store
         self.switches: Switches
 
-    def deploy(self, records: RunRecords) -> None:
-        self.store = Store(self.sim, records.run)
+    def health(self, node: str) -> str:
+        return ""
+
+    def set_up(self) -> None:
+        self.store = Store(self.sim, self.records.run)
         self.switches = Switches(self.store)
 
     def warm_up(self) -> Parts:
-        return Parts(Targets(self.nodes, Eye(), self.switches), self.store)
+        return Parts(Targets(self.planned_nodes, Eye(), self.switches), self.store)
 
     def tear_down(self) -> None:
         self.downs += 1

@@ -11,8 +11,7 @@ import msgspec
 import pytest
 
 from chaos.monitoring.canary_run import CanaryRun
-from chaos.monitoring.cluster_observer import ClusterObserver
-from chaos.monitoring.target import cluster_target
+from chaos.monitoring.cluster_observer import ClusterObserver, cluster_target
 from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
 from reports.rundir import UNSEEN, read_events
 

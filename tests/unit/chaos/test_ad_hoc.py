@@ -17,7 +17,7 @@ from chaos.nemesis.journal import Journal
 from chaos.nemesis.one_fault import one_action_playbook
 from chaos.planning.guard import BeyondBudget
 from chaos.playbook import parse
-from chaos.systems.dynamo.ad_hoc import inject_by_hand
+from chaos.systems.dynamo.ad_hoc import inject_on_cluster
 from reports.rundir.clock import boot_s
 from tests.helpers.platform.machines import paper_node
 
@@ -71,7 +71,7 @@ def inject(cluster: Any, monkeypatch: pytest.MonkeyPatch) -> Any:
         monkeypatch.setattr(fault, "verify", lambda *_: Effect("confirmed", "it is down"))
 
     def inject(kind: str, select: str, *, unsafe: bool = False) -> object:
-        return inject_by_hand(cluster, one_action_playbook(kind, [select], "all", "9s", "{}", unsafe=unsafe), 1)
+        return inject_on_cluster(cluster, one_action_playbook(kind, [select], "all", "9s", "{}", unsafe=unsafe), 1)
 
     return inject
 
@@ -102,7 +102,7 @@ def test_the_targets_of_an_older_releases_fault_count_as_down(inject: Any, journ
 @pytest.mark.usefixtures("inject")
 def test_by_hand_each_fault_has_an_id_of_its_own_and_the_budget_holds(cluster: Any, journal: Journal) -> None:
     for name in ("h0", "h1"):
-        done = inject_by_hand(cluster, parse(BY_HAND.format("node=storage-b"), "x"), 1)
+        done = inject_on_cluster(cluster, parse(BY_HAND.format("node=storage-b"), "x"), 1)
         assert (done.id, done.active.action.targets, done.effect) == (
             name,
             ("storage-b",),
@@ -111,5 +111,5 @@ def test_by_hand_each_fault_has_an_id_of_its_own_and_the_budget_holds(cluster: A
     assert [entry.id for entry in journal.entries()] == ["h0", "h1"]
     assert 0 < journal.entries()[0].expires_boot_s - boot_s() <= 9
     with pytest.raises(InputError, match="write quorum"):
-        inject_by_hand(cluster, parse(BY_HAND.format("role=storage"), "x"), 1)
+        inject_on_cluster(cluster, parse(BY_HAND.format("role=storage"), "x"), 1)
     assert len(journal.entries()) == 2

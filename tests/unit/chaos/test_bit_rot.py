@@ -18,11 +18,12 @@ from blackstart.capabilities import READ_BYTES_MAX, Damage
 from blackstart.errors import InputError
 from blackstart.nodes import ALL, NOTHING, Disturbance, GroupView, Hurt, NodeRef
 from chaos.engine.corruption import CorruptionLedger
-from chaos.faults.damage import DamageRequest, choose, fingerprint
+from chaos.engine.view import EMPTY
+from chaos.faults.damage import DamageRequest, fingerprint
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.playbook.model import Budget
 from chaos.systems.dynamo.ad_hoc import catch_up
-from chaos.systems.dynamo.watch import EMPTY
+from chaos.systems.dynamo.faults.bit_rot import choose
 from cluster.store.btree import Pool, Tree
 from cluster.store.memory import MemoryDisk
 from reports.checkers import corruption

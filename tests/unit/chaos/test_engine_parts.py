@@ -22,13 +22,14 @@ from chaos.engine.realtime import RealClock
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import Stopped, StopRequest, signals
 from chaos.engine.system import Parts, Targets
+from chaos.engine.view import EMPTY
 from chaos.nemesis.leftovers import OwnerMarks, collect, difference, set_apart
 from chaos.planning.prepare import prepare
 from chaos.plants import catalogue, find_plant
 from chaos.playbook import parse
 from chaos.playbook.probes import holds
 from chaos.systems.dynamo.evidence.scrub import scrub
-from chaos.systems.dynamo.watch import EMPTY, ROUNDS, Memory, Watcher
+from chaos.systems.dynamo.watch import ROUNDS, Memory, Watcher
 from tests.helpers.in_process.monitoring import second
 
 ROLES = {"storage-a1": "storage", "storage-b1": "storage", "storage-c1": "storage", "autoadmin-a": "autoadmin"}

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from chaos import cli
+from chaos.engine.view import View
 from chaos.playbook.load import find
 from chaos.systems.dynamo import ad_hoc
-from chaos.systems.dynamo.watch import View
 from reports.judge import gather, judge
 from tests.helpers.report_runs import Shape, make_run
 

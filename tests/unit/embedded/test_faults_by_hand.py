@@ -10,8 +10,7 @@ import pytest
 
 from chaos.cli import run
 from chaos.monitoring.canary_run import CanaryRun
-from chaos.monitoring.cluster_observer import ClusterObserver
-from chaos.monitoring.target import cluster_target
+from chaos.monitoring.cluster_observer import ClusterObserver, cluster_target
 from cluster.runtime.embedded import EmbeddedCluster
 from reports.rundir import read_events
 

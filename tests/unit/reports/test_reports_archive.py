@@ -8,6 +8,7 @@ from typing import Any
 from cluster.core.keys import KeyAttribute, KeySchema, encode_key
 from reports import wording
 from reports.checkers.dynamo import archive_agrees, replicas_agree
+from reports.dynamo.keys import key_in_words
 from reports.render.scrubbed import scrubbed
 from reports.rundir import NodeInfo, RunDir, Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubReplica
 
@@ -131,6 +132,6 @@ def test_what_stands_in_no_zone_is_called_by_its_name() -> None:
 def test_a_key_is_told_by_its_attributes_and_what_is_no_items_key_as_it_is() -> None:
     schema = KeySchema(KeyAttribute("pk", "S"), KeyAttribute("sk", "N"))
     key = encode_key(schema, {"pk": {"S": "user-17"}, "sk": {"N": "-2.50"}}).hex()
-    assert wording.key_in_words(key) == '"user-17", -2.5'
-    assert wording.key_in_words("4711") == "4711"
-    assert wording.key_in_words("no hex") == "no hex"
+    assert key_in_words(key) == '"user-17", -2.5'
+    assert key_in_words("4711") == "4711"
+    assert key_in_words("no hex") == "no hex"

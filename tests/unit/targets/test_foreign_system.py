@@ -117,7 +117,7 @@ def play(site: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
     monkeypatch.setenv("NO_PROXY", "127.0.0.1")
     record = record_of("a", str(tmp_path / "t.yaml"), health={"http": site.url})
     monkeypatch.setattr(resolve, "discover", lambda *_: record)
-    for module in (aim, tenancy):
+    for module in (resolve, locks):
         monkeypatch.setattr(module, "connect", Machines)
     monkeypatch.setattr(system.reaper, "start", lambda *_: SimpleNamespace(terminate=lambda: 0, wait=lambda _: 0))
     monkeypatch.setattr(game, "QUIESCE_S", 0.0)

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from blackstart.errors import InputError
 from chaos.planning.growth import KIND as GROW
 from chaos.systems.dynamo.actions.growth import Growing
 from chaos.systems.dynamo.actions.surge import KIND as SURGE
@@ -14,34 +13,33 @@ from chaos.systems.dynamo.actions.surge import Surging
 
 if TYPE_CHECKING:
     from blackstart.fault import Spec
-    from chaos.engine.system import Injection, Parts
+    from chaos.engine.system import Faults, Injection, Load, Watch
     from loadgen.surges import Surge
 
 
 class WithCapacity:
     """Implements :class:`chaos.engine.system.Faults`."""
 
-    def __init__(self, parts: Parts, surges: Sequence[Surge]) -> None:
-        self._targets = parts.targets
-        self._load = parts.load
+    def __init__(
+        self, faults: Faults, watch: Watch, load: Load, grow: Callable[[Sequence[str]], None], surges: Sequence[Surge]
+    ) -> None:
+        self._faults, self._watch, self._load, self._grow = faults, watch, load, grow
         self._surges = {surge.name: surge for surge in surges}
         self._to_come: list[str] = []
 
     def preflight(self, kind: str, spec: Spec) -> None:
         if kind == GROW:
-            if self._targets.grow is None:
-                raise InputError(f"'{spec.name}': no node can be added to this system")
             self._to_come += spec.targets
         elif kind != SURGE:
             there = tuple(name for name in spec.targets if name not in self._to_come)
-            self._targets.faults.preflight(kind, replace(spec, targets=there))
+            self._faults.preflight(kind, replace(spec, targets=there))
 
     def prepare(self, kind: str, fault_id: str, spec: Spec) -> Injection:
         if kind == SURGE:
             return Surging(self._load, self._surges[spec.name])
-        if kind == GROW and self._targets.grow is not None:
-            return Growing(self._targets.grow, self._targets.watch, spec)
-        return self._targets.faults.prepare(kind, fault_id, spec)
+        if kind == GROW:
+            return Growing(self._grow, self._watch, spec)
+        return self._faults.prepare(kind, fault_id, spec)
 
     def close(self) -> None:
-        self._targets.faults.close()
+        self._faults.close()

@@ -44,9 +44,7 @@ class WithRestores:
     """Implements :class:`chaos.engine.system.Faults`, a system's own and restores, and is their
     :class:`~chaos.engine.system.EvidenceReader`."""
 
-    def __init__(
-        self, faults: Faults, api: ApiAccess | None, clock: Clock, records: RunRecords, item_bytes: int
-    ) -> None:
+    def __init__(self, faults: Faults, api: ApiAccess, clock: Clock, records: RunRecords, item_bytes: int) -> None:
         self._faults = faults
         self._api = api
         self._clock = clock
@@ -58,8 +56,6 @@ class WithRestores:
         if kind != KIND:
             self._faults.preflight(kind, spec)
             return
-        if self._api is None:
-            raise InputError(f"'{spec.name}': only Blackstart's own database can be restored")
         drill = Drill(self._api.connect(), self._api.clocks, TABLE)
         drill.limit(PATIENCE_S)
         try:
@@ -68,7 +64,7 @@ class WithRestores:
             raise InputError(f"'{spec.name}': {error}") from error
 
     def prepare(self, kind: str, fault_id: str, spec: Spec) -> Injection:
-        if kind != KIND or self._api is None:
+        if kind != KIND:
             return self._faults.prepare(kind, fault_id, spec)
         self._restores.append(Restoring(self._api, f"{TABLE}-restored-{len(self._restores) + 1}", spec, self._records))
         return self._restores[-1]
@@ -80,7 +76,7 @@ class WithRestores:
         begun = [(one.drill, one.started) for one in self._restores if one.started is not None]
         for drill, started in begun:
             self._wait(started, check)
-            if drill.served and self._api is not None:
+            if drill.served:
                 drill.limit(PATIENCE_S)
                 self._wait(self._api.start(drill.read(self._item_bytes)), check)
         if begun:

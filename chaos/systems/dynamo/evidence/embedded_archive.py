@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class EmbeddedReader:
-    """Implements :class:`chaos.systems.dynamo.evidence.scrub.ArchiveReader`."""
+    """Implements :class:`ArchiveReader`."""
 
     def __init__(self, cluster: EmbeddedCluster) -> None:
         self._cluster = cluster

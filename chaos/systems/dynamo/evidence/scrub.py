@@ -16,8 +16,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
+from chaos.engine.view import SYSTEM, View
 from chaos.systems.dynamo.evidence.embedded_archive import EmbeddedReader
-from chaos.systems.dynamo.watch import SYSTEM, NodeCalls, View, placement
+from chaos.systems.dynamo.watch import NodeCalls, placement
 from cluster.core import archive
 from cluster.core.archive import ChainOwner
 from cluster.core.splits import lineage

@@ -8,8 +8,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from chaos.planning.plan import Planned
-from chaos.playbook.deploy import DeployOptions
+from chaos.planning.planned import Planned
+from chaos.playbook import Playbook
+from chaos.playbook.actions import DeployAction
 from chaos.systems.dynamo.releases.deployer import LOOK_S, Deployer, Surroundings, plan
 from chaos.systems.dynamo.releases.fleet import DeployableFleet
 from chaos.systems.dynamo.releases.ledger import Ledger
@@ -24,12 +25,14 @@ class Deployments:
 
     def __init__(
         self,
+        playbook: Playbook,
         fleet: DeployableFleet,
         directory: Path,
         alarms: Callable[[], Sequence[str]],
         emit: Callable[..., object],
         plant: ModuleType | None = None,
     ) -> None:
+        self._options = {n: it.with_ for n, it in enumerate(playbook.method) if isinstance(it, DeployAction)}
         self._fleet = fleet
         self._directory = directory
         self._alarms = alarms
@@ -38,20 +41,19 @@ class Deployments:
         self._built: dict[int, Release] = {}
         self._over: set[str] = set()
 
-    def prepare(self, action: Planned, options: DeployOptions) -> None:
+    def prepare(self, action: Planned) -> None:
         """Build the release before the load begins. Raises ``InputError`` where the cluster could not take it."""
+        options = self._options[action.number]
         release = self._built[action.number] = self._fleet.build(options.release, options.label, options.flaw)
         plan(self._fleet, 0, release, action.targets, options)
 
     def play(
         self,
         action: Planned,
-        options: DeployOptions,
         turn: AbstractContextManager[Any],
         under_fault: Callable[[], Collection[str]],
     ) -> Iterator[float]:
-        """Carry one out; yields seconds to wait. No fault is injected while ``turn`` is held."""
-        ledger = Ledger(self._directory)
+        options, ledger = self._options[action.number], Ledger(self._directory)
         number = ledger.draw_number()
         while options.after is not None and options.after not in self._over:
             yield LOOK_S

@@ -30,7 +30,7 @@ def running_on(cluster: Cluster) -> dict[str, str]:
 
 
 class RealFleet:
-    """Implements :class:`chaos.systems.dynamo.releases.fleet.DeployableFleet`. ``original`` is what nodes run that were never deployed
+    """Implements :class:`DeployableFleet`. ``original`` is what nodes run that were never deployed
     to; without it, that is found out."""
 
     def __init__(self, cluster: Cluster, control: Control, original: Release | None = None) -> None:

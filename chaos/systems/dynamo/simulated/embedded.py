@@ -11,7 +11,7 @@ from cluster.sim.deploy import ACCESS_KEY, SECRET_KEY
 
 if TYPE_CHECKING:
     from chaos.engine.stop import StopRequest
-    from chaos.engine.system import RunOptions, RunRecords
+    from chaos.engine.system import RunOptions
     from chaos.planning.prepare import Prepared
 
 SHARED: Final = (
@@ -21,7 +21,7 @@ SHARED: Final = (
 
 
 class EmbeddedSystem(SimulatedSystem):
-    """Implements :class:`chaos.engine.system.System`, at the pace of the machine."""
+    """A simulated cluster that runs in real time."""
 
     kind = "embedded"
     shared = SHARED
@@ -31,13 +31,13 @@ class EmbeddedSystem(SimulatedSystem):
         super().__init__(prepared, options, stop, self.live)
         self.live.programs = self.running
 
-    def deploy(self, records: RunRecords) -> None:
-        super().deploy(records)
-        routers = {node.az: node.name for node in reversed(self.nodes) if node.role == "router"}
+    def set_up(self) -> None:
+        super().set_up()
+        routers = {node.az: node.name for node in reversed(self.planned_nodes) if node.role == "router"}
         ports = {az: self.live.publish(client_of(az), router) for az, router in sorted(routers.items())}
         urls = ", ".join(f"http://127.0.0.1:{port} (zone {az})" for az, port in ports.items())
-        records.emit("note", text=f"your application can take part at {urls}")
-        records.emit("note", text=f"with access key {ACCESS_KEY} and secret key {SECRET_KEY}")
+        self.records.emit("note", text=f"your application can take part at {urls}")
+        self.records.emit("note", text=f"with access key {ACCESS_KEY} and secret key {SECRET_KEY}")
         self.live.go_live()
 
     def _api(self) -> ApiAccess:

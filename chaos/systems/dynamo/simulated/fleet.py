@@ -25,7 +25,7 @@ POLL_S: Final = 0.05
 
 
 class SimulatedFleet:
-    """Implements :class:`chaos.systems.dynamo.releases.fleet.DeployableFleet`. Whoever starts a node calls :meth:`equip` with it."""
+    """Implements :class:`DeployableFleet`. Whoever starts a node calls :meth:`equip` with it."""
 
     def __init__(self, sim: Simulation, nodes: Sequence[NodeRef], warm_s: float, first: str | None = None) -> None:
         self.nodes = [node for node in nodes if node.role != CLIENT]

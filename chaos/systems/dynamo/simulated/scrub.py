@@ -29,7 +29,7 @@ class SimCalls:
 
 
 class SimReader:
-    """Implements :class:`chaos.systems.dynamo.evidence.scrub.ArchiveReader`: reads the disk of the store, without its network."""
+    """Implements :class:`ArchiveReader`: reads the disk of the store, without its network."""
 
     def __init__(self, sim: Simulation) -> None:
         self._disk = sim.nodes[ROLE].disk

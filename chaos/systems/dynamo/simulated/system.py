@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from blackstart.errors import PlatformError
 from blackstart.nodes import NodeRef
-from chaos.engine.system import About, Emit, EvidenceReader, Parts, RunOptions, RunRecords, Targets
+from chaos.engine.system import About, Emit, EvidenceReader, Parts, RunOptions, Targets
 from chaos.faults.damage import read_range
 from chaos.machines.simulated import SimFiles, SimulatedMachine
 from chaos.nemesis.nemesis import Nemesis
@@ -34,6 +34,7 @@ from chaos.systems.dynamo.simulated.scrub import SCRUB_S, SimCalls, SimReader
 from chaos.systems.dynamo.simulated.stream_reading import SimStreamReading, calls_by
 from chaos.systems.dynamo.simulated.traffic import SimTraffic
 from chaos.systems.dynamo.simulated.watch import SimulatedWatch
+from chaos.systems.dynamo.system import DynamoSystem
 from chaos.systems.dynamo.watch import WATCHED, placement
 from cluster.node.config import LeaseTiming, NodeConfig, Peer, ScrubConfig, SlownessConfig
 from cluster.node.process import Node
@@ -61,41 +62,40 @@ SHARED: Final = (
 )
 
 
-class SimulatedSystem:
-    """Implements :class:`chaos.engine.system.System`. Everything that happens in it follows from the seed."""
+class SimulatedSystem(DynamoSystem):
+    """A simulated cluster. Everything that happens in it follows from the seed."""
 
+    machine: SimulatedMachine
     kind = "simulated"
     shared = SHARED
 
     def __init__(
         self, prepared: Prepared, options: RunOptions, stop: StopRequest, sim: Simulation | None = None
     ) -> None:
-        self.playbook = prepared.playbook
-        self.topology = prepared.topology
-        self.seed = prepared.seed
-        self.options = options
-        self.nodes = prepared.plan.nodes
-        self._all_nodes = with_added(self.nodes, prepared.plan.actions)
+        super().__init__(prepared, options)
+        self.planned_nodes = prepared.plan.nodes
+        self._all_nodes = with_added(self.planned_nodes, prepared.plan.actions)
         self._configs: list[NodeConfig] = []
         self.sim = sim or Simulation(prepared.seed)
         self.watch = Invariants(self.sim)
         self.watch.raising = False
-        self.about = About(self.kind, f"bs{prepared.seed & 0xFFFFFF:06x}", self.shared, frozenset({"leftovers"}))
+        self.about = About(
+            self.kind, f"bs{prepared.seed & 0xFFFFFF:06x}", self.shared, self.inapplicable_checks() | {"leftovers"}
+        )
         self.clock = self.scheduler = VirtualTime(self.sim, stop)
         self.planted = (
             load_plant(options.plant, options.plant_path) if options.plant and options.plant_path is not None else None
         )
         self.running: dict[str, Node] = {}
         warm_s = self.topology.timing.lease + self.topology.timing.renewal
-        self.fleet = SimulatedFleet(self.sim, self.nodes, warm_s, self.playbook.release)
-        self.records: RunRecords
+        self.fleet = SimulatedFleet(self.sim, self.planned_nodes, warm_s, self.playbook.release)
+        self.machine = SimulatedMachine(self.sim, self.planned_nodes, self.running)
         self.traffic: SimTraffic | None = None
         self.canaries: SimCanaries | None = None
         self._poller: asyncio.Task[None] | None = None
 
-    def deploy(self, records: RunRecords) -> None:
-        self.records = records
-        topology = self.topology
+    def set_up(self) -> None:
+        records, topology = self.records, self.topology
         peers = [Peer(n.name, n.role, n.az, n.rack, f"198.18.0.{n.host}") for n in topology.nodes()]
         peers += [
             Peer(f"client-{az}", "client", az, "", f"198.18.0.{topology.client_hosts(az)[0]}") for az in topology.azs
@@ -147,7 +147,7 @@ class SimulatedSystem:
 
     def warm_up(self) -> Parts:
         assert self.traffic is not None
-        roles = {node.name: node.role for node in self.nodes if node.role in WATCHED}
+        roles = {node.name: node.role for node in self.planned_nodes if node.role in WATCHED}
         watch = SimulatedWatch(self.sim, roles, len(self.topology.azs), self.records.emit, self.records.ledger)
         self._poller = self.traffic.spawn(watch.poll_forever())
         self.sim.run(self.traffic.create_table(), WARM_UP_S)
@@ -155,21 +155,21 @@ class SimulatedSystem:
         partitions = self.playbook.load.partitions
         if not watch.wait_for(lambda view: view.serves(partitions), WARM_UP_S):
             raise PlatformError(f"the simulated cluster was not redundant within {WARM_UP_S:g} s")
-        machine = SimulatedMachine(self.sim, self.nodes, self.running)
         inspector = SimulatedInspector(self.sim, self.about.cluster, self._all_nodes, watch)
-        targets = Targets(self.nodes, watch, Nemesis(machine), self.fleet, partial(self._grow, watch, machine))
-        return Parts(targets, self.traffic, self.canaries, inspector, api=self._api(), readings=readings)
+        targets = Targets(self.planned_nodes, watch, Nemesis(self.machine))
+        parts = Parts(targets, self.traffic, self.canaries, readings=readings)
+        return self.extended(parts, inspector, self._api(), self.fleet, partial(self._grow, watch))
 
-    def _grow(self, watch: SimulatedWatch, machine: SimulatedMachine, racks: Sequence[str]) -> None:
+    def _grow(self, watch: SimulatedWatch, racks: Sequence[str]) -> None:
         self.topology = self.topology.grown(racks)
         for spec in [spec for spec in self.topology.nodes() if spec.name not in self.sim.nodes]:
             node = NodeRef(spec.name, spec.role, spec.az, spec.rack, f"198.18.0.{spec.host}")
             grow(self.sim, self._run_node, self._configs, [Peer(*node[:5], added=True)])
             watch.include(node)
-            machine.include([node])
+            self.machine.include([node])
 
     def _api(self) -> ApiAccess:
-        sim, routers = self.sim, [node for node in self.nodes if node.role == "router"]
+        sim, routers = self.sim, [node for node in self.planned_nodes if node.role == "router"]
         return ApiAccess(
             lambda: calls_by(SimClient(sim, f"client-{node.az}", node.name) for node in routers),
             sim.loop.create_task,
@@ -177,7 +177,7 @@ class SimulatedSystem:
         )
 
     def _readings(self, traffic: SimTraffic) -> list[EvidenceReader]:
-        routers = [node for node in self.nodes if node.role == "router"]
+        routers = [node for node in self.planned_nodes if node.role == "router"]
         calls = {
             region: calls_by(
                 SimClient(self.sim, f"client-{node.az}", node.name) for node in routers if node.az in zones
@@ -190,6 +190,7 @@ class SimulatedSystem:
         return [SimStreamReading(traffic, calls[self.topology.region], self.records.run)] if streamed else []
 
     def tear_down(self) -> None:
+        super().tear_down()
         if self._poller is not None:
             self._poller.cancel()
             self.sim.run_for(0.0)
@@ -215,7 +216,7 @@ class SimulatedSystem:
 
 
 class SimulatedInspector:
-    """Implements :class:`chaos.engine.system.Inspector`."""
+    """Implements :class:`Inspector`."""
 
     def __init__(self, sim: Simulation, cluster: str, nodes: Sequence[NodeRef], watch: SimulatedWatch) -> None:
         self._sim = sim

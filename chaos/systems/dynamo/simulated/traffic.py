@@ -15,9 +15,10 @@ from typing import Any, Final
 import msgspec
 
 from canaries.plan import STEPS
+from chaos.engine.load_window import within
 from chaos.playbook.model import TABLE, LoadSpec
 from chaos.systems.dynamo.simulated.clock import HostClock
-from chaos.systems.dynamo.traffic import Line, within
+from chaos.systems.dynamo.traffic import Line
 from cluster.api import OPERATIONS
 from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
 from cluster.sim.loop import finish

@@ -8,8 +8,9 @@ from typing import Any
 
 from blackstart.nodes import NodeRef
 from chaos.engine.corruption import CorruptionLedger
+from chaos.engine.view import EMPTY, View
 from chaos.systems.dynamo.simulated.clock import START_BOOT_S
-from chaos.systems.dynamo.watch import CALL_TIMEOUT_S, EMPTY, POLL_S, SILENT_WAIT_S, Memory, View, tell
+from chaos.systems.dynamo.watch import CALL_TIMEOUT_S, POLL_S, SILENT_WAIT_S, Memory, tell
 from cluster.node.rpc import RpcError
 from cluster.sim.simulation import ConditionNotMet, Simulation
 

@@ -1,0 +1,27 @@
+"""The store as a system under test: each game day starts its servers and stops them afterwards."""
+
+import os
+
+from acme.client import Store
+from blackstart import Invocation, System
+
+
+class StoreSystem(System):
+    name = "acme.store"
+    checkers = ("acme.prompt",)
+
+    def set_up(self):
+        self.machine.start(list(self.nodes))
+
+    def health(self, node):
+        client = Store()
+        client.open(self.nodes[node])
+        client.invoke(Invocation("read", "health"))  # raises if the server does not answer
+        return ""
+
+    def report(self):
+        files = sorted({f"{node.settings['directory']}/store.db" for node in self.nodes.values()})
+        return {"Database files": [f"{file}: {os.path.getsize(file):,} bytes" for file in files]}
+
+    def tear_down(self):
+        self.machine.stop(list(self.nodes))

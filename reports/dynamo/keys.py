@@ -1,0 +1,20 @@
+"""The database's storage keys, as reports use them."""
+
+import json
+
+from cluster.core.keys import decode_key, encode_hash
+
+
+def key_in_words(key: str) -> str:
+    """A storage key that a scrub tells in hex as the item's key attributes, which is what somebody would look it up
+    by: ``"user-17", 3``. What is no item's key stays as it is."""
+    try:
+        found = decode_key(bytes.fromhex(key))
+    except ValueError:
+        return key
+    return ", ".join(value if kind == "N" else json.dumps(value, ensure_ascii=False) for kind, value in found)
+
+
+def key_slice(key: str, slices: int) -> int:
+    """Which of ``slices`` equal parts of the hash space holds the key. A new table's partitions are such parts."""
+    return encode_hash("S", key)[0] * slices >> 8

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from blackstart.errors import InputError
+from cluster.documents.problems import listing
 
 
 class FileProblems(InputError):
@@ -12,7 +13,5 @@ class FileProblems(InputError):
 
     def __init__(self, file: str, problems: Sequence[str], *, hint: str | None = None) -> None:
         # Not above: the command line first finds out whether the package 'cluster' is ours.
-        from cluster.documents.problems import listing
-
         super().__init__(listing(file, problems), hint=hint)
         self.problems = tuple(problems)

@@ -13,6 +13,11 @@ import typer
 from blackstart.errors import InputError, PlatformError
 from chaos.commands import ownership
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption
+from cluster.core.access.conditions import like
+from cluster.core.access.directory import USER_KEY_PREFIX
+from cluster.core.access.policy import read_policy
+from cluster.documents import source
+from cluster.documents.problems import DocumentError, nearest
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster
@@ -107,8 +112,6 @@ def create_access_key(
     as_json: AsJson = False,
 ) -> None:
     """Create an access key, and the user if necessary. The secret is shown only once."""
-    from cluster.core.access.directory import USER_KEY_PREFIX
-
     name = USER_KEY_PREFIX + secrets.token_hex(8).upper()
     made = change(
         cluster, region, force, as_json, "has a new access key", action="create-access-key", user=user, name=name
@@ -150,8 +153,6 @@ def put_policy(
     as_json: AsJson = False,
 ) -> None:
     """Attach a policy to a user, in place of one of the same name."""
-    from cluster.documents import source
-    from cluster.documents.problems import DocumentError
     from cluster.runtime import attach
 
     try:
@@ -185,9 +186,6 @@ def warn_of_unknown_actions(policy: str) -> None:
     from chaos.commands.show import console
     from cluster.api import OPERATIONS, STREAM_OPERATIONS
     from cluster.api.access.permissions import OTHER_ACTIONS
-    from cluster.core.access.conditions import like
-    from cluster.core.access.policy import read_policy
-    from cluster.documents.problems import nearest
 
     known = [*OPERATIONS, *STREAM_OPERATIONS, *OTHER_ACTIONS]
     for action in dict.fromkeys(action for statement in read_policy(policy) for action in statement.actions):
@@ -200,8 +198,6 @@ def warn_of_unknown_actions(policy: str) -> None:
 def warn_of_other_regions(policy: str, region: str) -> None:
     """A policy that was copied from AWS names a region of AWS, and then neither allows nor forbids anything here."""
     from chaos.commands.show import console
-    from cluster.core.access.conditions import like
-    from cluster.core.access.policy import read_policy
 
     for arn in dict.fromkeys(arn for statement in read_policy(policy) for arn in statement.resources):
         parts = arn.split(":")

@@ -4,17 +4,22 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
+import msgspec
 import typer
+from rich.markup import escape
+from rich.table import Table
 
 from blackstart.errors import ExitCode
+from chaos.commands.show import COLOURS, results
 from chaos.commands.which_run import HELP, game_day
-
-if TYPE_CHECKING:
-    from reports.figures import FigureValue
-    from reports.regressions import ComparedFigure
-    from reports.rundir import RunDir, Verdict
+from reports import regressions
+from reports.all_figures import all_figures
+from reports.conclude import stored_verdict
+from reports.figures import FigureValue
+from reports.regressions import ComparedFigure
+from reports.rundir import RunDir, Verdict
 
 app = typer.Typer(add_completion=False)
 
@@ -41,8 +46,6 @@ def compare(
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
 ) -> None:
     """Show regressions from the first run to the second. Exit code 1 if there are any."""
-    import msgspec
-
     found = hold_against(before, after, beside_json=as_json)
     worse = [row.key for row in found.rows if row.change == "worse"]
     if as_json:
@@ -65,14 +68,6 @@ def compare(
 
 def hold_against(before: str, after: str, *, beside_json: bool, everything: bool = False) -> ComparedRuns:
     """Compare two runs, and show people how they differ. ``everything``: in all that a verdict has a number for."""
-    from rich.markup import escape
-    from rich.table import Table
-
-    from chaos.commands.show import COLOURS, results
-    from reports import regressions
-    from reports.all_figures import all_figures
-    from reports.conclude import stored_verdict
-
     a, b = game_day(before), game_day(after)
     one, two = stored_verdict(a), stored_verdict(b)
     different, faults = regressions.differences(a.read_plan(), b.read_plan()), regressions.other_faults(one, two)

@@ -14,8 +14,12 @@ from pathlib import Path
 from typing import Annotated
 
 import typer
+from rich.markup import escape
 
+from chaos.commands.show import results
 from chaos.nemesis.availability import which
+from cluster.runtime import list_clusters, processes, state
+from cluster.runtime.base import NEEDS_LINUX
 
 app = typer.Typer(add_completion=False)
 
@@ -65,8 +69,6 @@ def python() -> Iterator[Diagnosis]:
 
 def elsewhere() -> Iterator[Diagnosis]:
     """All that there is to say where there is no Linux."""
-    from cluster.runtime.base import NEEDS_LINUX
-
     yield Diagnosis("operating system", False, f"{sys.platform}: {NEEDS_LINUX}")
 
 
@@ -115,8 +117,6 @@ def tools() -> Iterator[Diagnosis]:
 
 
 def machine() -> Iterator[Diagnosis]:
-    from cluster.runtime import processes, state
-
     control = Path("/dev/loop-control").exists()
     yield Diagnosis("loop devices", control, "yes" if control else "no /dev/loop-control", fix=as_root("modprobe loop"))
     extended = any(line.split()[-1] == "ext4" for line in Path("/proc/filesystems").read_text().splitlines())
@@ -144,8 +144,6 @@ def available_memory() -> int:
 def clusters() -> Iterator[Diagnosis]:
     """Whether clusters can be remembered, and those that are still here: perhaps meant, perhaps left behind by a run
     that was killed."""
-    from cluster.runtime import list_clusters, state
-
     try:
         with state.lock():
             yield Diagnosis(RECORDS, True, str(state.home()))
@@ -172,10 +170,6 @@ def install_line(findings: list[Diagnosis]) -> str | None:
 @app.command()
 def doctor(as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False) -> None:
     """Check what works on this machine. Exit code 4 if neither the docker nor the local runtime does."""
-    from rich.markup import escape
-
-    from chaos.commands.show import results
-
     findings = examine()
     well = all(f.good for f in findings if f.needed)
     line = install_line(findings)

@@ -11,11 +11,22 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
+import msgspec
 import typer
+from rich.console import Console
+from rich.markup import escape
+from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
+from rich.table import Table
+
+from blackstart.errors import InputError
+from chaos.commands.plants import for_exploring
+from chaos.commands.progress import redraws, working
+from chaos.commands.show import console, results
+from chaos.engine.records import commit
+from chaos.explore.plain_words import in_plain_words
+from chaos.explore.scenario import from_yaml, to_yaml
 
 if TYPE_CHECKING:
-    from rich.console import Console
-
     from chaos.explore.coverage import Coverage
     from chaos.explore.play import ScenarioOutcome
 
@@ -43,9 +54,6 @@ def explore(
     as_json: Annotated[bool, typer.Option("--json", help="Print the summary as JSON on stdout.")] = False,
 ) -> None:
     """Explore the cluster in the simulator: random topologies, loads and faults, checked at every step."""
-    from blackstart.errors import InputError
-    from chaos.commands.plants import for_exploring
-    from chaos.commands.show import console
     from chaos.explore.features import FEATURES
 
     if shrink is not None and replay is not None:
@@ -69,8 +77,6 @@ def explore(
 def _swarm(
     seeds: range, plant: str | None, wanted: list[str], jobs: int, people: Console, *, keep_going: bool, as_json: bool
 ) -> int:
-    from chaos.commands.show import results
-    from chaos.engine.records import commit
     from chaos.explore import workers
     from chaos.explore.coverage import Coverage
 
@@ -104,7 +110,6 @@ def _swarm(
 
 def _survey(seeds: int | None, jobs: int, *, as_json: bool) -> int:
     """Rows on stdout, as they are found; progress is for people."""
-    from chaos.commands.progress import working
     from chaos.explore import workers
     from chaos.explore.survey import SEEDS as ENOUGH
     from chaos.explore.survey import survey
@@ -125,10 +130,6 @@ def _survey(seeds: int | None, jobs: int, *, as_json: bool) -> int:
 @contextmanager
 def _progress(people: Console, total: int) -> Iterator[Callable[[ScenarioOutcome, int], None]]:
     """Tells how far it is, seed by seed: a bar, or lines where none can be drawn."""
-    from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
-
-    from chaos.commands.progress import redraws, working
-
     played, virtual_s = 0, 0.0
 
     def told(outcome: ScenarioOutcome, failed: int) -> str:
@@ -158,10 +159,6 @@ def replay_command(seed: int, options: str) -> str:
 
 
 def _say_failure(outcome: ScenarioOutcome, options: str, people: Console) -> None:
-    from rich.markup import escape
-
-    from chaos.explore.plain_words import in_plain_words
-
     finding = outcome.finding
     assert finding is not None
     people.print(f"[bold red]seed {outcome.seed}[/bold red] broke [bold]{finding.prop}[/bold] at {finding.at_s:.3f} s",
@@ -182,10 +179,6 @@ def _summary(
     coverage: Coverage,
     wall: float,
 ) -> dict[str, Any]:
-    import msgspec
-
-    from chaos.engine.records import commit
-
     options = _options(plant, wanted)
     cpu = sum(outcome.cpu_s for outcome in outcomes)
     virtual = sum(outcome.virtual_s for outcome in outcomes)
@@ -205,10 +198,6 @@ def _summary(
 
 
 def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -> None:
-    from rich.table import Table
-
-    from chaos.explore.plain_words import in_plain_words
-
     style = "bold green" if bool(summary["failures"]) == (summary["plant"] is not None) else "bold red"
     people.print(
         f"[{style}]{summary['played']} seeds, {len(summary['failures'])} failed[/{style}]: {summary['virtual_s']:,.0f} "
@@ -240,11 +229,8 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
 
 
 def _replay(path: Path, *, as_json: bool) -> int:
-    from blackstart.errors import InputError
-    from chaos.commands.show import results
     from chaos.explore.plants import planted
     from chaos.explore.play import play
-    from chaos.explore.scenario import from_yaml
 
     try:
         text = path.read_text()
@@ -254,17 +240,11 @@ def _replay(path: Path, *, as_json: bool) -> int:
     outcome = play(scenario, planted(scenario.plant) if scenario.plant else None)
     _say_outcome(outcome, results(beside_json=as_json))
     if as_json:
-        import msgspec
-
         print(msgspec.json.encode(outcome).decode())
     return 1 if outcome.finding is not None else 0
 
 
 def _say_outcome(outcome: ScenarioOutcome, people: Console) -> None:
-    from rich.markup import escape
-
-    from chaos.explore.plain_words import in_plain_words
-
     if outcome.finding is None:
         people.print(f"[bold green]nothing found[/bold green] in {outcome.virtual_s:.1f} virtual seconds")
     else:
@@ -275,13 +255,8 @@ def _say_outcome(outcome: ScenarioOutcome, people: Console) -> None:
 
 
 def _shrink(seed: int, plant: str | None, wanted: list[str], out: Path, *, as_json: bool) -> int:
-    from blackstart.errors import InputError
-    from chaos.commands.progress import working
-    from chaos.commands.show import results
     from chaos.explore.picture import draw
-    from chaos.explore.plain_words import in_plain_words
     from chaos.explore.plants import planted, scenario_of
-    from chaos.explore.scenario import to_yaml
     from chaos.explore.shrink import shrink as reduce
 
     module = planted(plant) if plant is not None else None
@@ -307,8 +282,6 @@ def _shrink(seed: int, plant: str | None, wanted: list[str], out: Path, *, as_js
     said.print(f"  {in_plain_words(finding.prop)}", soft_wrap=True)
     said.print(f"playbook: {playbook}\npicture:  {picture}\nreplay:   {replay}", soft_wrap=True)
     if as_json:
-        import msgspec
-
         body = {
             "schema": 1, "seed": seed, "plant": plant, "finding": msgspec.to_builtins(finding), "tries": found.tries,
             "actions": len(scenario.method), "playbook": str(playbook), "picture": str(picture),

@@ -5,17 +5,32 @@ from __future__ import annotations
 import json
 from http import HTTPStatus
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 import typer
 
-from blackstart.errors import Deviation, InputError
+from blackstart.errors import Deviation, ExitCode, InputError, PlatformError
 from chaos.commands.operating.environment import Environment, TargetsOption
 from chaos.commands.ownership import ClusterOption, ForceOption, attach_to_change
-
-if TYPE_CHECKING:
-    from chaos.playbook import Playbook
-    from cluster.runtime.base import Cluster
+from chaos.commands.show import console, results
+from chaos.faults.registry import faults
+from chaos.machines.record import known_ids, load
+from chaos.machines.registry import machine_of, machine_types
+from chaos.nemesis import selftest as test
+from chaos.nemesis.availability import listed, missing
+from chaos.nemesis.healing import heal_all
+from chaos.nemesis.journal import Journal
+from chaos.nemesis.lockout import refuse_if_locked
+from chaos.nemesis.one_fault import by_hand, one_action_playbook, options_in
+from chaos.planning.guard import BeyondBudget
+from chaos.playbook import Playbook
+from chaos.playbook.units import format_duration
+from chaos.systems.dynamo.ad_hoc import inject_on_cluster
+from cluster.documents.problems import suggest
+from cluster.runtime import ON_MACHINES, attach, choose, list_clusters
+from cluster.runtime.base import Cluster, NoSuchCluster
+from cluster.runtime.embedded import EmbeddedCluster, ServerRefused
+from reports.rundir.clock import boot_s
 
 app = typer.Typer(add_completion=False, no_args_is_help=False, help="List, inject and heal faults by hand.")
 JsonOption = Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")]
@@ -40,12 +55,6 @@ class ListedFault(NamedTuple):
 
 def in_force(machine_id: str) -> list[ListedFault]:
     """The active faults of a cluster or of a target file's nodes."""
-    from chaos.machines.record import load
-    from chaos.nemesis.journal import Journal
-    from cluster.runtime import attach
-    from cluster.runtime.embedded import EmbeddedCluster
-    from reports.rundir.clock import boot_s
-
     if record := load(machine_id):
         directory = record.directory
     elif isinstance(cluster := attach(machine_id), EmbeddedCluster):
@@ -60,14 +69,6 @@ def in_force(machine_id: str) -> list[ListedFault]:
 @app.command("list")
 def list_faults(cluster: ClusterOption = None, as_json: JsonOption = False) -> None:
     """List the faults, the machines that support each, what this host lacks for them, and the active ones."""
-    from chaos.commands.show import results
-    from chaos.faults.registry import faults
-    from chaos.machines.record import known_ids
-    from chaos.machines.registry import machine_types
-    from chaos.nemesis.availability import listed, missing
-    from cluster.runtime import list_clusters
-    from cluster.runtime.base import NoSuchCluster
-
     ids = [cluster] if cluster is not None else sorted({*list_clusters(), *known_ids()})
     entries = []
     for one in ids:
@@ -113,9 +114,6 @@ def heal(
     as_json: JsonOption = False,
 ) -> None:
     """Undo every fault that the journal knows of; idempotent, also after the controller was killed."""
-    from blackstart.errors import PlatformError
-    from chaos.commands.show import results
-
     Environment(cluster=cluster, targets=targets).check()
     if targets is not None:
         from chaos.systems.external.ad_hoc import revert_ad_hoc
@@ -151,11 +149,6 @@ class Undone(NamedTuple):
 
 def heal_everything(it: Cluster) -> list[Undone]:
     """Undo every fault that is in a cluster."""
-    from chaos.machines.registry import machine_of
-    from chaos.nemesis.healing import heal_all
-    from chaos.nemesis.journal import Journal
-    from cluster.runtime.embedded import EmbeddedCluster
-
     if isinstance(it, EmbeddedCluster):
         return [Undone(fault["id"], fault["action"], "by hand", None) for fault in it.ask("DELETE", "/faults")]
     machine = machine_of(it)
@@ -186,13 +179,6 @@ def inject(
 
     Exits with 3 if its effect is not confirmed. The fault is left active then, too.
     """
-    from chaos.commands.show import results
-    from chaos.nemesis.lockout import refuse_if_locked
-    from chaos.nemesis.one_fault import by_hand, one_action_playbook, options_in
-    from chaos.planning.guard import BeyondBudget
-    from chaos.playbook.units import format_duration
-    from cluster.runtime.embedded import EmbeddedCluster, ServerRefused
-
     refuse_if_locked()
     select = select or []
     playbook = one_action_playbook(kind, select, mode, lasting, options, unsafe=unsafe)
@@ -228,8 +214,6 @@ def inject(
 
 def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, Any]:
     """Resolve, guard, journal, inject and verify one fault whose lease is its whole length."""
-    from chaos.systems.dynamo.ad_hoc import inject_on_cluster
-
     if isinstance(it, Path):
         from chaos.systems.external.ad_hoc import inject_on_targets
 
@@ -246,12 +230,6 @@ def selftest(
     as_json: JsonOption = False,
 ) -> None:
     """On a cluster of its own: inject each kind, SIGKILL the controller, and prove nodes and host unchanged."""
-    from blackstart.errors import ExitCode
-    from chaos.commands.show import console, results
-    from chaos.nemesis import selftest as test
-    from cluster.documents.problems import suggest
-    from cluster.runtime import ON_MACHINES, choose
-
     for kind in kinds or ():
         if kind not in test.testable():
             raise InputError(f"the self-test has no fault '{kind}'{suggest(kind, test.testable())}")

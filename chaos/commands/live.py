@@ -6,6 +6,7 @@ matters. It only ever reads events: the run does not know whether anybody watche
 
 from __future__ import annotations
 
+import select
 import sys
 import threading
 import time
@@ -215,8 +216,6 @@ def spark(values: list[int]) -> str:
 
 def ask_terminal(console: Console, live: Live | None, prompt: str, timeout_s: float) -> str | None:
     """Stop redrawing, ask, wait for a line, go on."""
-    import select
-
     resume: Callable[[], None] = lambda: None  # noqa: E731
     if live is not None:
         live.stop()

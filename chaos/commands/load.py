@@ -9,19 +9,22 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 import typer
 
 from blackstart.errors import ExitCode, InputError, PlatformError
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.ownership import ClusterOption, ForceOption, attach_to_change
-
-if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster
-    from cluster.runtime.claims import Use
-    from loadgen.fleet import Credentials, Launcher, LoadFleet, Zone
-    from loadgen.table import Admin
+from chaos.commands.show import console as notes
+from cluster.runtime.base import Cluster
+from cluster.runtime.claims import Use
+from loadgen.address import Address, on_aws, region_of
+from loadgen.aws_credentials import KeyChain
+from loadgen.config import ConfigError, LoadConfig
+from loadgen.fleet import Credentials, FleetFailed, Launcher, LoadFleet, Zone, on_this_host
+from loadgen.profiles import PROFILES, profile_named
+from loadgen.table import Admin, TableFailed, ensure_table
 
 app = typer.Typer(add_completion=False)
 DRAIN_LIMIT_S = 15.0
@@ -46,10 +49,6 @@ def load(
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
 ) -> None:
     """Generate load against a cluster from every zone, record every operation, and show the results."""
-    from loadgen.fleet import LoadFleet
-    from loadgen.profiles import profile_named
-    from loadgen.table import Admin
-
     if profile == "list":
         _list_profiles()
         return
@@ -85,8 +84,6 @@ def load(
 
 def _check(shared: dict[str, Any]) -> None:
     """Let the driver's own rules refuse wrong numbers before anything is started."""
-    from loadgen.config import ConfigError, LoadConfig
-
     try:
         LoadConfig(
             az="a",
@@ -104,8 +101,6 @@ def _check(shared: dict[str, Any]) -> None:
 
 
 def _list_profiles() -> None:
-    from loadgen.profiles import PROFILES
-
     for name, profile in sorted(PROFILES.items()):
         print(f"{name:12} {profile.about}")
 
@@ -123,8 +118,6 @@ class LoadTarget(NamedTuple):
 
 
 def _target(cluster: str | None, endpoints: list[str] | None, *, force: bool) -> LoadTarget:
-    from loadgen.fleet import Zone, on_this_host
-
     if cluster is not None and endpoints:
         raise InputError("give --cluster or --endpoint, not both")
     if not endpoints and cluster is None:
@@ -138,9 +131,6 @@ def _target(cluster: str | None, endpoints: list[str] | None, *, force: bool) ->
 
 def _credentials_for(endpoints: list[str]) -> Credentials:
     """As AWS's own tools find them. Raises :class:`InputError` where nobody named any."""
-    from loadgen.address import Address, on_aws, region_of
-    from loadgen.aws_credentials import KeyChain
-
     try:
         hosts = [Address.parse(url).host for url in endpoints]
         keys = KeyChain(on_aws=any(map(on_aws, hosts)))
@@ -154,8 +144,6 @@ def _credentials_for(endpoints: list[str]) -> Credentials:
 
 
 def _cluster_target(cluster_id: str | None, *, force: bool) -> LoadTarget:
-    from loadgen.fleet import Credentials, Zone
-
     it = attach_to_change(cluster_id, force=force)
     home = [az for az in sorted(it.endpoints) if it.topology.region_of(az) == it.region]
     zones = [Zone(az, tuple(it.zone_endpoints(az))) for az in home]
@@ -165,8 +153,6 @@ def _cluster_target(cluster_id: str | None, *, force: bool) -> LoadTarget:
 
 def _use_of(cluster: Cluster | None) -> AbstractContextManager[Use | None]:
     """Let others see that the cluster is in use."""
-    from cluster.runtime.claims import Use
-
     return nullcontext() if cluster is None else Use(cluster.state_dir, "load")
 
 
@@ -174,9 +160,6 @@ def _drive(
     fleet: LoadFleet, launcher: Launcher, admin: Admin, seconds: float | None, use: Use | None
 ) -> tuple[dict[str, dict[str, Any]], bool]:
     """Make the table, start the drivers, watch, stop. Last lines by zone, and whether it ended before its time."""
-    from loadgen.fleet import FleetFailed
-    from loadgen.table import TableFailed, ensure_table
-
     interrupted = False
     try:
         fleet.launch(launcher)
@@ -201,9 +184,6 @@ def _drive(
 def _watch(fleet: LoadFleet, use: Use | None) -> None:
     """One line a second on stderr, all zones added up, until the drivers have ended. Raises ``FleetFailed`` when
     somebody takes the cluster away: drivers on this machine would outlive it."""
-    from chaos.commands.show import console as notes
-    from loadgen.fleet import FleetFailed
-
     console = notes()
     console.print(f"load: {fleet.load['rate']:g} operations/s from zone {', '.join(zone.az for zone in fleet.zones)}")
     pending: dict[int, list[dict[str, Any]]] = {}

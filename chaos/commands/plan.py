@@ -9,6 +9,7 @@ import typer
 
 from blackstart.errors import Deviation
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
+from chaos.commands.show import show_plan
 
 app = typer.Typer(add_completion=False)
 
@@ -29,8 +30,6 @@ def plan(
     as_json: Annotated[bool, typer.Option("--json", help="Print plan.json on stdout.")] = False,
 ) -> None:
     """Resolve a playbook: targets, times, what each fault does and how it is undone. Nothing is touched."""
-    from chaos.commands.show import show_plan
-
     environment = Environment(runtime, cluster, targets)
     environment.check()
     prepared = environment.prepare(playbook, seed, values or ())

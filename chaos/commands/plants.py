@@ -7,15 +7,13 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
 import typer
+from rich.table import Table
 
 from blackstart.errors import InputError
+from chaos.plants import Plant, Planted, catalogue, find_plant
 
 if TYPE_CHECKING:
-    from rich.table import Table
-
     from chaos.explore.plants import ExploredPlant
-    from chaos.plants import Plant, Planted
-
 app = typer.Typer(add_completion=False)
 
 
@@ -23,7 +21,6 @@ app = typer.Typer(add_completion=False)
 def plants(as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False) -> None:
     """List the seeded bugs, what each breaks, and what catches it: a game day's check or 'blackstart explore'."""
     from chaos.commands.show import console, results
-    from chaos.plants import catalogue
 
     found = catalogue()
     explored = only_explored()
@@ -42,8 +39,6 @@ def plants(as_json: Annotated[bool, typer.Option("--json", help="Print one JSON 
 
 def table_of(found: Sequence[Plant | ExploredPlant]) -> Table:
     """Names of plants are for copying: they never fold."""
-    from rich.table import Table
-
     table = Table(box=None, pad_edge=False, padding=(0, 2), header_style="bold")
     table.add_column("plant", no_wrap=True)
     table.add_column("breaks", overflow="fold")
@@ -56,7 +51,6 @@ def table_of(found: Sequence[Plant | ExploredPlant]) -> Table:
 def only_explored() -> list[ExploredPlant]:
     """The planted bugs that no playbook shows."""
     from chaos.explore.plants import catalogue as explored
-    from chaos.plants import catalogue
 
     known = {plant.name for plant in catalogue()}
     return [plant for plant in explored() if plant.name not in known]
@@ -64,8 +58,6 @@ def only_explored() -> list[ExploredPlant]:
 
 def for_game_days(name: str) -> Plant:
     """The planted bug of that name. Raises :class:`InputError`, also for one that only exploring finds."""
-    from chaos.plants import find_plant
-
     try:
         return find_plant(name)
     except InputError:
@@ -78,7 +70,6 @@ def for_game_days(name: str) -> Plant:
 def for_exploring(name: str) -> Planted:
     """The planted bug of that name, loaded. Raises :class:`InputError`, also for one that only a game day shows."""
     from chaos.explore.plants import planted
-    from chaos.plants import catalogue
 
     try:
         return planted(name)

@@ -3,15 +3,22 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
+import msgspec
 import typer
+from rich.markup import escape
+from rich.table import Table
 
 from blackstart.errors import InputError
+from chaos.commands.compare import hold_against
+from chaos.commands.progress import working
+from chaos.commands.show import COLOURS, console, results
 from chaos.commands.which_run import HELP, game_day
-
-if TYPE_CHECKING:
-    from reports.rundir import Verdict
+from reports.conclude import publish, stored_verdict, unrepeatable
+from reports.figures import NOT_RECORDED
+from reports.judge import gather, judge
+from reports.rundir import Verdict
 
 app = typer.Typer(add_completion=False)
 recheck_app = typer.Typer(add_completion=False)
@@ -46,13 +53,6 @@ def recheck(
     write: Annotated[bool, typer.Option("--write", help="Replace the stored verdict, report and junit.xml.")] = False,
 ) -> None:
     """Check a stored run again, offline, with the current checkers. The exit code is the new verdict's."""
-    import msgspec
-
-    from chaos.commands.progress import working
-    from chaos.commands.show import console
-    from reports.conclude import publish, unrepeatable
-    from reports.judge import gather, judge
-
     out = console()
     directory = game_day(run)
     began = time.perf_counter()
@@ -77,11 +77,6 @@ def recheck(
 
 def show_verdict(verdict: Verdict, *, beside_json: bool = False) -> None:
     """Print a verdict for a person."""
-    from rich.markup import escape
-    from rich.table import Table
-
-    from chaos.commands.show import COLOURS, results
-
     out = results(beside_json=beside_json)
     colour = COLOURS.get(verdict.verdict, "yellow")
     out.print(f"[bold {colour}]{verdict.verdict.upper()}[/]  {escape(verdict.why[0] if verdict.why else '')}")
@@ -106,12 +101,6 @@ def show_verdict(verdict: Verdict, *, beside_json: bool = False) -> None:
 
 
 def _draw(path: str, as_json: bool) -> None:
-    import msgspec
-
-    from chaos.commands.show import results
-    from reports.conclude import publish, stored_verdict
-    from reports.judge import gather
-
     run = game_day(path)
     verdict = stored_verdict(run)
     publish(gather(run), verdict)
@@ -122,10 +111,6 @@ def _draw(path: str, as_json: bool) -> None:
 
 def _compare(before: str, after: str, as_json: bool) -> None:
     """As `blackstart compare` judges, over everything there is, and with exit code 0 whatever got worse."""
-    import msgspec
-
-    from chaos.commands.compare import hold_against
-
     found = hold_against(before, after, beside_json=as_json, everything=True)
     if as_json:
         one, two = found.verdicts
@@ -145,6 +130,4 @@ def _compare(before: str, after: str, as_json: bool) -> None:
 
 def dashed(text: str) -> str:
     """What a run did not record is a dash."""
-    from reports.figures import NOT_RECORDED
-
     return "–" if text == NOT_RECORDED else text

@@ -6,25 +6,30 @@ import json
 from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
+import msgspec
 import typer
+from rich.console import Console
+from rich.markup import escape
 
 from blackstart.errors import ExitCode, InputError
+from chaos.commands.live import Display
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
 from chaos.commands.ownership import ForceOption
-
-if TYPE_CHECKING:
-    from rich.console import Console
-
-    from chaos.commands.live import Display
-    from chaos.commands.watching.receivers import Receivers
-    from chaos.engine.game import GameDay, Listener
-    from chaos.engine.stop import StopRequest
-    from chaos.engine.system import RunOptions
-    from chaos.explore.scenario import Scenario
-    from chaos.planning.prepare import Prepared
-    from reports.rundir import Verdict
+from chaos.commands.plants import for_exploring, for_game_days
+from chaos.commands.show import console, results, show_plan, show_verdict
+from chaos.commands.watching.receivers import Receivers
+from chaos.engine.game import GameDay, Listener
+from chaos.engine.stop import StopRequest, signals
+from chaos.engine.system import RunOptions
+from chaos.explore.scenario import Scenario, to_yaml
+from chaos.nemesis.availability import refuse_on_machines
+from chaos.planning.playable import refuse_unplayable
+from chaos.planning.prepare import ExternalTarget, Prepared
+from cluster.documents.source import read_text
+from cluster.runtime import attach, choose, why_embedded
+from reports.rundir import Verdict
 
 app = typer.Typer(add_completion=False)
 
@@ -62,9 +67,6 @@ def run(
     ] = False,
 ) -> None:
     """Run a game day: deploy, start the load, inject and revert faults, verify, and write a report."""
-    from chaos.commands.plants import for_game_days
-    from chaos.commands.show import console, results, show_plan
-
     environment = Environment(runtime, cluster, targets)
     environment.check(plant=plant, keep=keep)
     scenario = None if cluster or targets else scenario_of(playbook)
@@ -86,8 +88,6 @@ def run(
         return
     if out.exists() and not out.is_dir():
         raise InputError(f"--out {out} is a file", hint="Give a directory; it is made where it does not exist.")
-    from chaos.engine.system import RunOptions
-
     environment.allow(force=force)
     options = RunOptions(runtime=runtime, cluster=cluster, out=out, keep=keep)
     if planted is not None:
@@ -101,8 +101,6 @@ def audience_of(notify: str | None, prepared: Prepared, out: Console, *, silence
         if silence:
             raise InputError("--silence needs an Alertmanager: name a file of receivers with --notify")
         return None
-    from chaos.commands.watching.receivers import Receivers
-
     return Receivers(notify, prepared, out, silenced=silence)
 
 
@@ -110,8 +108,6 @@ def play(
     prepared: Prepared, options: RunOptions, people: Console, audience: Receivers | None, *, no_human: bool
 ) -> tuple[GameDay, Verdict]:
     """Play the game day before whoever looks on."""
-    from chaos.commands.live import Display
-    from chaos.engine.stop import StopRequest, signals
 
     def tell(event: dict[str, Any]) -> None:
         try:
@@ -129,16 +125,12 @@ def play(
 
 def game_on(prepared: Prepared, options: RunOptions, stop: StopRequest, display: Display, tell: Listener) -> GameDay:
     """The game day on the runtime that was asked for, or else the first that works here, shown by ``display``."""
-    from chaos.engine.game import GameDay
-    from chaos.planning.prepare import ExternalTarget
-
     if isinstance(prepared.subject, ExternalTarget):
         from chaos.systems.external.system import ExternalSystem
 
         return GameDay(prepared, options, stop, tell, ExternalSystem(prepared, stop))
     if options.cluster is not None:
         from chaos.systems.dynamo.running import RunningCluster
-        from cluster.runtime import attach
 
         running = RunningCluster(prepared, options, stop, display.progress, attach(options.cluster))
         return GameDay(prepared, options, stop, tell, running)
@@ -149,13 +141,11 @@ def game_on(prepared: Prepared, options: RunOptions, stop: StopRequest, display:
         display.simulated = simulated.clock.now
         return simulated
     if options.runtime == "embedded" or (options.runtime is None and not prepared.topology.engines and only_embedded()):
-        from chaos.planning.playable import refuse_unplayable
         from chaos.systems.dynamo.simulated.day import SimulatedDay
         from chaos.systems.dynamo.simulated.embedded import EmbeddedSystem
 
         refuse_unplayable(prepared.plan.actions, "embedded")
         return SimulatedDay(prepared, options, stop, tell, EmbeddedSystem)
-    from chaos.nemesis.availability import refuse_on_machines
     from chaos.systems.dynamo.deployed import ClusterSystem
 
     refuse_on_machines(prepared.plan.actions, here=not prepared.topology.engines)
@@ -164,9 +154,6 @@ def game_on(prepared: Prepared, options: RunOptions, stop: StopRequest, display:
 
 def only_embedded() -> bool:
     """Whether nodes cannot have machines of their own here; says why not."""
-    from chaos.commands.show import console
-    from cluster.runtime import choose, why_embedded
-
     if choose().kind != "embedded":
         return False
     note = f"note: all nodes share one process (embedded). The other runtimes would need more. {why_embedded()}"
@@ -176,8 +163,6 @@ def only_embedded() -> bool:
 
 def scenario_of(name: str) -> tuple[Path, Scenario] | None:
     """The scenario of ``blackstart explore`` in a file of this name; None where it is a playbook, or nothing yet."""
-    from cluster.documents.source import read_text
-
     path = Path(name)
     if not path.is_file() or "\nexplore:" not in f"\n{(text := read_text(path))}":
         return None
@@ -198,12 +183,7 @@ def run_scenario(
     as_json: bool,
 ) -> int:
     """Play a scenario that exploring found, which only the simulator can; its exit code."""
-    import msgspec
-
-    from chaos.commands.plants import for_exploring
-    from chaos.commands.show import console, results, show_verdict
     from chaos.explore.recorded import play_recorded, with_options
-    from chaos.explore.scenario import to_yaml
 
     path, scenario = found
     if runtime not in (None, "simulated"):
@@ -228,10 +208,6 @@ def run_scenario(
 
 def finish(game: GameDay, verdict: Verdict, *, as_json: bool) -> None:
     """Say what came out of it, and leave with its exit code."""
-    from rich.markup import escape
-
-    from chaos.commands.show import console, results, show_verdict
-
     show_verdict(verdict, game.run.report, results(beside_json=as_json))
     if as_json:
         print(game.run.verdict.read_text().rstrip())

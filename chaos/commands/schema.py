@@ -5,12 +5,20 @@ from __future__ import annotations
 import json
 from enum import StrEnum
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 
-if TYPE_CHECKING:
-    from cluster.documents.check import DocumentKind
+from canaries.notify import file as notify_file
+from canaries.rules import file as rules_file
+from canaries.watch import file as watch_file
+from chaos.commands.show import console
+from chaos.playbook import find, json_schema
+from chaos.playbook.load import KIND
+from chaos.playbook.reference import notify_tables, rules_tables, table_of, tables, topology_tables, watch_tables
+from chaos.systems.external import file as target_file
+from cluster import topology
+from cluster.documents.check import DocumentKind
 
 app = typer.Typer(add_completion=False)
 
@@ -33,15 +41,6 @@ def schema(
     example: Annotated[bool, typer.Option("--example", help="Print an example file to start from.")] = False,
 ) -> None:
     """Print the JSON Schema of playbooks, or of another kind of file; editors use it for completion and validation."""
-    from canaries.notify import file as notify_file
-    from canaries.rules import file as rules_file
-    from canaries.watch import file as watch_file
-    from chaos.playbook import find, json_schema
-    from chaos.playbook.load import KIND
-    from chaos.playbook.reference import notify_tables, rules_tables, table_of, tables, topology_tables, watch_tables
-    from chaos.systems.external import file as target_file
-    from cluster import topology
-
     if example:
         shipped = {
             SchemaKind.PLAYBOOKS: lambda: find("az-power-off"),
@@ -77,8 +76,6 @@ def schema(
 
 def show_example(path: Path) -> None:
     """Print a file that comes with Blackstart, and say where it and the others are."""
-    from chaos.commands.show import console
-
     others = ", ".join(sorted(other.stem for other in path.parent.glob("*.yaml") if other != path))
     console().print(f"{path}; beside it: {others}" if others else str(path), markup=False, soft_wrap=True)
     print(path.read_text().rstrip())

@@ -8,10 +8,14 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
+import msgspec
 import typer
 
 from blackstart.errors import ExitCode, PlatformError
 from chaos.commands.ownership import ClusterOption, ForceOption, attach_to_change
+from chaos.engine.view import EMPTY
+from chaos.systems.dynamo.watch import WATCHED
+from reports.phrases import counted
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -39,14 +43,10 @@ def scrub(
 
     A partition's rows are its items and its system keys, so their number differs from region to region.
     """
-    import msgspec
-
     from chaos.commands.show import console, results
-    from chaos.engine.view import EMPTY
     from chaos.systems.dynamo.evidence.compare_regions import RegionScrub
     from chaos.systems.dynamo.evidence.scrub import scrub as run_scrub
     from chaos.systems.dynamo.evidence.scrub import scrub_reader_of
-    from chaos.systems.dynamo.watch import WATCHED
     from cluster.runtime.claims import Use
     from cluster.runtime.control import Control
 
@@ -147,8 +147,6 @@ def damaged_below(group: ScrubGroup, done: Scrub, found: Sequence[dict[str, Any]
 def disks_in_words(disks: Sequence[ScrubDisk], found: Sequence[dict[str, Any]]) -> str:
     """What was read, and how much damage is known of: what this scrub met, and what nodes had ``found`` before it. A
     node tells of each place that it finds, whether or not it could also answer."""
-    from reports.phrases import counted
-
     told = Counter(damage["node"] for damage in found)
     bad = {node: most for node, most in ((told | Counter({d.node: d.bad for d in disks})).items()) if most}
     read, seconds = sum(disk.bytes for disk in disks), sum(disk.seconds for disk in disks)

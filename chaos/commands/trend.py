@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
+from rich.markup import escape
+from rich.table import Table
 
 from blackstart.errors import InputError
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from rich.table import Table
-
-    from reports.render.trend import Point
+from chaos.commands.show import COLOURS, console, results
+from reports.figures import FIGURES, stored
+from reports.phrases import shortened
+from reports.render.trend import Point, costs_of, latest, page, point
+from reports.rundir import Verdict
 
 app = typer.Typer(add_completion=False)
 
@@ -35,11 +36,6 @@ def trend(
     last: Annotated[int | None, typer.Option(min=1, metavar="N", help="Only the last N runs.")] = None,
 ) -> None:
     """Show a playbook's recovery and availability across runs, as a table and as an HTML page."""
-    from rich.markup import escape
-
-    from chaos.commands.show import console, results
-    from reports.render.trend import latest, page
-
     name = Path(playbook).stem if playbook.endswith((".yaml", ".yml")) else playbook
     points = played(name, out, last)
     file = out / f"trend-{re.sub(r'[^A-Za-z0-9_.-]+', '-', name)}.html"
@@ -58,14 +54,6 @@ def trend(
 
 def played(playbook: str, out: Path, last: int | None) -> list[Point]:
     """The last runs of ``playbook`` in order of time. Raises :class:`InputError` if there is none."""
-    from rich.markup import escape
-
-    from chaos.commands.show import console
-    from reports.figures import stored
-    from reports.phrases import shortened
-    from reports.render.trend import point
-    from reports.rundir import Verdict
-
     points: list[Point] = []
     others: set[str] = set()
     for path, verdict in stored(out, newest_first=True):
@@ -85,13 +73,6 @@ def played(playbook: str, out: Path, last: int | None) -> list[Point]:
 
 def table(points: Sequence[Point]) -> Table:
     """A row a run, which has room in 80 columns. The longer a bar, the more of the load failed or had to wait."""
-    from rich.markup import escape
-    from rich.table import Table
-
-    from chaos.commands.show import COLOURS
-    from reports.figures import FIGURES
-    from reports.render.trend import costs_of
-
     made = Table(box=None, padding=(0, 1, 0, 0), header_style="dim")
     made.caption, made.caption_justify = "longer bars are worse: more load unanswered, a longer wait", "left"
     for title in ("began", "runtime", "commit", "verdict"):

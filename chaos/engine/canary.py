@@ -11,15 +11,15 @@ from types import ModuleType
 from typing import TYPE_CHECKING
 
 from blackstart.errors import PlatformError
+from canaries.alarm_board import AlarmBoard, alarm_of, event_of
+from canaries.alarms import ZONE, AlarmChange
+from canaries.fleet import CanaryFailed, CanaryFleet
+from canaries.watchdog import Watchdog
+from loadgen.fleet import Launcher
 from reports.rundir.clock import boot_s
 
 if TYPE_CHECKING:
-    from canaries.alarm_board import AlarmBoard
-    from canaries.alarms import AlarmChange
-    from canaries.fleet import CanaryFleet
     from chaos.playbook.model import CanarySpec
-    from loadgen.fleet import Launcher
-
 READY_LIMIT_S = 90.0
 LOOK_S = 0.25
 Emit = Callable[..., object]
@@ -49,8 +49,6 @@ class RealCanaries:
 
     def await_ready(self) -> None:
         """Return when every canary probes. Raises :class:`PlatformError`."""
-        from canaries.fleet import CanaryFailed
-
         try:
             self._fleet.await_ready(READY_LIMIT_S)
         except CanaryFailed as error:
@@ -58,10 +56,6 @@ class RealCanaries:
 
     def start(self) -> None:
         """Judge windows from now on: what the canaries saw of a cluster that was still warming up raises no alarm."""
-        from canaries.alarm_board import AlarmBoard, event_of
-        from canaries.alarms import ZONE
-        from canaries.watchdog import Watchdog
-
         zones = sorted({endpoint.az for endpoint in self._fleet.endpoints})
         spec, grace_s = self.spec, self._fleet.grace_s
         board = AlarmBoard(
@@ -140,6 +134,4 @@ class RealCanaries:
             self._tell(change)
 
     def _tell(self, change: AlarmChange) -> None:
-        from canaries.alarm_board import alarm_of
-
         self.emit("alarm", **alarm_of(change, self.spec.threshold))

@@ -11,7 +11,7 @@ import contextlib
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from blackstart.errors import BlackstartError, Deviation, InputError, PlatformError
 from chaos.engine import records
@@ -21,14 +21,22 @@ from chaos.engine.method import Method
 from chaos.engine.pause import MethodPause
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import Stopped, StopRequest, aborts
-from chaos.engine.system import OnHost, RunRecords, unhealthy
+from chaos.engine.system import (
+    Ask,
+    Canaries,
+    InstrumentedSystem,
+    OnHost,
+    Parts,
+    RunLog,
+    RunOptions,
+    RunRecords,
+    unhealthy,
+)
 from chaos.nemesis.lockout import LockedOut, why_locked
 from chaos.planning.playable import ONE_PROCESS
-
-if TYPE_CHECKING:
-    from chaos.engine.system import Ask, Canaries, InstrumentedSystem, Parts, RunLog, RunOptions
-    from chaos.planning.prepare import Prepared
-    from reports.rundir import RunDir, Verdict
+from chaos.planning.prepare import Prepared
+from reports.conclude import conclude
+from reports.rundir import RunDir, Verdict, played
 
 QUIESCE_S = 90.0
 SWEEP_S = 60.0
@@ -70,8 +78,6 @@ class GameDay:
 
     def play(self) -> Verdict:
         """Play the game day and return its verdict. Raises only for what made even a verdict impossible."""
-        from reports.rundir import RunDir, played
-
         if why := self._locked_out():
             raise LockedOut(why)
         created = RunDir.create(self.options.out, self.prepared.name, self.prepared.seed)
@@ -299,8 +305,6 @@ class GameDay:
 
     def _conclude(self) -> Verdict:
         """Judge, and render what people and machines read."""
-        from reports.conclude import conclude
-
         seen = self.system.live_checks()
         self.emit("phase", phase="report", state="begin")
         verdict = conclude(self.run, also=seen)

@@ -12,16 +12,14 @@ from typing import TYPE_CHECKING, Any
 import yaml
 
 from chaos.faults.registry import faults as all_faults
-from chaos.planning.prepare import ExternalTarget
+from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.units import format_duration
 from cluster.documents.variables import escape
+from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
 
 if TYPE_CHECKING:
     from chaos.engine.system import About, RunOptions
-    from chaos.planning.prepare import Prepared
-    from reports.rundir import Plan, RunDir
-
 ROOT = Path(__file__).resolve().parents[2]
 KINDS = {
     "power-off": "power loss",
@@ -41,8 +39,6 @@ DATABASE_KINDS = {"deploy": "deployments", "drain": "drained nodes", "api-fault"
 
 def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptions) -> Plan:
     """``plan.json``: everything that was decided before anything was touched."""
-    from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault
-
     playbook, plan = prepared.playbook, prepared.plan
     load, probes = playbook.load, playbook.steady_state_hypothesis.probes
     faults = [
@@ -118,8 +114,6 @@ def environment(prepared: Prepared, options: RunOptions) -> dict[str, Any]:
 
 def required_checks(prepared: Prepared, about: About, options: RunOptions) -> list[str]:
     """The checks that this run must pass: all but those that the playbook, the system or --keep leaves out."""
-    from reports.rundir import CHECKS
-
     verify = prepared.playbook.verify
     without = set(about.unseen)
     if verify.logical == "none":

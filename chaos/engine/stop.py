@@ -10,6 +10,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
+from reports.rundir.playing import abortable
+
 Ended = Literal["completed", "aborted", "interrupted", "error"]
 LOOK_S = 0.2
 T = TypeVar("T")
@@ -80,8 +82,6 @@ class StopRequest:
 def aborts(stop: StopRequest, run: Path, also: Callable[[], str] = str) -> Iterator[None]:
     """A person may end the run from another process, such as the live page's, just as with one Ctrl-C.
     ``also`` is asked for a further reason."""
-    from reports.rundir.playing import abortable
-
     closing = threading.Event()
 
     def listen(asked: Callable[[], str]) -> None:

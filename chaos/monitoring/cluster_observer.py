@@ -13,19 +13,18 @@ from typing import TYPE_CHECKING
 from blackstart.errors import PlatformError
 from canaries.config import Endpoint
 from chaos.monitoring.active_faults import ObservedFault, active_faults
-from chaos.monitoring.canary_run import MonitorTarget
+from chaos.monitoring.canary_run import CanaryRun, MonitorTarget
 from chaos.systems.dynamo.watch import Watcher
+from cluster.runtime.base import Cluster
+from cluster.runtime.control import Control
 from cluster.runtime.state import load
 from loadgen.fleet import Credentials
+from loadgen.table import Admin, TableFailed, ensure_table
 from reports.phrases import distinct
-from reports.rundir import UNSEEN, NodeInfo, Plan
+from reports.rundir import UNSEEN, NodeInfo, Plan, Probe
 
 if TYPE_CHECKING:
     from canaries.fleet import CanaryFleet
-    from chaos.monitoring.canary_run import CanaryRun
-    from cluster.runtime.base import Cluster
-    from reports.rundir import Probe
-
 POLL_S = 1.0
 TABLE_LIMIT_S = 60.0
 
@@ -53,8 +52,6 @@ class ClusterObserver:
 
     def prepare(self, table: str) -> Sequence[Endpoint]:
         """Make the canaries' own table, so that they need no load to be there."""
-        from loadgen.table import Admin, TableFailed, ensure_table
-
         it = self.cluster
         admin = Admin(list(it.endpoints.values()), it.access_key, it.secret_key, it.region)
         try:
@@ -65,8 +62,6 @@ class ClusterObserver:
 
     def watch(self, fleet: CanaryFleet) -> None:
         """Ask the nodes for their status from now on."""
-        from cluster.runtime.control import Control
-
         self._control = Control(self.cluster.peers, self.cluster.key, self.cluster.id)
         self._watcher = Watcher(self.cluster, self._control, self._emit, POLL_S)
         self._watcher.start()

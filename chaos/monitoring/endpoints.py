@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from pydantic import model_validator
 
@@ -15,13 +15,14 @@ from blackstart.errors import InputError
 from canaries.config import CANARY, ENDPOINT_NAME, Endpoint
 from canaries.plan import STEPS
 from chaos.monitoring.canary_run import MonitorTarget
+from chaos.monitoring.endpoint_tables import EndpointTables
 from chaos.playbook.model import CanarySpec
 from loadgen.address import Address, on_aws, region_of
+from loadgen.aws_credentials import KeyChain
+from loadgen.fleet import on_this_host
+from loadgen.profiles import OpName
+from reports.phrases import named
 from reports.rundir import Plan
-
-if TYPE_CHECKING:
-    from loadgen.aws_credentials import KeyChain
-    from loadgen.profiles import OpName
 
 EACH: Final = "endpoint"
 
@@ -76,10 +77,6 @@ def endpoints_watched(
 
     ``say`` tells a person what is to be known of them. ``watch_file`` is where they were named, if in one.
     """
-    from chaos.monitoring.endpoint_tables import EndpointTables
-    from loadgen.fleet import on_this_host
-    from reports.phrases import named
-
     if keys.throw_away:
         say("throw-away keys are used: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, name others")
     given = [f"{endpoint.az}={endpoint.url}" for endpoint in endpoints]

@@ -1,4 +1,5 @@
-"""The process that drives a client plug-in: ``python -m loadgen.custom.driver check CLIENT PROFILE | load | sweep LIMIT``.
+"""The process that drives a client plug-in: ``python -m loadgen.custom.driver check CLIENT PROFILE | load | sweep
+LIMIT``.
 
 Arrivals are an open model. Each node has its own arrivals and users, so that one that hangs starves no other.
 """

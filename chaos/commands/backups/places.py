@@ -11,7 +11,10 @@ from typing import IO, TYPE_CHECKING, Any
 
 from blackstart.errors import InputError, PlatformError
 from cluster.api.tables import ACCOUNT
+from cluster.runtime.bucket import settings
 from cluster.runtime.control import Control, ControlError, RemoteError
+from cluster.store.objects import Objects
+from cluster.topology import ArchiveSpec
 from cluster.world import ObjectFailed
 
 if TYPE_CHECKING:
@@ -50,10 +53,6 @@ class BucketFiles:
     """``s3://bucket/prefix``, with the keys and the endpoint that AWS's tools would take."""
 
     def __init__(self, url: str) -> None:
-        from cluster.runtime.bucket import settings
-        from cluster.store.objects import Objects
-        from cluster.topology import ArchiveSpec
-
         bucket, _, prefix = url.removeprefix("s3://").partition("/")
         if not bucket:
             raise InputError(f"{url} names no bucket")

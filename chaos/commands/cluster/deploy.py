@@ -13,6 +13,7 @@ import typer
 
 from blackstart.errors import ExitCode, InputError, Interrupted
 from chaos.commands import ownership
+from chaos.nemesis.journal import Journal
 
 if TYPE_CHECKING:
     from chaos.playbook.deploy import DeployOptions
@@ -118,7 +119,6 @@ def give(made: Cluster, order: Order) -> Deployment:
 
 def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
     """Until it is over. Raises :class:`Interrupted`, with no node left stopped."""
-    from chaos.nemesis.journal import Journal
     from chaos.systems.dynamo.releases.deployer import Deployer, Surroundings
     from chaos.systems.dynamo.releases.ledger import Ledger
     from chaos.systems.dynamo.releases.watchers import Watchers

@@ -9,8 +9,10 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from blackstart.errors import InputError
+from blackstart.nodes import select
 from chaos.commands import ownership
 from chaos.commands.ownership import AsJson, ClusterId
+from reports.phrases import counted
 
 if TYPE_CHECKING:
     from chaos.systems.dynamo.faults.drain import DrainProgress
@@ -30,7 +32,6 @@ def drain(
     from chaos.commands.progress import working
     from chaos.machines.cluster import ClusterMachine
     from chaos.systems.dynamo.faults.drain import draining_of
-    from reports.phrases import counted
 
     made = ownership.attach_to_change(ownership.one_name(cluster, option), force=force)
     nodes = nodes_meant(made, what)
@@ -91,7 +92,6 @@ def undrain(
 def nodes_meant(made: Cluster, what: str) -> list[str]:
     """The nodes that a name or a selector means, of those that leaders or replicas can leave. Raises
     :class:`InputError`."""
-    from blackstart.nodes import select
     from chaos.faults.fields import SELECT_PATTERN, as_selectors
     from chaos.planning.targets import known, node_refs
     from chaos.systems.dynamo.faults.drain import HOLD_REPLICAS

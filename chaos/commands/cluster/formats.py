@@ -12,6 +12,7 @@ from blackstart.errors import InputError, PlatformError
 from chaos.commands import ownership
 from chaos.commands.cluster.deploy import refuse_while_unfinished
 from chaos.commands.ownership import AsJson, ClusterId
+from cluster.core.formats import NEWEST, OLDEST
 
 if TYPE_CHECKING:
     from cluster.runtime.control import Control
@@ -32,16 +33,12 @@ class Activated(NamedTuple):
 
 def format_of(rows: Sequence[dict[str, Any]]) -> int | None:
     """The cluster's format, by the acting control plane; None where nobody acts."""
-    from cluster.core.formats import OLDEST
-
     # The first release does not tell.
     return next((row.get("cluster_format") or OLDEST for row in rows if row.get("acting")), None)
 
 
 def describe_format(cluster_id: str, rows: Sequence[dict[str, Any]]) -> str:
     """A line for people: the format, and what is to be done where this release has a newer one."""
-    from cluster.core.formats import NEWEST, OLDEST
-
     found = format_of(rows)
     if found is None:
         return "format unknown: nobody acts as the control plane"
@@ -92,7 +89,6 @@ def activate(
 ) -> None:
     """Let a cluster of an older release use the formats of this one. There is no way back to the older release."""
     from chaos.commands.show import results
-    from cluster.core.formats import NEWEST
     from cluster.runtime.control import Control
 
     made = ownership.attach_to_change(ownership.one_name(cluster, option), force=force)

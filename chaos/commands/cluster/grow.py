@@ -14,6 +14,7 @@ import typer
 from blackstart.errors import InputError
 from chaos.commands import ownership
 from chaos.commands.ownership import AsJson, ClusterId
+from reports.phrases import counted
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster
@@ -41,7 +42,6 @@ def grow(
     from chaos.systems.dynamo.actions import growth
     from cluster.growth import plan_growth
     from cluster.runtime.control import Control
-    from reports.phrases import counted
 
     wanted = [parse(text) for text in add]
     made = ownership.attach_to_change(ownership.one_name(cluster, option), force=force)

@@ -16,11 +16,16 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
+from rich.markup import escape
+from rich.table import Table
 
 from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands import ownership
 from chaos.commands.cluster.up import wait_serving
+from cluster.core.archive import of_generation
+from cluster.core.shape import is_index_table
+from cluster.world import ObjectFailed
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -76,9 +81,6 @@ def judge(answers: Answers, known: Mapping[str, str], silent: Mapping[str, str])
 
     A group lives if most of its voters are there, whether or not it has a leader at this moment. The archive may know
     it by its name in an earlier generation, or not yet at all."""
-    from cluster.core.archive import of_generation
-    from cluster.core.shape import is_index_table
-
     tables = {of_generation(group, 1): (table, group) for group, table in known.items()}
     voters: dict[str, int] = {}
     control = 0
@@ -189,9 +191,6 @@ def doubts(found: Inventory) -> list[str]:
 
 def show(out: Console, found: Inventory, standing: Survivors, lost: list[str], *, past_gaps: bool) -> None:
     """What is lost, what comes back up to when, and what may not fit together."""
-    from rich.markup import escape
-    from rich.table import Table
-
     if lost:
         out.print(f"cannot be started, their disks are taken for lost: {', '.join(lost)}", soft_wrap=True)
     for writes in lost_writes(found, standing, past_gaps=past_gaps):
@@ -254,7 +253,6 @@ def look(made: Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
     """Read the archive. Raises :class:`InputError` where it has no catalog, and :class:`PlatformError`."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.node.inventory import NothingArchived, take_inventory
-    from cluster.world import ObjectFailed
 
     reader = reader_of(made)
     if reader is None:

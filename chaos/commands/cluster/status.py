@@ -9,16 +9,20 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import typer
+from rich.markup import escape
+from rich.measure import Measurement
+from rich.table import Table
 
 from chaos.commands import ownership
 from chaos.commands.cluster import deploy, formats
 from chaos.commands.cluster.reach import described
 from chaos.commands.cluster.up import show_observers
 from chaos.commands.ownership import AsJson, ClusterId
+from chaos.systems.dynamo.watch import placement
+from cluster.core.keys import HASH_BYTES
 
 if TYPE_CHECKING:
     from rich.console import Console
-    from rich.table import Table
 
     from cluster.runtime import Cluster
     from cluster.runtime.control import Control
@@ -52,7 +56,6 @@ LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage")
 def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as_json: AsJson = False) -> None:
     """Show zones, racks, nodes and leaders. Exit code 1 if a node is down or its disk is failing."""
     from chaos.commands.show import results
-    from chaos.systems.dynamo.watch import placement
     from cluster.runtime import attach
     from cluster.runtime.control import Control
 
@@ -170,8 +173,6 @@ def show_status(out: Console, made: Cluster, rows: list[dict[str, Any]], parts: 
 
 def width_of(out: Console, table: Table) -> int:
     """How wide the table is where nothing is cut."""
-    from rich.measure import Measurement
-
     from chaos.commands.show import NO_EDGE
 
     return Measurement.get(out, out.options.update(width=NO_EDGE), table).maximum
@@ -179,8 +180,6 @@ def width_of(out: Console, table: Table) -> int:
 
 def node_table(rows: list[dict[str, Any]], columns: list[str]) -> Table:
     """A row for each node, with these columns."""
-    from rich.table import Table
-
     table = Table(box=None, pad_edge=False, padding=(0, 1), header_style="bold")
     for column in columns:
         right = column in {"up", "memory", "groups", "leads", "usage"}
@@ -229,8 +228,6 @@ def partition_sizes(control: Control, rows: list[dict[str, Any]]) -> dict[str, i
 
 def range_of(start: str, end: str) -> str:
     """Of two keys in hex. Splits inside an item collection leave ranges that begin and end at one hash."""
-    from cluster.core.keys import HASH_BYTES
-
     if start and start[: 2 * HASH_BYTES] == end[: 2 * HASH_BYTES]:
         return f"part of the item collection at {start[:4]}"
     return f"hashes {start[:4] or '0000'}-{end[:4] or 'ffff'}"
@@ -253,8 +250,6 @@ def heat_of(part: Mapping[str, Any]) -> str:
 
 def who_leads(rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()) -> str:
     """Each replication group, by table and keys: which it is, which node leads it, and how hot it is."""
-    from rich.markup import escape
-
     leaders = {r["group"]: row["name"] for row in rows for r in row["replicas"] if r.get("leader")}
     tables = {r["group"]: str(r.get("table") or "") for row in rows for r in row["replicas"]}
     standing = {r["group"]: r.get("log_replicas") for row in rows for r in row["replicas"] if r.get("leader")}

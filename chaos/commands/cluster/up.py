@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import http.client
 import json
 import time
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
+from urllib.parse import urlsplit
 
 import typer
 
@@ -15,6 +17,9 @@ from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.cluster.reach import described, show_reach
 from chaos.commands.ownership import AsJson
+from chaos.commands.plants import for_game_days
+from chaos.embedded import PROGRAM
+from cluster.wire.sigv4 import sign
 
 if TYPE_CHECKING:
     from cluster.runtime import Cluster, Runtime
@@ -49,7 +54,6 @@ def up(
     """Start a cluster, wait until it serves, and print how to reach it."""
     from chaos.commands.progress import working
     from chaos.commands.show import results
-    from chaos.embedded import PROGRAM
     from chaos.keeper.process import end_keeper, keeper_of, start_keeper
     from cluster.runtime.claims import BY_HAND, FOR
 
@@ -116,7 +120,6 @@ def choose(runtime: str | None, topology: str | None) -> tuple[Runtime, Topology
 
 def kept_in(data: Path, topology: Topology, how: dict[str, Any]) -> Cluster:
     """Start the embedded cluster that lives in ``data``, or a new one there."""
-    from chaos.embedded import PROGRAM
     from chaos.embedded.kept import Kept
     from cluster.runtime import embedded
 
@@ -149,8 +152,6 @@ def directory_of_plant(name: str | None) -> Path | None:
     """Where the planted bug of that name lives. Raises :class:`InputError` for one that does not exist."""
     if name is None:
         return None
-    from chaos.commands.plants import for_game_days
-
     return for_game_days(name).path
 
 
@@ -170,11 +171,6 @@ def wait_serving(made: Cluster, timeout_s: float = SERVING_TIMEOUT_S) -> None:
 
 def refused(made: Cluster, url: str) -> str | None:
     """Why ListTables is not answered there, or None where it is."""
-    import http.client
-    from urllib.parse import urlsplit
-
-    from cluster.wire.sigv4 import sign
-
     host = urlsplit(url).netloc
     headers = {
         "host": host,

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, NamedTuple
+from typing import Annotated, NamedTuple
 
 import typer
 
 from blackstart.errors import InputError
-
-if TYPE_CHECKING:
-    from chaos.planning.prepare import Prepared
+from chaos.commands.ownership import allow, existing
+from chaos.nemesis.availability import refuse_on_machines
+from chaos.planning.playable import ONE_PROCESS, check_runtime, refuse_on_engines, refuse_unplayable, refuse_unprobeable
+from chaos.planning.prepare import Prepared, prepare
+from chaos.planning.targets import node_refs
+from cluster.runtime import attach, choose
 
 TargetsOption = Annotated[
     Path | None,
@@ -33,8 +36,6 @@ class Environment(NamedTuple):
 
     def check(self, **of_new_clusters: object) -> None:
         """Raise :class:`InputError` for flags that contradict each other."""
-        from chaos.planning.playable import check_runtime
-
         check_runtime(self.runtime)
         flags = {"targets": self.targets, "cluster": self.cluster, "runtime": self.runtime, **of_new_clusters}
         given = [f"--{name}" for name, value in flags.items() if value]
@@ -43,19 +44,12 @@ class Environment(NamedTuple):
 
     def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
         """Plan a playbook, and refuse what cannot be played here. Nothing is touched."""
-        from chaos.planning.playable import ONE_PROCESS, refuse_unplayable, refuse_unprobeable
-        from chaos.planning.prepare import prepare
-
         if self.targets is not None:
             from chaos.systems.external.resolve import prepare_external
 
             return prepare_external(playbook, self.targets, seed=seed, values=values, shared=shared)
         runtime, running, nodes = self.runtime, None, []
         if self.cluster is not None:
-            from chaos.commands.ownership import existing
-            from chaos.planning.targets import node_refs
-            from cluster.runtime import attach
-
             cluster = attach(existing(self.cluster).id)
             runtime, running, nodes = cluster.kind, cluster.topology, node_refs(cluster)
         prepared = prepare(playbook, seed=seed, values=values, shared=shared, running=running, nodes=nodes)
@@ -63,16 +57,11 @@ class Environment(NamedTuple):
         if prepared.topology.engines and runtime not in ONE_PROCESS:
             self._check_engines(prepared)
         elif runtime in ("docker", "local"):
-            from chaos.nemesis.availability import refuse_on_machines
-
             refuse_on_machines(prepared.plan.actions)
         refuse_unprobeable(prepared.playbook, runtime)
         return prepared
 
     def _check_engines(self, prepared: Prepared) -> None:
-        from chaos.nemesis.availability import refuse_on_machines
-        from chaos.planning.playable import refuse_on_engines
-        from cluster.runtime import choose
         from cluster.runtime.swarm.runtime import free_overlay
 
         refuse_on_engines(prepared.playbook, prepared.plan.actions)
@@ -83,7 +72,5 @@ class Environment(NamedTuple):
 
     def allow(self, *, force: bool) -> None:
         """Return where nobody minds a game day here. Raises :class:`InputError`."""
-        from chaos.commands.ownership import allow, existing
-
         if self.cluster is not None:
             allow(existing(self.cluster), force=force)

@@ -13,10 +13,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
+import yaml
 
 from blackstart.errors import ExitCode, InputError
+from chaos.broken_pipe import hangup_interrupts
+from chaos.commands.cluster.up import wait_serving
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
 from chaos.commands.ownership import ForceOption
+from chaos.commands.progress import working
 from chaos.commands.run import play
 from chaos.commands.show import console, results, show_plan, show_verdict
 from chaos.engine.hours import Hours
@@ -27,6 +31,8 @@ from chaos.playbook import find
 from chaos.playbook.units import duration
 from cluster.documents.source import read_text
 from cluster.documents.variables import settings
+from cluster.runtime import choose, remove
+from cluster.runtime.claims import RUN
 from reports.render.suite import SUMMARY, Played, exit_code, publish
 
 if TYPE_CHECKING:
@@ -106,8 +112,6 @@ def listed(names: Sequence[str]) -> list[Path]:
 
 def may_be_playbook(path: Path) -> bool:
     """Target files, topologies and Compose files may lie beside playbooks. A broken file is not passed over."""
-    import yaml
-
     try:
         root = yaml.compose(read_text(path), yaml.SafeLoader)
     except yaml.YAMLError:
@@ -148,8 +152,6 @@ class Suite:
 
     def _deploys(self, prepared: Prepared) -> bool:
         """Clusters in one process cost nothing, and each playbook gets its own."""
-        from cluster.runtime import choose
-
         environment = self.environment
         if environment.cluster or environment.targets:
             return False
@@ -207,11 +209,6 @@ class Suite:
         if not self._deploys(first):
             yield self.environment
             return
-        from chaos.commands.cluster.up import wait_serving
-        from chaos.commands.progress import working
-        from cluster.runtime import choose, remove
-        from cluster.runtime.claims import RUN
-
         with working(f"starting {first.topology.name}"):
             cluster = choose(self.environment.runtime, first.topology).up(first.topology, labels={RUN: name})
         try:
@@ -238,8 +235,6 @@ def wait_until(moment: float) -> bool:
 @contextmanager
 def signals_interrupt() -> Iterator[None]:
     """Between two game days, SIGTERM and SIGHUP do what Ctrl-C does, so that the deployment is taken down."""
-    from chaos.broken_pipe import hangup_interrupts
-
     before = signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         with hangup_interrupts():

@@ -8,17 +8,28 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
+import yaml
 
 from blackstart.errors import ExitCode, InputError
+from canaries.alarms import ZONE
+from canaries.metrics.cases import promtool_tests
+from canaries.metrics.export import built_in, exported
+from canaries.metrics.grafana import dashboard as for_grafana
+from canaries.promtool import file as promtool_file
+from canaries.promtool import trial as promtool_trial
+from canaries.promtool.origin import ExportedRules
+from canaries.rules.file import load, parse
+from canaries.rules.trial import CaseOutcome, tried
 from chaos.commands.watching.budgets import print_budgets
+from chaos.commands.watching.canaries import WatchRequest, checked, wanted_by
 from chaos.commands.watching.rules import LocatedRules
-
-if TYPE_CHECKING:
-    from canaries.rules.trial import CaseOutcome
-    from chaos.commands.watching.canaries import WatchRequest
+from cluster.documents import source
+from cluster.documents.problems import DocumentError
+from cluster.documents.units import format_duration
+from reports.phrases import counted
 
 NO_TESTS = "ok     every rule can fire; the file has no tests"
 app = typer.Typer(
@@ -47,8 +58,6 @@ def play_tests(
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
 ) -> None:
     """Play tests of alarm rules; the exit code is 1 if an alarm was not on just when it is to be."""
-    from chaos.commands.watching.canaries import wanted_by
-
     asked = {name: value for name, value in (("interval", interval), ("window", window)) if value is not None}
     outcomes, by_moments = played(file, wanted_by(watch_file, (), None, asked) if watch_file or asked else None)
     if as_json:
@@ -65,12 +74,6 @@ def played(file: str, watch: WatchRequest | None = None) -> tuple[list[CaseOutco
 
     Rules that can never fire with the canaries of ``watch`` are refused.
     """
-    from canaries.promtool import file as promtool_file
-    from canaries.promtool import trial as promtool_trial
-    from canaries.rules.file import parse
-    from canaries.rules.trial import tried
-    from cluster.documents import source
-
     path = Path(source.STANDARD_INPUT if file == "-" else file)
     text, name = source.read_text(path), source.name_of(path)
     if promtool_file.is_promtools(text, name):
@@ -94,9 +97,6 @@ def refuse_never_firing(rules: LocatedRules, watch: WatchRequest) -> None:
 
 def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
     """What may still keep these rules from firing."""
-    from chaos.commands.watching.canaries import wanted_by
-    from cluster.documents.problems import DocumentError
-
     if watch is None:
         try:
             refuse_never_firing(rules, wanted_by(None, (), None, {}))
@@ -109,9 +109,6 @@ def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
 
 def lines(outcome: CaseOutcome, by_moments: bool) -> list[str]:
     """A test case's outcome for a person."""
-    from cluster.documents.units import format_duration
-    from reports.phrases import counted
-
     if not outcome.differences:
         return [f"ok     {outcome.name}: {counted(outcome.windows, 'window')}, {counted(outcome.alarms, 'alarm')}"]
     found = [f"FAILED {outcome.name}"]
@@ -145,14 +142,6 @@ def export(
     ] = False,
 ) -> None:
     """Print alarm rules as rules of Prometheus, which does the same on what 'blackstart canaries --metrics' says."""
-    from canaries.alarms import ZONE
-    from canaries.metrics.cases import promtool_tests
-    from canaries.metrics.export import built_in, exported
-    from canaries.metrics.grafana import dashboard as for_grafana
-    from canaries.promtool.origin import ExportedRules
-    from canaries.rules.file import load
-    from chaos.commands.watching.canaries import checked
-
     if dashboard:
         if file is not None or tests is not None:
             raise InputError("--dashboard fits all rules: leave out the others")
@@ -176,8 +165,6 @@ def export(
 
 def print_yaml(value: Mapping[str, Any], remarks: Iterable[str]) -> None:
     """Print a file for Prometheus, with remarks for whoever opens it."""
-    import yaml
-
     for remark in remarks:
         print(f"# {remark}")
     print(yaml.safe_dump(value, sort_keys=False, allow_unicode=True, width=120), end="")

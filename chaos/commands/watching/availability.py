@@ -5,21 +5,20 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from rich.table import Column, Table
+
 from canaries.alarms import ZONE
+from canaries.availability import Window
 from canaries.phases import PHASES, RECENT
 from canaries.plan import ALL_OPERATIONS
-from canaries.sources.counts import REFUSALS
+from canaries.sources.counts import REFUSALS, SourceReading
+from loadgen.profiles import OpName
+from reports.metrics import percentile
 from reports.phrases import latency, percent
 
 if TYPE_CHECKING:
-    from rich.table import Table
-
     from canaries.alarm_board import AlarmBoard
-    from canaries.availability import Window
     from canaries.rules.budget import ErrorBudget
-    from canaries.sources.counts import SourceReading
-    from loadgen.profiles import OpName
-
 LONG_S = 60.0
 """Windows that are longer are shown as they fill: nobody wants to look at what was five minutes ago."""
 READS_ONLY = "reads only"
@@ -87,8 +86,6 @@ def budget_line(budget: ErrorBudget) -> str:
 
 def phases_table(medians: Mapping[str, Mapping[str, Mapping[str, float]]]) -> Table:
     """Where the time went, by endpoint and kind of connection."""
-    from rich.table import Column, Table
-
     columns = (Column(name, justify="right") for name in PHASES.values())
     table = Table("endpoint", "connection", *columns, box=None, pad_edge=False, title_justify="left")
     table.title = f"median time of the last {RECENT} answers"
@@ -100,8 +97,6 @@ def phases_table(medians: Mapping[str, Mapping[str, Mapping[str, float]]]) -> Ta
 
 def picture(board: AlarmBoard, operations: Sequence[OpName], now_s: float) -> Table:
     """The newest window as a table."""
-    from rich.table import Table
-
     window, title = board.last, f"availability, {board.windows.length_s:g} s windows"
     if board.windows.length_s > LONG_S and (filling := board.windows.unfinished(now_s)):
         window = filling[0]
@@ -133,8 +128,6 @@ def _by_router(table: Table, board: AlarmBoard, window: Window | None) -> None:
 
 def _by_operation(table: Table, board: AlarmBoard, window: Window | None, operations: Sequence[OpName]) -> None:
     """Which endpoint answers what, and how soon."""
-    from reports.metrics import percentile
-
     table.box, table.padding, table.pad_edge = None, (0, 0, 0, 1), False  # seven operations in 80 columns
     for name in (*(ALL_OPERATIONS[op] for op in operations), "all", "median"):
         table.add_column(name.replace(" ", "\n"), justify="right")

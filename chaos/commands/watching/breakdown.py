@@ -7,16 +7,17 @@ import time
 from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
+from rich.table import Column, Table
+from rich.text import Text
 
 from blackstart.errors import InputError
-
-if TYPE_CHECKING:
-    from rich.table import Table
-
-    from canaries.sources.store import LabelledRequests
+from canaries.sources.store import COLUMNS, FILE, LabelledRequests, read_breakdown
+from chaos.commands.show import results
+from cluster.documents.units import parse_duration
+from reports.phrases import percent
 
 ShowOption = Annotated[
     str | None,
@@ -34,10 +35,6 @@ LastOption = Annotated[str | None, typer.Option(help="For --show: how far back, 
 
 def show_breakdown(run: str, out: Path, by: str | None, last: str | None, *, as_json: bool) -> None:
     """Print it, also while the canaries go on. Raises :class:`InputError`."""
-    from canaries.sources.store import COLUMNS, read_breakdown
-    from chaos.commands.show import results
-    from cluster.documents.units import parse_duration
-
     names = list(dict.fromkeys(name.strip() for name in (by or "endpoint").split(",")))
     if unknown := [name for name in names if name not in COLUMNS]:
         raise InputError(f"--by: there is no '{unknown[0]}'", hint=f"There are {', '.join(COLUMNS)}.")
@@ -61,8 +58,6 @@ def show_breakdown(run: str, out: Path, by: str | None, last: str | None, *, as_
 
 
 def _store_of(run: str, out: Path) -> Path:
-    from canaries.sources.store import FILE
-
     found = [*out.glob(f"*/canaries/{FILE}")] if run == "latest" else [*Path(run).glob(f"canaries/{FILE}")]
     if not found:
         where = f"below {out}" if run == "latest" else f"in {run}"
@@ -79,11 +74,6 @@ def _row(part: LabelledRequests, names: Sequence[str]) -> dict[str, Any]:
 
 
 def _table(parts: Sequence[LabelledRequests], names: Sequence[str]) -> Table:
-    from rich.table import Column, Table
-    from rich.text import Text
-
-    from reports.phrases import percent
-
     figures = ("available", "worst", "requests", "server\nerrors", "client\nerrors", "throttled")
     table = Table(*names, "source", *(Column(name, justify="right") for name in figures), box=None, pad_edge=False)
     for values, source, mean, worst, requests in parts:

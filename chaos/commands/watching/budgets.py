@@ -10,8 +10,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
+from rich.table import Table
+from rich.text import Text
 
 from blackstart.errors import ExitCode, InputError
+from canaries.rules.file import load
+from canaries.trouble import reads_only_mark
+from chaos.commands.show import results
+from reports.phrases import percent, span
+from reports.rundir import read_events
 
 if TYPE_CHECKING:
     from canaries.rules.budget import ErrorBudget
@@ -31,8 +38,6 @@ def print_budgets(
 ) -> None:
     """Print how much of each objective's error budget is left, and how fast it burns."""
     from canaries.rules.budget import OBJECTIVES, SERIES, budgets
-    from canaries.rules.file import load
-    from reports.rundir import read_events
 
     objectives = [] if rules is None else load(rules)[0].objectives
     if rules is not None and not objectives:
@@ -61,13 +66,6 @@ def print_budgets(
 
 def _show(budgets: Sequence[ErrorBudget]) -> None:
     """Those of one objective."""
-    from rich.table import Table
-    from rich.text import Text
-
-    from canaries.trouble import reads_only_mark
-    from chaos.commands.show import results
-    from reports.phrases import percent, span
-
     since = datetime.fromtimestamp(min(budget.since for budget in budgets), UTC)
     mark = reads_only_mark([name for budget in budgets for name in budget.read_only])
     print(f"\n{budgets[0].title}: {budgets[0].promise}, since {since:%Y-%m-%d %H:%M} UTC{mark}")

@@ -2,36 +2,45 @@
 
 from __future__ import annotations
 
+import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 import typer
+from pydantic import ValidationError
 
 from blackstart.errors import InputError, PlatformError
 from canaries.alarms import ZONE
 from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
+from canaries.cost import monthly_usd
+from canaries.fleet import CanaryFailed, CanaryFleet
+from canaries.overview import Overview
+from canaries.plan import ALL_OPERATIONS
+from canaries.rules.budget import store_objectives
+from canaries.series import Series
+from canaries.watch.file import SecondSource, load
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.ownership import ClusterOption, ForceOption, at_terminal, attach_to_change
+from chaos.commands.show import console
+from chaos.commands.watching.again import command_of, take_leave
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving
 from chaos.commands.watching.notify import NotifyOption, TestOption, receivers_of, tell_receivers
 from chaos.commands.watching.rules import RulesOption, rules_of
 from chaos.commands.watching.watch import CanaryWatch, summary
+from chaos.monitoring.canary_run import KEEP_BYTES, CanaryRun, Companion, MonitorTarget
+from chaos.monitoring.cluster_observer import cluster_target
+from chaos.monitoring.endpoints import EndpointCanarySpec, endpoints_watched, is_paid, parse_endpoints
+from chaos.playbook.model import CanarySpec
+from cluster.runtime.base import Cluster
+from cluster.runtime.claims import Use
+from loadgen.aws_credentials import KeyChain, NoCredentials
+from reports.phrases import named
+from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
-
-if TYPE_CHECKING:
-    from canaries.fleet import CanaryFleet
-    from canaries.overview import Overview
-    from canaries.series import Series
-    from canaries.watch.file import SecondSource
-    from chaos.monitoring.canary_run import CanaryRun, Companion, MonitorTarget
-    from chaos.playbook.model import CanarySpec
-    from cluster.runtime.base import Cluster
-    from cluster.runtime.claims import Use
-    from reports.rundir import RunDir
 
 app = typer.Typer(add_completion=False)
 EndpointOption = Annotated[
@@ -103,11 +112,6 @@ def canaries(
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout at the end.")] = False,
 ) -> None:
     """Watch a cluster from every zone, or any DynamoDB endpoints from here, and raise alarms."""
-    from canaries.rules.budget import store_objectives
-    from chaos.commands.watching.again import command_of, take_leave
-    from chaos.monitoring.canary_run import CanaryRun
-    from chaos.monitoring.cluster_observer import cluster_target
-
     if show is not None:
         show_breakdown(show, out, by, last, as_json=as_json)
         return
@@ -144,10 +148,6 @@ def canaries(
 
 def wanted_by(watch_file: str | None, urls: Sequence[str], table: str | None, asked: dict[str, Any]) -> WatchRequest:
     """Options that were given go before what the file says. Raises errors for users."""
-    from canaries.plan import ALL_OPERATIONS
-    from canaries.watch.file import load
-    from chaos.monitoring.endpoints import parse_endpoints
-
     if watch_file is None:
         probing = Probing(timed=True, fresh_every=FRESH_EVERY)
         return WatchRequest(checked(asked, at_endpoints=bool(urls)), table or TABLE, parse_endpoints(urls), probing)
@@ -166,12 +166,6 @@ def running(
     canary_run: CanaryRun, wanted: WatchRequest, use: Use | None
 ) -> Iterator[tuple[CanaryFleet, Companion, Series, Overview]]:
     """Canaries that probe, and what stores their figures; all is tidied away afterwards, however it ends."""
-    import sqlite3
-
-    from canaries.fleet import CanaryFailed
-    from canaries.overview import Overview
-    from canaries.series import Series
-
     watched, run = canary_run.watched, canary_run.run
     companion, endpoints = prepared(watched, canary_run, wanted.table)
     fleet = fleet_on(watched, endpoints, run, wanted)
@@ -211,11 +205,6 @@ def prepared(watched: MonitorTarget, canary_run: CanaryRun, table: str) -> tuple
 
 def checked(asked: dict[str, Any], *, at_endpoints: bool = False) -> CanarySpec:
     """The options as a playbook's fields: the same words, the same bounds. Raises :class:`InputError`."""
-    from pydantic import ValidationError
-
-    from chaos.monitoring.endpoints import EndpointCanarySpec
-    from chaos.playbook.model import CanarySpec
-
     try:
         return (EndpointCanarySpec if at_endpoints else CanarySpec).model_validate(asked)
     except ValidationError as error:
@@ -231,10 +220,6 @@ def describe(error: Mapping[str, Any]) -> str:
 def at_endpoints(wanted: WatchRequest, keep_table: bool, agreed: bool) -> MonitorTarget:
     """The endpoints that were named; nothing has been sent to them. Raises :class:`InputError`."""
 
-    from chaos.commands.show import console
-    from chaos.monitoring.endpoints import endpoints_watched, is_paid
-    from loadgen.aws_credentials import KeyChain, NoCredentials
-
     endpoints, operations = wanted.endpoints, wanted.probing.operations
     agree_to_cost(wanted, agreed=agreed)
     try:
@@ -249,11 +234,6 @@ def at_endpoints(wanted: WatchRequest, keep_table: bool, agreed: bool) -> Monito
 
 def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
     """Say what AWS takes for the canary's requests, and have a person agree. Raises :class:`InputError`."""
-    from canaries.cost import monthly_usd
-    from chaos.commands.show import console
-    from chaos.monitoring.endpoints import is_paid
-    from reports.phrases import named
-
     paid = [endpoint.az for endpoint in wanted.endpoints if is_paid(endpoint)]
     if not paid:
         return
@@ -274,16 +254,11 @@ def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
 
 def use_of(cluster: Cluster | None) -> AbstractContextManager[Use | None]:
     """Let others see that the cluster is in use."""
-    from cluster.runtime.claims import Use
-
     return nullcontext() if cluster is None else Use(cluster.state_dir, "canaries")
 
 
 def fleet_on(watched: MonitorTarget, endpoints: Sequence[Endpoint], run: RunDir, wanted: WatchRequest) -> CanaryFleet:
     """The canaries' processes, which are not started yet."""
-    from canaries.fleet import CanaryFleet
-    from chaos.monitoring.canary_run import KEEP_BYTES
-
     return CanaryFleet(
         run.canaries,
         run.path,

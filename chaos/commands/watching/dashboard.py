@@ -15,6 +15,9 @@ from typing import Annotated
 import typer
 
 from blackstart.errors import InputError, PlatformError
+from canaries.dashboard.source import ShownRun
+from chaos.commands.show import console
+from cluster.runtime.state import home, write_private
 
 app = typer.Typer(add_completion=False)
 PORT = 8765
@@ -35,7 +38,6 @@ def dashboard(
 ) -> None:
     """Show a game day, or canaries, live in a browser: zones, faults, availability, alarms, budgets."""
     from canaries.dashboard.server import server
-    from canaries.dashboard.source import ShownRun
 
     if run != LATEST and cluster is not None:
         raise InputError("give a run or --cluster, not both")
@@ -74,8 +76,6 @@ def bound(port: int, address: str = LOOPBACK, option: str = "--port") -> socket.
 
 def kept_token() -> str:
     """This user's token, made once: a page that is open on a wall goes on when the dashboard is started again."""
-    from cluster.runtime.state import home, write_private
-
     path = home() / "dashboard-token"
     try:
         if (token := path.read_text().strip()) and not os.stat(path).st_mode & 0o077:
@@ -93,8 +93,6 @@ def kept_token() -> str:
 
 def announce(url: str, abort_token: str | None, what: Path, as_json: bool) -> None:
     """Print where the page is; the URL carries the token."""
-    from chaos.commands.show import console
-
     console().print(f"live page over {what}, read-only, until Ctrl-C:")
     more = {} if abort_token is None else {"abort_url": f"{url}#abort={abort_token}"}
     print(json.dumps({"schema": 1, "url": url, "watching": str(what), **more}) if as_json else url, flush=True)

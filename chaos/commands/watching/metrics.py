@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Annotated
@@ -9,11 +10,11 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from blackstart.errors import InputError
+from chaos.commands.serving import only_here
+from chaos.commands.show import console
 from chaos.commands.watching.dashboard import LOOPBACK, bound
 
 if TYPE_CHECKING:
-    import socket
-
     from canaries.metrics.meter import Meter
 
 MetricsOption = Annotated[
@@ -32,8 +33,6 @@ ListenOption = Annotated[
 
 def listening(port: int | None, address: str | None) -> socket.socket | None:
     """The socket of ``--metrics``; None without it. Raises :class:`InputError`."""
-    from chaos.commands.serving import only_here
-
     if port is None:
         if address is not None:
             raise InputError("--listen is the address of --metrics: give its port, too")
@@ -49,7 +48,6 @@ def serving(meter: Meter, listener: socket.socket | None) -> Iterator[None]:
         yield
         return
     from canaries.metrics.server import PATH, MetricsServer
-    from chaos.commands.show import console
 
     host, port = listener.getsockname()[:2]
     server = MetricsServer(meter, listener)

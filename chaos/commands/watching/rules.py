@@ -8,14 +8,16 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 import typer
 
 from blackstart.errors import InputError
+from canaries.alarms import Rule
+from canaries.rules.applied import applied, unknown_zones
+from canaries.rules.feasibility import ProbeSchedule, never_firing
+from canaries.rules.file import RulesFile, load
+from cluster.documents.problems import DocumentError
+from cluster.documents.tree import Document
+from loadgen.profiles import OpName
 
 if TYPE_CHECKING:
-    from canaries.alarms import Rule
-    from canaries.rules.file import RulesFile
     from chaos.playbook.model import CanarySpec
-    from cluster.documents.tree import Document
-    from loadgen.profiles import OpName
-
 USUAL_ZONES = ("a", "b", "c")
 RulesOption = Annotated[
     str | None,
@@ -31,17 +33,11 @@ class LocatedRules(NamedTuple):
 
     def for_canaries(self, zones: Sequence[str], window_s: float) -> tuple[tuple[Rule, ...], list[str]]:
         """The rules for these zones or endpoints, and warnings: a zone that is gone must not prevent a restart."""
-        from canaries.rules.applied import applied, unknown_zones
-
         warnings = [f"in {self.document.name}, {text}" for text in unknown_zones(self.file, self.document, zones)]
         return applied(self.file, self.document, zones, window_s, strict=False), warnings
 
     def refuse_never_firing(self, zones: Sequence[str], operations: Sequence[OpName], spec: CanarySpec) -> None:
         """Raise an error for users that names each rule which can never fire with these canaries."""
-        from canaries.rules.applied import applied
-        from canaries.rules.feasibility import ProbeSchedule, never_firing
-        from cluster.documents.problems import DocumentError
-
         zones = zones or self._zones_of_cluster()
         rules = applied(self.file, self.document, zones, spec.window)
         schedule = ProbeSchedule(dict.fromkeys(zones, operations), spec.interval, spec.window)
@@ -61,8 +57,6 @@ def rules_of(name: str | None, threshold: float | None) -> LocatedRules | None:
     """What ``--rules`` names. ``threshold`` is that of ``--threshold``, if it was given."""
     if name is None:
         return None
-    from canaries.rules.file import load
-
     written = LocatedRules(*load(name))
     if threshold is not None and written.file.rules:
         raise InputError("--threshold is for the alarms that need no rules: those of --rules have their own")

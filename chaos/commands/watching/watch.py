@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import signal
 import time
 from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
@@ -11,9 +12,23 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from canaries.alarms import REGIONAL, RefusalRule
+from rich.console import Group, RenderableType
+from rich.live import Live
+from rich.text import Text
+
+from canaries.alarm_board import AlarmBoard, alarm_of, own_alarm_of
+from canaries.alarms import REGIONAL, AlarmChange, RefusalRule, Rule
+from canaries.availability import Window
 from canaries.config import GAME_DAY, Probing
+from canaries.fleet import CanaryFailed, CanaryFleet
+from canaries.metrics.meter import AlarmSeen, Meter
+from canaries.rules.budget import ErrorBudget, budgets
+from canaries.rules.feasibility import ProbeSchedule, never_firing
+from canaries.series import Series
 from canaries.trouble import Trouble, denial_of, reads_only_mark
+from canaries.watchdog import Watchdog
+from chaos.commands.progress import redraws
+from chaos.commands.show import console
 from chaos.commands.watching.availability import (
     LONG_S,
     budget_line,
@@ -24,20 +39,13 @@ from chaos.commands.watching.availability import (
     shown,
     source_line,
 )
+from chaos.monitoring.canary_run import CanaryRun, Companion, wall_of
+from cluster.documents.units import format_duration
+from cluster.runtime.claims import Use
 from reports.rundir.clock import boot_s
 
 if TYPE_CHECKING:
-    from rich.console import RenderableType
-
-    from canaries.alarms import AlarmChange, Rule
-    from canaries.availability import Window
-    from canaries.fleet import CanaryFleet
     from canaries.overview import Overview
-    from canaries.rules.budget import ErrorBudget
-    from canaries.series import Series
-    from chaos.monitoring.canary_run import CanaryRun, Companion
-    from cluster.runtime.claims import Use
-
 LOOK_S = 0.25
 DRAW_S = 1.0
 BUDGETS_S = 290.0
@@ -61,12 +69,6 @@ class CanaryWatch:
         overview: Overview | None = None,
         warnings: Sequence[str] = (),
     ) -> None:
-        from canaries.alarm_board import AlarmBoard
-        from canaries.metrics.meter import Meter
-        from canaries.rules.feasibility import ProbeSchedule, never_firing
-        from canaries.watchdog import Watchdog
-        from chaos.commands.show import console
-
         self.fleet = fleet
         self.companion = companion
         self.canary_run = canary_run
@@ -139,14 +141,6 @@ class CanaryWatch:
     def until(self, end_s: float | None, use: Use | None) -> None:
         """Show what comes until the boot-clock second, or Ctrl-C. Raises ``CanaryFailed`` when a canary ends, and when
         somebody takes the cluster away: canaries on this machine would outlive it, and report an outage."""
-        import signal
-
-        from rich.live import Live
-
-        from canaries.fleet import CanaryFailed
-        from chaos.commands.progress import redraws
-        from cluster.documents.units import format_duration
-
         # A script's background jobs are made deaf to Ctrl-C.
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
@@ -192,8 +186,6 @@ class CanaryWatch:
             self.trouble.take(probe)
             if self.overview is not None:
                 self.overview.phases.take(probe)
-        from canaries.metrics.meter import AlarmSeen
-
         self.canary_run.judged()
         self.companion.look(probes)
         self._say_who_is_silent()
@@ -214,8 +206,6 @@ class CanaryWatch:
 
     def finish(self) -> None:
         """The canaries have ended: what they saw since the last whole window is kept for ``--show``."""
-        from canaries.rules.budget import budgets
-
         self.look()
         for window in self.board.windows.unfinished(boot_s()):
             self._keep(window, whole=False)
@@ -234,8 +224,6 @@ class CanaryWatch:
             self.console.print(text, style=style, highlight=False, markup=False, soft_wrap=True)
 
     def _told(self, change: AlarmChange) -> dict[str, object]:
-        from canaries.alarm_board import alarm_of, own_alarm_of
-
         own = self.board.own or change.rule.annotations
         told = own_alarm_of(change) if own else alarm_of(change, self.board.threshold)
         if isinstance(change.rule, RefusalRule):
@@ -251,8 +239,6 @@ class CanaryWatch:
             self._say(self._silent.get(az, f"{self.board.each} {az} answers again"))
 
     def _keep(self, window: Window, *, whole: bool = True) -> None:
-        from chaos.monitoring.canary_run import wall_of
-
         if not window.sent and boot_s() - window.end_s > self.board.windows.length_s + self.board.grace_s:
             return  # the machine slept: there may be a week of these
         if whole:
@@ -261,8 +247,6 @@ class CanaryWatch:
             self.overview.add(window, wall_of(window.end_s))
 
     def _account(self) -> None:
-        from canaries.rules.budget import budgets
-
         self.budgets = budgets(self.canary_run.run.path, read_only=self.read_only)
         if boot_s() >= self._budgets_at and any(budget.left is not None for budget in self.budgets):
             self._budgets_at = boot_s() + BUDGETS_S
@@ -271,15 +255,10 @@ class CanaryWatch:
 
     def _say(self, text: str) -> None:
         """A line for a log; a terminal has the picture instead."""
-        from chaos.commands.progress import redraws
-
         if not redraws(self.console):
             self.console.print(f"{clock()} {text}", highlight=False, markup=False, soft_wrap=True)
 
     def _picture(self) -> RenderableType:
-        from rich.console import Group
-        from rich.text import Text
-
         readings = self.overview.newest.values() if self.overview else ()
         window = next(iter(self.board.windows.unfinished(boot_s())), self.board.last)
         refusals = refusal_lines(window, self.board.each, self.trouble.refusals)

@@ -9,6 +9,8 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import NamedTuple
 
+from canaries.sources.counts import UnreadableSource
+from canaries.sources.prometheus import Prometheus
 from chaos.engine.probes.asking import ProbeTarget, objection
 from chaos.playbook.probes import SteadyStateProbe, holds
 from chaos.playbook.questions import TIMEOUT_S
@@ -61,9 +63,6 @@ class OutsideProbes:
 
 def _promql(probe: SteadyStateProbe) -> ProbeReading:
     """Every series of the result must be within the tolerance. No series is no success."""
-    from canaries.sources.counts import UnreadableSource
-    from canaries.sources.prometheus import Prometheus
-
     server = Prometheus(str(probe.prometheus), str(probe.promql), probe.authorization_file, probe.timeout or TIMEOUT_S)
     try:
         values = server.values(time.time())

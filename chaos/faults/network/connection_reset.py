@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from blackstart.change import Effect
 from chaos.faults.kind import Simulated
 from chaos.faults.network.links import PROBE, Between
 from chaos.faults.network.rules import Filter
 from chaos.machines.linux import Victim
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
+from cluster.sim import connections
+from cluster.sim.simulation import Simulation
 
 
 class ConnectionReset(Filter[Between]):
@@ -30,8 +28,6 @@ class ConnectionReset(Filter[Between]):
         return self.stopped(victim, "reset", talk=True)
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        from cluster.sim import connections
-
         heal = connections.reset(sim, node, [*peers, PROBE])
         result = connections.reach(sim, node, PROBE)
         return Simulated(Effect.of(result == "reset", f"a connection was {result}"), heal)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pydantic import Field
 
@@ -14,11 +14,9 @@ from chaos.faults.kind import Kind, Simulated
 from chaos.faults.network.links import PROBE
 from chaos.faults.node.simulated_process import life_of
 from chaos.machines.linux import Victim
+from cluster.sim import connections
+from cluster.sim.simulation import Simulation
 from cluster.world import DiskFailed
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
-
 
 CLOSED_MEANWHILE_MAX = 16
 
@@ -61,8 +59,6 @@ class FdExhaustion(Kind[FdExhaustionOptions]):
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
         """It can make no file and no connection. Files that exist can still be opened."""
-        from cluster.sim import connections
-
         life_of(sim, node)
         disk = sim.nodes[node].disk.memory
         if disk.no_descriptors:

@@ -5,16 +5,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from blackstart.errors import FaultRefused
+from cluster.sim.loop import Life
+from cluster.sim.objects import ROLE
 
 if TYPE_CHECKING:
-    from cluster.sim.loop import Life
     from cluster.sim.simulation import Simulation
 
 
 def life_of(sim: Simulation, node: str) -> Life:
     """Raises :class:`FaultRefused` unless its code runs."""
-    from cluster.sim.objects import ROLE
-
     it = sim.nodes[node]
     if node == ROLE:
         raise FaultRefused("the simulated object store is no process")

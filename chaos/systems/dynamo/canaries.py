@@ -5,10 +5,14 @@ from __future__ import annotations
 from functools import partial
 from pathlib import Path
 
+from canaries.config import Endpoint
+from canaries.fleet import CanaryFleet, CanaryPlant
 from chaos.engine.canary import RealCanaries
 from chaos.engine.system import Emit
+from chaos.plants import file_of, module_of
 from chaos.playbook.model import TABLE, CanarySpec
 from cluster.runtime.base import Cluster
+from loadgen.fleet import Credentials
 from reports.rundir import RunDir
 
 
@@ -28,11 +32,6 @@ def canaries_of(
 
     A planted bug that is one of canaries or alarms has ``install_canary(canary)`` or ``install_board(board)``.
     """
-    from canaries.config import Endpoint
-    from canaries.fleet import CanaryFleet, CanaryPlant
-    from chaos.plants import file_of, module_of
-    from loadgen.fleet import Credentials
-
     planted = None if plant is None or plant_path is None else module_of(plant, plant_path)
     in_canary = planted is not None and hasattr(planted, "install_canary")
 

@@ -6,10 +6,11 @@ import asyncio
 import contextlib
 import secrets
 import shutil
+import subprocess
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+from typing import Final, Protocol, TypeVar
 
 import msgspec
 
@@ -18,39 +19,38 @@ from chaos.engine.canary import RealCanaries
 from chaos.engine.corruption import reader
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.stop import StopRequest
-from chaos.engine.system import About, Emit, Parts, Targets
+from chaos.engine.system import About, Emit, EvidenceReader, Parts, RunOptions, Targets
 from chaos.machines.registry import machine_of
 from chaos.nemesis import reaper
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect, set_apart
 from chaos.nemesis.nemesis import Nemesis
+from chaos.planning.prepare import Prepared
 from chaos.planning.targets import node_refs
 from chaos.playbook.surges import surges_of
 from chaos.systems.dynamo.actions.drill import Clocks
 from chaos.systems.dynamo.actions.growth import grow
 from chaos.systems.dynamo.actions.restores import ApiAccess, in_thread
 from chaos.systems.dynamo.canaries import canaries_of
+from chaos.systems.dynamo.evidence.global_table import GlobalTable
 from chaos.systems.dynamo.evidence.node_events import NodeEvents
 from chaos.systems.dynamo.evidence.scrub import damage_told, reader_of, scrub
+from chaos.systems.dynamo.evidence.stream import StreamReading, calls_to
 from chaos.systems.dynamo.releases.build import build
 from chaos.systems.dynamo.releases.real import RealFleet
 from chaos.systems.dynamo.system import DynamoSystem
 from chaos.systems.dynamo.traffic import Traffic
 from chaos.systems.dynamo.watch import Watcher
-from cluster.runtime.base import NetworkKept, RuntimeFailed
+from cluster.runtime import choose
+from cluster.runtime.base import Cluster, NetworkKept, RuntimeFailed
 from cluster.runtime.claims import GAME_DAY, Use
+from cluster.runtime.control import Control
+from cluster.runtime.engine import socket_path
 from cluster.runtime.host import HostError
+from cluster.topology import Topology
+from loadgen.profiles import profile_named
+from reports.rundir import Leftovers, Scrub
 from reports.rundir.clock import boot_ns
-
-if TYPE_CHECKING:
-    import subprocess
-
-    from chaos.engine.system import EvidenceReader, RunOptions
-    from chaos.planning.prepare import Prepared
-    from cluster.runtime.base import Cluster
-    from cluster.runtime.control import Control
-    from cluster.topology import Topology
-    from reports.rundir import Scrub
 
 WARM_UP_S: Final = 60.0
 SHARED: Final = (
@@ -72,8 +72,6 @@ class ClusterSystem(DynamoSystem):
     """A new cluster on docker or local. ``progress`` receives the steps of its deployment."""
 
     def __init__(self, prepared: Prepared, options: RunOptions, stop: StopRequest, progress: Progress) -> None:
-        from cluster.runtime import choose
-
         super().__init__(prepared, options)
         self.stop = stop
         self.progress = progress
@@ -118,9 +116,6 @@ class ClusterSystem(DynamoSystem):
         self.progress(what, done, total)
 
     def warm_up(self) -> Parts:
-        from chaos.systems.dynamo.evidence.stream import calls_to
-        from cluster.runtime.control import Control
-
         assert self.cluster is not None
         cluster, (run, emit, ledger) = self.cluster, self.records
         control = self._open(Control(cluster.peers, cluster.key, cluster.id))
@@ -155,10 +150,6 @@ class ClusterSystem(DynamoSystem):
         return self.extended(parts, inspector, api, RealFleet(cluster, control), add_nodes)
 
     def _readings(self, cluster: Cluster) -> list[EvidenceReader]:
-        from chaos.systems.dynamo.evidence.global_table import GlobalTable
-        from chaos.systems.dynamo.evidence.stream import StreamReading, calls_to
-        from loadgen.profiles import profile_named
-
         if self.topology.regions:
             calls = {region: calls_to(cluster, region) for region in self.topology.zones_by_region}
             return [GlobalTable(calls, self.records.run, asyncio.run)]
@@ -170,8 +161,6 @@ class ClusterSystem(DynamoSystem):
         return self._closing.enter_context(contextlib.closing(part))
 
     def _canaries(self, cluster: Cluster) -> RealCanaries | None:
-        from loadgen.profiles import profile_named
-
         spec, options = self.playbook.canaries, self.options
         if not spec.enabled:
             return None
@@ -234,8 +223,6 @@ class ClusterSystem(DynamoSystem):
         self._before, self._errors = self._look_at_host()
 
     def look_after(self) -> None:
-        from reports.rundir import Leftovers
-
         if self.options.keep or not self._before:
             return
         after, errors = self._look_at_host()
@@ -252,8 +239,6 @@ class ClusterSystem(DynamoSystem):
         if self.runtime.kind != "docker":
             return collect(self._marks)
         import docker
-
-        from cluster.runtime.engine import socket_path
 
         with contextlib.closing(docker.DockerClient(f"unix://{socket_path()}")) as engine:
             return collect(self._marks, engine=engine)

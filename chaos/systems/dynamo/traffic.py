@@ -10,20 +10,21 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from blackstart.errors import PlatformError
 from chaos.engine.load_window import within
-from chaos.playbook.model import TABLE
+from chaos.playbook.model import TABLE, LoadSpec
+from cluster.runtime.base import ClientProgram, Cluster
+from loadgen.fleet import Credentials, FleetFailed, LoadFleet, Zone
+from loadgen.plan import sweep
+from loadgen.profiles import profile_named
+from loadgen.schema import LATER_S
+from loadgen.surges import Surge
+from loadgen.table import Admin, TableFailed, add_index, ensure_table
+from reports.checkers.dynamo.indexes import ADDED_NOTE
+from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
-
-if TYPE_CHECKING:
-    from chaos.playbook.model import LoadSpec
-    from cluster.runtime.base import ClientProgram, Cluster
-    from loadgen.fleet import LoadFleet
-    from loadgen.surges import Surge
-    from loadgen.table import Admin
-    from reports.rundir import RunDir
 
 READY_LIMIT_S = 90.0
 STOP_LIMIT_S = 20.0
@@ -56,8 +57,6 @@ class Traffic:
 
     def create_table(self, limit_s: float) -> None:
         """Make the load's table through the cluster's own API; return once it serves. Raises :class:`PlatformError`."""
-        from loadgen.table import TableFailed, ensure_table
-
         admin = self._admin()
         try:
             for name, it in self.spec.tables.items():
@@ -68,17 +67,11 @@ class Traffic:
             raise PlatformError(f"the load's table could not be made: {error}") from error
 
     def _admin(self) -> Admin:
-        from loadgen.table import Admin
-
         cluster = self.cluster
         return Admin(list(cluster.endpoints.values()), cluster.access_key, cluster.secret_key, cluster.region)
 
     def _add_index(self) -> None:
         """Some profiles want an index that is made while the load runs."""
-        from loadgen.schema import LATER_S
-        from loadgen.table import TableFailed, add_index
-        from reports.checkers.dynamo.indexes import ADDED_NOTE
-
         if self._closing.wait(LATER_S):
             return
         try:
@@ -89,8 +82,6 @@ class Traffic:
 
     def prepare(self) -> None:
         """Start the drivers and return when each has done everything slow. Raises :class:`PlatformError`."""
-        from loadgen.fleet import FleetFailed
-
         try:
             self._fleet.launch(self._launch)
             self._fleet.await_ready(READY_LIMIT_S)
@@ -106,8 +97,6 @@ class Traffic:
 
     def stop(self) -> list[str]:
         """No further arrivals; what is in flight may end. Returns what went wrong, in sentences."""
-        from loadgen.fleet import FleetFailed
-
         self.stopping = True
         problems: list[str] = []
         if not self.started:
@@ -139,10 +128,6 @@ class Traffic:
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
         """The closing strong read of every key, shared among the zones; the totals of all parts."""
-        from loadgen.fleet import FleetFailed
-        from loadgen.plan import sweep
-        from loadgen.profiles import profile_named
-
         neighbours, workload = tuple(self.spec.neighbours), profile_named(self.spec.profile).workload
         fleet = self._fleet_of({"mode": "sweep", "limit_s": limit_s, "users": SWEEP_USERS, "neighbours": neighbours})
         fleet.launch(self._launch)
@@ -169,8 +154,6 @@ class Traffic:
         return within(self.lines, boot_s(), seconds)
 
     def _fleet_of(self, more: Line) -> LoadFleet:
-        from loadgen.fleet import Credentials, LoadFleet, Zone
-
         zones = [Zone(az, tuple(self.cluster.zone_endpoints(az))) for az in self.azs]
         credentials = Credentials(self.cluster.access_key, self.cluster.secret_key, self.cluster.region)
         shared = {

@@ -15,11 +15,10 @@ from cluster.core.items import image_body
 from cluster.core.keys import local_number
 from cluster.core.shape import index_table, is_index_table
 from cluster.core.side import OUTBOX, bounds, is_side
+from reports.rundir import IndexDump, IndexRows, TableDump
 
 if TYPE_CHECKING:
     from chaos.systems.dynamo.watch import NodeCalls
-    from reports.rundir import IndexDump, IndexRows, TableDump
-
 CALL_TIMEOUT_S = 5.0
 DRAIN_S = 20.0
 RETRY_S = 0.3
@@ -45,8 +44,6 @@ class Dumper:
 
     def dump(self) -> IndexRows:
         """Everything that ``indexes.json`` holds."""
-        from reports.rundir import IndexRows
-
         try:
             tables = {str(table[0]): table for table in self._built_tables()}
             own = [table for table in tables.values() if _is_own(table)]
@@ -82,8 +79,6 @@ class Dumper:
         raise UnreadableRows(why)
 
     def _table(self, table: Any, tables: Mapping[str, Any]) -> TableDump:
-        from reports.rundir import TableDump
-
         description = _description(table)
         about: dict[str, Any] = {
             "name": str(table[0]),
@@ -172,8 +167,6 @@ def _indexes(description: Mapping[str, Any]) -> list[tuple[dict[str, Any], bool]
 
 
 def _dump(entry: Mapping[str, Any], items: list[dict[str, Any]], *, local: bool, error: str | None = None) -> IndexDump:
-    from reports.rundir import IndexDump
-
     keys = entry["KeySchema"]
     return IndexDump(
         name=entry["IndexName"],

@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from chaos.engine.view import SYSTEM, View
 from chaos.systems.dynamo.evidence.embedded_archive import EmbeddedReader
@@ -25,11 +25,11 @@ from cluster.core.splits import lineage
 from cluster.node.replicas.reference import Reference, read_manifests
 from cluster.node.storage.scrub_group import ReplicaDifference, Scrubbed, ScrubCalls, scrub_group
 from cluster.node.storage.scrub_service import as_event
-
-if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster
-    from cluster.store.objects import Objects
-    from reports.rundir import Scrub, ScrubDisk, ScrubGroup, ScrubReference
+from cluster.runtime.base import Cluster
+from cluster.runtime.embedded import EmbeddedCluster
+from cluster.runtime.state import archive_of
+from cluster.store.objects import Objects
+from reports.rundir import Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubReplica
 
 ARCHIVED_WAIT_S = 45.0
 """How long the barrier may take to come into the archive: an outage just before may have left much to upload."""
@@ -113,10 +113,6 @@ class ControlCalls:
 def reader_of(cluster: Cluster) -> Objects | None:
     """The cluster's archive, as the controller on the host reaches it; None where it reaches none. The nodes of an
     embedded cluster have imagined addresses, and whoever has them in truth is not to be asked."""
-    from cluster.runtime.embedded import EmbeddedCluster
-    from cluster.runtime.state import archive_of
-    from cluster.store.objects import Objects
-
     if isinstance(cluster, EmbeddedCluster):
         return None
     where = archive_of(cluster.state, from_here=True)
@@ -128,8 +124,6 @@ def reader_of(cluster: Cluster) -> Objects | None:
 
 def scrub_reader_of(cluster: Cluster) -> ArchiveReader | None:
     """What a scrub reads the cluster's archive with, on any runtime; None where there is none."""
-    from cluster.runtime.embedded import EmbeddedCluster
-
     if isinstance(cluster, EmbeddedCluster) and any(node.role == "archive" for node in cluster.nodes.values()):
         return EmbeddedReader(cluster)
     return reader_of(cluster)
@@ -152,8 +146,6 @@ def scrub(
     ``disks``: read every node's disk first, past the caches. ``heal``: rebuild replicas that differ from those that
     agree, and have damaged objects of the archive stored again.
     """
-    from reports.rundir import Scrub
-
     zones = {name: node.az for name, node in cluster.nodes.items()}
     target = ScrubTarget(getattr(cluster, "id", ""), roles, zones, reader, heal, tell)
     read = read_disks(control, roles, check) if disks else []
@@ -227,8 +219,6 @@ def partitions(placed: Mapping[str, Any], known: Sequence[str] = ()) -> list[Pla
 
 def read_disks(control: NodeCalls, roles: Mapping[str, str], check: Callable[[], None]) -> list[ScrubDisk]:
     """Have every node read its disk through, one after another."""
-    from reports.rundir import ScrubDisk
-
     found = []
     for node in sorted(name for name, role in roles.items() if role in ("storage", "autoadmin")):
         check()
@@ -244,8 +234,6 @@ def read_disks(control: NodeCalls, roles: Mapping[str, str], check: Callable[[],
 
 async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -> ScrubGroup:
     """One group: barrier, digests, the copy from the archive, and where they differ."""
-    from reports.rundir import ScrubGroup
-
     about: dict[str, Any] = {"group": part.group, "table": part.table, "partition": part.number}
     if part == UNLISTED:
         return ScrubGroup(**about, error="the control plane did not list its partitions")
@@ -349,8 +337,6 @@ def record(
     archived: bool,
 ) -> ScrubGroup:
     """A group's result as ``scrub.json`` has it."""
-    from reports.rundir import ScrubGroup, ScrubReplica
-
     if result.error is not None:
         return ScrubGroup(**about, error=result.error)
     differs = {difference.node: difference for difference in result.differences}
@@ -380,8 +366,6 @@ def record(
 
 def as_record(result: Scrubbed) -> ScrubReference:
     """The copy from the archive, as ``scrub.json`` has it."""
-    from reports.rundir import ScrubReference
-
     copy = result.reference
     return ScrubReference(
         digest=copy.digest if copy is not None else None,

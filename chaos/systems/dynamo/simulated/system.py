@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
@@ -13,6 +14,7 @@ from chaos.faults.damage import read_range
 from chaos.machines.simulated import SimFiles, SimulatedMachine
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.growth import with_added
+from chaos.planning.prepare import Prepared
 from chaos.plants import load_plant
 from chaos.playbook.surges import surges_of
 from chaos.systems.dynamo.actions.drill import Clocks
@@ -46,14 +48,11 @@ from cluster.sim.objects import ROLE
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
 from loadgen.profiles import profile_named
+from reports import rundir
+from reports.rundir import CheckResult, Scrub
 
 if TYPE_CHECKING:
-    import asyncio
-
     from chaos.engine.stop import StopRequest
-    from chaos.planning.prepare import Prepared
-    from reports import rundir
-
 DEPLOY_S: Final = 30.0
 WARM_UP_S: Final = 60.0
 SHARED: Final = (
@@ -206,8 +205,6 @@ class SimulatedSystem(DynamoSystem):
 
     def live_checks(self) -> list[rundir.CheckResult]:
         """The invariants, which looked on at every step."""
-        from reports.rundir import CheckResult
-
         broken, looked_at = self.watch.violation, len(self.sim.events)
         if broken is not None:
             return [CheckResult(name="invariants", result="failed", looked_at=looked_at, why=str(broken))]
@@ -227,8 +224,6 @@ class SimulatedInspector:
         self.follow = watch.follow
 
     def scrub(self, tell: Emit, *, heal: bool = False) -> rundir.Scrub:
-        from reports.rundir import Scrub
-
         reader = SimReader(self._sim) if ROLE in self._sim.nodes else None
         target = ScrubTarget(self._cluster, self._roles, self._zones, reader, heal, tell)
 

@@ -1,4 +1,5 @@
-"""The controller's eye on a simulated cluster: the views of :mod:`chaos.systems.dynamo.watch`, polled on virtual time."""
+"""The controller's eye on a simulated cluster: the views of :mod:`chaos.systems.dynamo.watch`, polled on virtual
+time."""
 
 from __future__ import annotations
 

@@ -11,6 +11,7 @@ from typing import Final
 
 from chaos.systems.dynamo.releases.fleet import DeployableFleet
 from chaos.systems.dynamo.releases.health import Health
+from cluster.core.formats import OLDEST
 from cluster.core.paxos import causes
 from cluster.runtime.releases import Release
 
@@ -20,6 +21,10 @@ ROUNDS: Final = 3
 """A leader that has found no successor by then says goodbye as it stops, and the others elect one."""
 HAND_OVER_S: Final = 3.5
 TELL_S: Final = 0.5
+AVOID_FORMAT: Final = 4
+OLD_ROUTER_SETTLE_S: Final = 2.0
+"""Routers of releases before :data:`AVOID_FORMAT` lack the call ``avoid``. They learn of a new leader only through a
+request to its partition, so the previous leader has to keep answering for longer."""
 AVOID_S: Final = 60.0
 """Routers ask the nodes again after so long, should the deployer die."""
 
@@ -39,10 +44,12 @@ class Restarts:
         staying = [router for router in health.routers() if router not in nodes]
         leaving = [node.name for node in fleet.nodes if node.role == "router" and node.name in nodes]
         fleet.divert({router: staying[at % len(staying)] for at, router in enumerate(leaving) if staying})
+        old = any((health.said[router] or {}).get("reads_format", OLDEST) < AVOID_FORMAT for router in staying)
+        leading = any(leader in nodes for leader, _ in health.leaders().values())
         for _ in range(ROUNDS):
             self.hand_over(nodes, health)
             self._avoid(staying, nodes)
-            fleet.pause(SETTLE_S)
+            fleet.pause(OLD_ROUTER_SETTLE_S if old and leading else SETTLE_S)
             health = self._look()
             if not any(leader in nodes for leader, _ in health.leaders().values()):
                 break

@@ -44,6 +44,9 @@ class SwarmMachine(ClusterMachine):
         for_each(self.cluster.outposts.values(), arm)
         yield
 
+    def extend(self, lease: Lease, node: str) -> bool:
+        return bool(self.host_of(node).call("extend", tag=lease.id, lease_s=lease.seconds + GRACE_S))
+
     def renew(self, lease: Lease, undo: Sequence[Step]) -> None:
         if not self._extend(lease, lease.seconds + GRACE_S):
             raise PlatformError(EXPIRED)

@@ -6,6 +6,8 @@ from collections.abc import Sequence
 
 from reports.checkers import CHECKERS
 from reports.judge import Evidence, gather, judge
+from reports.render.junit import junit
+from reports.render.page import render
 from reports.rundir import CheckResult, RunDir, RunDirError, Verdict
 
 
@@ -27,9 +29,6 @@ def conclude(
 
 def publish(evidence: Evidence, verdict: Verdict) -> None:
     """Write ``junit.xml`` and ``report.html`` for a verdict."""
-    from reports.render.junit import junit
-    from reports.render.page import render
-
     run = evidence.run
     run.junit.write_bytes(junit(verdict))
     run.report.write_text(render(evidence, verdict), encoding="utf-8")

@@ -92,7 +92,7 @@ def canary_rig(
     zero_wall = time.time() - 86400
     with (
         patch("chaos.commands.watching.watch.boot_s", lambda: rig.now),
-        patch("chaos.monitoring.canary_run.wall_of", lambda boot: zero_wall + boot),
+        patch("chaos.commands.watching.watch.wall_of", lambda boot: zero_wall + boot),
         closing(Series(rig.run.run.canaries / "series.sqlite")) as series,
     ):
         try:

@@ -15,7 +15,6 @@ from blackstart.errors import InputError
 from canaries.cost import monthly_usd
 from chaos.cli import run
 from chaos.commands.watching import canaries as command
-from chaos.monitoring import endpoints as named
 from chaos.monitoring.canary_run import CanaryRun
 from chaos.monitoring.endpoints import endpoints_watched, parse_endpoints
 from loadgen.address import on_aws, region_of
@@ -127,7 +126,7 @@ def test_nothing_is_sent_to_a_paid_endpoint_before_somebody_agrees(
     endpoint: OddEndpoint, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The endpoint is one of the test's, which is taken for one that costs something."""
-    monkeypatch.setattr(named, "is_paid", lambda endpoint: True)
+    monkeypatch.setattr(command, "is_paid", lambda endpoint: True)
     monkeypatch.setattr(command, "at_terminal", lambda: False)
     assert run(["canaries", "--endpoint", f"a={endpoint.url}", "--out", str(tmp_path)]) == 2
     said = capsys.readouterr().err
@@ -152,7 +151,7 @@ def test_only_endpoints_on_aws_have_credentials_searched_for(
     watched = command.at_endpoints(command.wanted_by(None, ["a=http://127.0.0.1:1"], None, {}), False, True)
     assert (watched.credentials.access_key, searches) == ("throwaway", [])
     assert "throw-away keys are used" in capsys.readouterr().err
-    monkeypatch.setattr(named, "is_paid", lambda endpoint: True)
+    monkeypatch.setattr(command, "is_paid", lambda endpoint: True)
     with pytest.raises(InputError, match="no AWS credentials were found"):
         command.at_endpoints(command.wanted_by(None, ["a=http://127.0.0.1:1"], None, {}), False, True)
     assert searches == ["all"]

@@ -70,13 +70,13 @@ def test_a_run_that_is_stopped_heals_last_in_first_out_before_it_verifies(tmp_pa
 
 def test_a_fault_that_could_not_be_undone_is_tried_again_and_ends_the_run(tmp_path: Path) -> None:
     game, system, told = game_day(tmp_path)
-    deploy = system.deploy
+    set_up = system.set_up
 
-    def deploy_stuck(records: Any) -> None:
-        deploy(records)
+    def set_up_stuck() -> None:
+        set_up()
         system.switches.stuck = 1
 
-    system.deploy = deploy_stuck  # type: ignore[method-assign]
+    system.set_up = set_up_stuck  # type: ignore[method-assign]
     verdict = game.play()
     assert ("second", "failed") in states(told)
     assert system.store.off == []

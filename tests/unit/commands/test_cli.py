@@ -55,7 +55,7 @@ def test_ctrl_c_is_told_in_one_line(monkeypatch: pytest.MonkeyPatch, capfd: pyte
     def interrupted(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("chaos.playbook.json_schema", interrupted)
+    monkeypatch.setattr("chaos.commands.schema.json_schema", interrupted)
     assert cli.run(["schema"]) == 3
     assert capfd.readouterr().err == "error: interrupted\n"
 

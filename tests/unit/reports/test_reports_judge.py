@@ -266,7 +266,7 @@ def test_one_stuck_slice_shows_though_others_serve() -> None:
     history = []
     for n in range(400):
         key = f"k{n % 40}"
-        stuck = metrics.encode_hash("S", key)[0] >> 6 == 2 and 1.0 < n * 0.01 < 3.0
+        stuck = metrics.key_slice(key, 4) == 2 and 1.0 < n * 0.01 < 3.0
         history.append(operation("put", n, n * S // 100, None if stuck else n * S // 100 + 5, value=f"v{n}", key=key))
     assert max(end - begin for begin, end in metrics.write_gaps(history, 0, 4)) == pytest.approx(2.0, abs=0.2)
     assert max((end - begin for begin, end in metrics.write_gaps(history, 0, 1)), default=0) < 0.5

@@ -42,7 +42,7 @@ class Rig:
         self.out, self.now, self.probes = out, time.time() // 300 * 300 - 20 * 86400, list[Probe]()
         monkeypatch.setattr("chaos.commands.watching.watch.boot_s", lambda: self.now)
         monkeypatch.setattr("chaos.commands.watching.watch.time", SimpleNamespace(time=lambda: self.now, strftime=str))
-        monkeypatch.setattr("chaos.monitoring.canary_run.wall_of", lambda boot: boot)
+        monkeypatch.setattr("chaos.commands.watching.watch.wall_of", lambda boot: boot)
         self.start()
 
     def start(self) -> None:
@@ -154,7 +154,7 @@ def test_disk_and_memory_stop_growing_while_alarms_flap(rig: Rig, monkeypatch: p
     monkeypatch.setattr("chaos.monitoring.canary_run.EVENTS_BYTES", 2000)
     rig.watch.changes = type(rig.watch.changes)(maxlen=10)
     rig.watch.console = SimpleNamespace(print=lambda *_, **__: None)
-    monkeypatch.setattr("chaos.commands.progress.redraws", lambda console: False)
+    monkeypatch.setattr("chaos.commands.watching.watch.redraws", lambda console: False)
 
     def used_after(windows: int) -> tuple[int, int]:
         rig.play(*[503, 503, 200, 200] * (windows // 4))

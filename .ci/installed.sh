@@ -38,6 +38,7 @@ cp -r "$root/docs/example-plug-in" "$home/plug-in"
   blackstart run day.yaml --targets targets.yaml
   grep -q "<h2>Database files" runs/*/report.html
   blackstart run day.yaml --runtime simulated --seed 7
+  blackstart explore --seeds 2 --with acme.cascade
 )
 
 # The manual's example: an application that charges twice when an answer is lost, and its tests, one of which says so.

@@ -50,7 +50,16 @@ PRODUCT = (
     "reports",
     "tests/plants",
 )
-EXPLORER = (*DATABASE, "chaos/explore", "chaos/systems/dynamo/simulated", "loadgen", "reports/checkers")
+EXPLORER = (
+    *DATABASE,
+    "chaos/explore",
+    "chaos/faults",
+    "chaos/machines",
+    "chaos/nemesis",
+    "chaos/systems/dynamo",
+    "loadgen",
+    "reports/checkers",
+)
 LIBRARY_USERS = ("pyproject.toml", "cluster/store", "cluster/wire", "cluster/runtime", "chaos/cli.py", "chaos/playbook")
 SERVED = (*DATABASE, "Dockerfile", "blackstart", "chaos/commands", "chaos/faults")
 DAYS = (*PRODUCT, ".ci/gamedays.py")

@@ -24,7 +24,7 @@ from chaos.commands.progress import redraws, working
 from chaos.commands.show import console, results
 from chaos.engine.records import commit
 from chaos.explore.plain_words import in_plain_words
-from chaos.explore.scenario import from_yaml, to_yaml
+from chaos.explore.scenario import extra_faults, from_yaml, to_yaml
 
 if TYPE_CHECKING:
     from chaos.explore.coverage import Coverage
@@ -43,7 +43,8 @@ def explore(
         str | None, typer.Option(help="Enable a seeded bug; stop at the first seed that finds it.")
     ] = None,
     wanted: Annotated[
-        list[str] | None, typer.Option("--with", metavar="FEATURE", help="A feature that every seed has; repeatable.")
+        list[str] | None,
+        typer.Option("--with", metavar="FEATURE", help="Add a feature or fault to every seed; repeatable."),
     ] = None,
     plants: Annotated[bool, typer.Option("--plants", help="Measure how soon each seeded bug is found.")] = False,
     shrink: Annotated[int | None, typer.Option(min=0, metavar="SEED", help="Reduce this failing seed.")] = None,
@@ -59,8 +60,9 @@ def explore(
     if shrink is not None and replay is not None:
         raise InputError("--shrink and --replay exclude each other", hint="--replay plays what --shrink saved.")
     wanted = wanted or []
-    if unknown := [name for name in wanted if name not in FEATURES]:
-        raise InputError(f"there is no feature '{unknown[0]}'", hint=f"There are {', '.join(FEATURES)}.")
+    if unknown := [name for name in wanted if name not in (*FEATURES, *extra_faults())]:
+        hint = f"Features: {', '.join(FEATURES)}. Faults: {', '.join(extra_faults())}."
+        raise InputError(f"there is no feature '{unknown[0]}'", hint=hint)
     if plant is not None:
         for_exploring(plant)  # a misspelt name is said now, not by every worker
     people = console()

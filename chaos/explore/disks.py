@@ -1,31 +1,23 @@
-"""The faults of disks: power off that loses them, rot at rest, errors, fullness, slowness.
+"""The disk faults of scenarios.
 
-Rot is what ``bit-rot`` of real game days does, by the same choice of places (:mod:`chaos.faults.damage`): flipped bits,
-sectors that were written elsewhere (misdirected) or never (lost), ends that are gone. Torn writes come with power-off.
-The database is expected to survive all of it while no two replicas of a group are hurt at once, so rot stays on one
-node of a scenario: damage to a log is latent until somebody reads it.
+The database must survive bit rot only while at most one replica of a group is damaged. Damage to a log stays latent
+until it is read, so each scenario damages only one node.
 """
 
 from __future__ import annotations
 
-import random
-from collections.abc import Callable
 from typing import Any
 
-from blackstart.errors import InputError
 from blackstart.nodes import GroupView
 from chaos.explore.cluster import ExploredCluster
-from chaos.explore.faults import ExploredFaults
+from chaos.explore.faults import ExploredFaults, Undo
 from chaos.explore.scenario import Action, Skipped
-from chaos.faults.damage import DamageRequest
-from chaos.machines.simulated import SimFiles
-from chaos.systems.dynamo.faults.bit_rot import choose
 from cluster.sim.disk import DiskProfile
 
 SCRUB_LIMIT_S = 5.0
 
 
-def disk_loss(faults: ExploredFaults, action: Action, targets: list[str]) -> Callable[[], None]:
+def disk_loss(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
     if not faults.cluster.whole() or faults.rotten not in ("", targets[0]):
         raise Skipped  # a second lost disk could be the last one with a vote
     faults.crash(targets[0], lose=True)
@@ -33,29 +25,21 @@ def disk_loss(faults: ExploredFaults, action: Action, targets: list[str]) -> Cal
     return lambda: faults.boot(targets[0])
 
 
-def failed_fsync(faults: ExploredFaults, action: Action, targets: list[str]) -> Callable[[], None]:
-    return _failing(faults, targets, "fail_syncs")
+def failed_fsync(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
+    return faults.inject("disk-error", targets, {"fails": "syncs"}).heal
 
 
-def disk_error(faults: ExploredFaults, action: Action, targets: list[str]) -> Callable[[], None]:
+def disk_error(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
     """EIO: reads fail, or writes do."""
-    return _failing(faults, targets, "fail_reads" if action.with_["op"] == "read" else "fail_writes")
+    return faults.inject("disk-error", targets, {"fails": action.with_["op"] + "s"}).heal
 
 
-def read_only_disk(faults: ExploredFaults, action: Action, targets: list[str]) -> Callable[[], None]:
-    return _failing(faults, targets, "read_only")
+def read_only_disk(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
+    return faults.inject("disk-read-only", targets, {}).heal
 
 
-def full_disk(faults: ExploredFaults, action: Action, targets: list[str]) -> Callable[[], None]:
-    """Something else takes the room, all of it or nearly so."""
-    for name in targets:
-        faults.sim.nodes[name].disk.memory.fill(int(action.with_.get("left", 0)))
-
-    def emptied() -> None:
-        for name in targets:
-            faults.sim.nodes[name].disk.memory.empty()
-
-    return emptied
+def full_disk(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
+    return faults.inject("disk-full", targets, {"left-mib": action.with_.get("left", 0) / (1 << 20)}).heal
 
 
 def lost_write(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
@@ -64,19 +48,7 @@ def lost_write(faults: ExploredFaults, action: Action, targets: list[str]) -> No
         faults.sim.nodes[name].disk.memory.fail_one_sync = True
 
 
-def _failing(faults: ExploredFaults, targets: list[str], how: str) -> Callable[[], None]:
-    """Its node steps aside, and comes back by itself."""
-    for name in targets:
-        setattr(faults.sim.nodes[name].disk.memory, how, True)
-
-    def well_again() -> None:
-        for name in targets:
-            setattr(faults.sim.nodes[name].disk.memory, how, False)
-
-    return well_again
-
-
-def slow_disk(faults: ExploredFaults, action: Action, targets: list[str]) -> Callable[[], None]:
+def slow_disk(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
     shortest, longest = action.with_["sync_s"]
     for name in targets:
         faults.sim.nodes[name].disk.profile = DiskProfile(shortest, longest)
@@ -88,22 +60,15 @@ def slow_disk(faults: ExploredFaults, action: Action, targets: list[str]) -> Cal
     return fast_again
 
 
-def bit_rot(faults: ExploredFaults, action: Action, targets: list[str]) -> Callable[[], None] | None:
+def bit_rot(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo | None:
     """Damage files of one node, and have it read them: at a restart, by a scrub of its disk, or whenever it comes."""
     name, options = faults.rotten or targets[0], action.with_
     if (faults.applied["disk-loss"] or faults.applied["move"]) and not faults.cluster.whole():
         raise Skipped  # a replica that is only just being made elsewhere is hurt already
-    wanted = DamageRequest(options["place"], options["mode"], "", "live", int(options["count"]))
-    files = SimFiles(faults.sim, name)
-    try:
-        found = choose(
-            "", wanted, {name: files}, group_views(faults.cluster), frozenset(), random.Random(options["seed"])
-        )
-    except InputError as error:
-        raise Skipped from error  # nothing there yet
+    wanted = {key: options[key] for key in ("place", "mode", "count")}
+    fault = faults.inject("bit-rot", [name], wanted, seed=options["seed"], groups=tuple(group_views(faults.cluster)))
     faults.rotten = name
-    for one in found:
-        files.damage(one)
+    for one in fault.damage:
         faults.sim.note("rot", file=one.file, offset=one.offset, mode=one.mode, what=one.what)
     if options["then"] == "scrub":
         faults.cluster.call_later(name, "scrub-disk", SCRUB_LIMIT_S)

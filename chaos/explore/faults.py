@@ -1,20 +1,24 @@
-"""Carrying out the actions of a scenario on a cluster, and taking them back.
+"""Runs the actions of a scenario on a cluster, and reverts them.
 
-An action that makes no sense at its moment (a leader is meant and there is none, a node is off already, a disk would be
-lost while another one is still being replaced) is skipped and counted: the same seed skips the same ones.
+An action that is impossible when it is due is skipped and counted: its group has no leader, say, or its node is off.
 """
 
 from __future__ import annotations
 
 import heapq
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from blackstart.errors import InputError
+from blackstart.fault import Spec
+from blackstart.nodes import NodeRef
 from chaos.explore.cluster import ExploredCluster
 from chaos.explore.scenario import LEADER, Action, Skipped
+from chaos.machines.simulated import SimulatedMachine
+from chaos.nemesis.nemesis import Nemesis, PreparedFault
 
-Undo = Callable[[], None]
+Undo = Callable[[], object]
 Injection = Callable[["ExploredFaults", Action, list[str]], Undo | None]
 
 
@@ -34,8 +38,40 @@ class ExploredFaults:
         """The one node whose files may be damaged."""
         self.messages_left: dict[str, int] = {}
         """By node that is to lose power in the middle of something: messages that still come from it before that."""
-        self._due: list[tuple[float, int, Callable[[], None]]] = []
+        self._due: list[tuple[float, int, Callable[[], object]]] = []
         self._count = 0
+        self._lasting: list[PreparedFault] = []
+
+    def nodes(self) -> list[NodeRef]:
+        """All nodes at this moment. Those of a second region have no configuration here."""
+        known = {it.name: NodeRef(it.name, it.role, it.az, it.rack) for it in self.cluster.configs}
+        return [known.get(name) or NodeRef(name, "", "", "") for name in self.sim.nodes]
+
+    def machine(self) -> SimulatedMachine:
+        return SimulatedMachine(self.sim, self.nodes(), self.cluster.nodes, canaries=False)
+
+    def inject(self, kind: str, targets: Sequence[str], options: dict[str, Any], **spec: Any) -> PreparedFault:
+        """Inject a fault of game days. ``spec`` has further fields of :class:`Spec`. Raises :class:`Skipped`."""
+        if not targets:
+            raise Skipped
+        try:
+            fault = Nemesis(self.machine()).prepare(
+                kind, f"f{len(self.done)}", Spec(kind, tuple(targets), options, **spec)
+            )
+            fault.inject()
+        except InputError as refusal:
+            raise Skipped from refusal
+        return fault
+
+    def undo_of(self, fault: PreparedFault) -> Undo:
+        """The undo of a fault that :meth:`heal` would otherwise not know how to end."""
+        self._lasting.append(fault)
+
+        def undo() -> None:
+            self._lasting.remove(fault)
+            fault.heal()
+
+        return undo
 
     def play(self, method: Iterable[Action], until_s: float) -> None:
         """Carry out a schedule and let time pass to ``until_s`` seconds after the beginning."""
@@ -48,7 +84,7 @@ class ExploredFaults:
             work()
         self.sim.run_for(max(0.0, end - self.sim.now))
 
-    def at(self, when: float, work: Callable[[], None]) -> None:
+    def at(self, when: float, work: Callable[[], object]) -> None:
         """Do something at a true time, if the safety phase lasts so long."""
         self._count += 1
         heapq.heappush(self._due, (when, self._count, work))
@@ -85,6 +121,8 @@ class ExploredFaults:
         if dark and not self.cluster.can_spare(dark):
             dark = ""
         self._due.clear()
+        while self._lasting:
+            self._lasting.pop().heal()
         self.messages_left.clear()
         sim = self.sim
         sim.heal_network()
@@ -140,5 +178,13 @@ class ExploredFaults:
         """Cut targets from others, in one direction as seen from the targets or in both."""
         if not others:
             raise Skipped
-        left, right = (others, targets) if direction == "inbound" else (targets, others)
-        return self.sim.partition(left, right, one_way=direction != "both")
+        outbound = [(target, other) for target in targets for other in others]
+        inbound = [(other, target) for target, other in outbound]
+        pairs = {"outbound": outbound, "inbound": inbound, "both": outbound + inbound}[direction]
+        fault = self.inject("partition", targets, {"direction": direction}, pairs=frozenset(pairs))
+
+        def undo() -> None:
+            self.sim.note("heal", targets=targets)  # for the diagram of a failure
+            fault.heal()
+
+        return undo

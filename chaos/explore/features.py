@@ -16,8 +16,9 @@ from typing import Any, Final
 import msgspec
 
 from chaos.explore.companions import backups, regions
-from chaos.explore.scenario import ARCHIVE, LEADER, NODES_MAX, Action, Scenario
+from chaos.explore.scenario import ANY_FAULT, ARCHIVE, LEADER, NODES_MAX, Action, Scenario
 from chaos.explore.subjects import balancing, encryption, releases, splits
+from chaos.faults.registry import faults
 from cluster.core.formats import ACCESS, BACKUPS, STREAMS
 
 WIDE: Final = 0.4
@@ -48,6 +49,8 @@ def widen(scenario: Scenario, wanted: Collection[str] = ()) -> Scenario:
     for name, feature in FEATURES.items():
         if name in chosen:
             scenario = feature(scenario, Random(f"{scenario.seed}/explore/{name}"))
+    for name in sorted(chosen - FEATURES.keys()):
+        scenario = _extra_fault(scenario, Random(f"{scenario.seed}/explore/{name}"), name)
     if scenario.upgrade:
         needed = [format for name, format in NEEDS_FORMAT.items() if name in chosen]
         scenario = msgspec.structs.replace(scenario, format=max([scenario.format, *needed]))
@@ -281,6 +284,17 @@ def _encryption(scenario: Scenario, rng: Random) -> Scenario:
     widened = _with_actions(widened, rng, lambda: encryption.draw(rng))
     late = rng.random() < encryption.LATE and not scenario.backups  # a restore that a key overtakes rightly fails
     return _with_actions(widened, rng, lambda: Action("give-key", 0), 2) if late else widened
+
+
+def _extra_fault(scenario: Scenario, rng: Random, fault: str) -> Scenario:
+    """Adds a fault of game days, with its example options, on nodes that hold replicas."""
+    names = [name for name, role, _, _ in scenario.nodes() if role in ("storage", "autoadmin")]
+
+    def draw() -> Action:
+        options = {"name": fault, "options": dict(faults()[fault].example)}
+        return Action(ANY_FAULT, 0, _seconds(rng, 0.1, 6), sorted(rng.sample(names, rng.randint(1, 3))), options)
+
+    return _with_actions(scenario, rng, draw)
 
 
 def _with_actions(scenario: Scenario, rng: Random, draw: Callable[[], Action], most: int = ACTIONS_MAX) -> Scenario:

@@ -1,22 +1,23 @@
-"""The faults by name: what each does to a cluster, and what takes it back.
+"""The actions of a scenario by name. Each takes the action and its resolved targets, and returns its undo.
 
-An injection is given the :class:`~chaos.explore.faults.ExploredFaults` that carries it out, the action of the schedule,
-and the nodes that are meant. What befalls disks is in :mod:`chaos.explore.disks`, what is asked of tables in
-:mod:`chaos.explore.tables`.
+Faults that game days have are injected through the nemesis. The others need the simulator: they reorder messages,
+change the rate of a monotonic clock, or cut the power at the n-th message.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from random import Random
 from typing import Any, Final
 
 import msgspec
 
+from blackstart.errors import InputError
 from chaos.explore import disks, tables
 from chaos.explore.database import TABLE
 from chaos.explore.faults import ExploredFaults, Injection, Undo
-from chaos.explore.scenario import Action, Skipped
+from chaos.explore.scenario import ANY_FAULT, Action, Skipped
 from chaos.explore.subjects import balancing, encryption, releases, splits
+from chaos.faults.registry import faults as fault_types
 from cluster.api import OPERATIONS
 from cluster.core.placement import Candidate, replacement
 from cluster.node.control.catalog import GroupRecord, Placed, Swap
@@ -27,17 +28,20 @@ from loadgen.schema import later_body
 HAND_OVER_S: Final = 4.0
 
 
-def _each(work: Callable[[str], None], names: list[str]) -> None:
-    for name in names:
-        work(name)
-
-
 def _power_off(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    lose = action.with_.get("unsynced", "lose") == "lose"
-    down = [name for name in targets if faults.crash(name, lose=lose)]
-    if not down:
-        raise Skipped
-    return lambda: _each(faults.boot, down)
+    options = {"unsynced": action.with_.get("unsynced", "lose")}
+    return faults.inject("power-off", faults.machine().running(targets), options).heal
+
+
+def _any_fault(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
+    """A fault of game days or of a plug-in, with the options that it has in a playbook."""
+    kind, options, seed = action.with_["name"], action.with_.get("options", {}), f"{faults.sim.seed}/{action.at}"
+    nodes = faults.nodes()
+    try:
+        pairs = fault_types()[kind](options).pairs([it for it in nodes if it.name in targets], nodes, Random(seed))
+    except InputError as error:
+        raise Skipped from error
+    return faults.undo_of(faults.inject(kind, targets, options, pairs=pairs, seed=seed))
 
 
 def _midway_off(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
@@ -102,12 +106,7 @@ def _flapping(faults: ExploredFaults, action: Action, targets: list[str]) -> Non
 
 
 def _pause(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    held = [name for name in targets if faults.sim.nodes[name].state == "running"]
-    if not held:
-        raise Skipped
-    for name in held:
-        faults.sim.pause(name)
-    return lambda: _each(faults.resume, held)
+    return faults.inject("pause", [name for name in targets if faults.sim.nodes[name].state == "running"], {}).heal
 
 
 def _clock_rate(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
@@ -120,8 +119,8 @@ def _clock_rate(faults: ExploredFaults, action: Action, targets: list[str]) -> U
 
 
 def _wall_jump(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
-    for name in targets:
-        faults.sim.nodes[name].clock.jump_wall(float(action.with_["seconds"]))
+    seconds = action.with_["seconds"]
+    faults.inject("clock-skew", targets, {"by": abs(seconds), "direction": "ahead" if seconds > 0 else "back"})
 
 
 def _transfer(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
@@ -156,8 +155,7 @@ def _blink(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
     followers = faults.others(targets, "storage")
     heal = faults.cut(targets, followers, "both")
     faults.at(faults.sim.now + float(action.with_["cut_s"]), heal)
-    down = [name for name in followers if faults.crash(name, lose=True)]
-    return lambda: _each(faults.boot, down)
+    return _power_off(faults, action, followers) if faults.machine().running(followers) else lambda: None
 
 
 def _move(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
@@ -227,6 +225,7 @@ def _restore(faults: ExploredFaults, action: Action, targets: list[str]) -> None
 
 
 INJECTIONS: Final[dict[str, Injection]] = {
+    ANY_FAULT: _any_fault,
     "power-off": _power_off,
     "midway-off": _midway_off,
     "disk-loss": disks.disk_loss,

@@ -12,6 +12,9 @@ import msgspec
 import yaml
 
 from blackstart.errors import InputError
+from chaos.faults.registry import faults
+from chaos.machines.database import Database
+from chaos.machines.simulated import SimulatedMachine
 
 NODES_MAX: Final = 8
 ZONES: Final = ("a", "b", "c")
@@ -31,7 +34,19 @@ FAULTS: Final = (
     "activate", "hand-over", "drain", "split", "disable-key", "give-key", "grow", "restore",
     "deploy", "roll-back",
 )  # fmt: skip
-"""Every kind of action there is."""
+"""The kinds of action that seeds generate."""
+
+ANY_FAULT: Final = "fault"
+"""The action for any other fault that works in the simulator: ``with: {name: latency, options: {delay: 1s}}``."""
+
+
+def extra_faults() -> list[str]:
+    """The faults that ``--with`` can add: those that can be reverted, and that work on simulated storage nodes."""
+    return [
+        name
+        for name, fault in faults().items()
+        if not (fault.missing(SimulatedMachine) or fault.permanent or Database in fault.requires)
+    ]
 
 
 class Skipped(Exception):
@@ -165,7 +180,8 @@ def from_yaml(text: str, name: str) -> Scenario:
         scenario = msgspec.convert(yaml.safe_load(text), Scenario)
     except (yaml.YAMLError, msgspec.ValidationError) as error:
         raise InputError(f"{name} is no scenario of blackstart explore: {error}") from error
-    unknown = sorted({a.action for a in scenario.method} - set(FAULTS))
+    extra = {str(a.with_.get("name")) for a in scenario.method if a.action == ANY_FAULT}
+    unknown = sorted({a.action for a in scenario.method} - {*FAULTS, ANY_FAULT} | extra - {*extra_faults()})
     if scenario.explore != 1 or unknown:
         raise InputError(f"{name}: version {scenario.explore}, unknown actions {unknown}; this is version 1")
     return scenario

@@ -20,7 +20,7 @@ from chaos.machines.linux import Victim
 class DiskErrorOptions(Strict):
     """What fails."""
 
-    fails: Literal["writes", "syncs"] = Field(default="writes", description="what ends with an I/O error")
+    fails: Literal["writes", "syncs", "reads"] = Field(default="writes", description="what ends with an I/O error")
 
 
 class DiskError(BrokenDisk[DiskErrorOptions]):
@@ -30,6 +30,9 @@ class DiskError(BrokenDisk[DiskErrorOptions]):
     takes = DiskErrorOptions
     verb = "had its disk fail"
     errors = ("EIO", "EROFS")  # ext4 turns read-only once its journal cannot be written
+
+    def refusal(self, *, simulated: bool) -> str | None:
+        return "only simulated disks can fail reads alone" if self.options.fails == "reads" and not simulated else None
 
     def switch(self) -> str:
         return f"fail_{self.options.fails}"

@@ -9,14 +9,15 @@ from blackstart.change import ENDED, Change, Effect, Lease
 from blackstart.fault import Fault, Spec
 from blackstart.options import Strict
 
-SLACK_BYTES = 1 << 20
+MIB = 1 << 20
+SLACK_BYTES = MIB
 """Space that a node may have freed since, or that the file system reserves."""
 
 
 class DiskFullOptions(Strict):
     """How full."""
 
-    left_mib: int = Field(
+    left_mib: float = Field(
         default=0, ge=0, le=1 << 20, description="MiB that stay free; a node steps aside when a sixteenth is left"
     )
 
@@ -33,11 +34,11 @@ class DiskFull(Fault[DiskFullOptions, Disk]):
     ends_process = True
 
     def prepare(self, machine: Disk, spec: Spec, lease: Lease) -> Change:
-        return machine.fill(lease, spec.targets, self.options.left_mib << 20)
+        return machine.fill(lease, spec.targets, int(self.options.left_mib * MIB))
 
     def verify(self, machine: Disk, spec: Spec, lease: Lease) -> Effect:
         def effect(free: int | None) -> Effect:
-            limit = (self.options.left_mib << 20) + SLACK_BYTES
+            limit = self.options.left_mib * MIB + SLACK_BYTES
             return ENDED if free is None else Effect.of(free <= limit, f"{free >> 10:,} KiB free")
 
         return Effect.worst({node: effect(machine.free_bytes(node)) for node in spec.targets})

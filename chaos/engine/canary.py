@@ -1,6 +1,6 @@
-"""The canaries of a run: started at warm-up, read live, their alarms in the timeline while they happen.
+"""The canaries of a run: started at warm-up and read live. Alarms go to the timeline as they change.
 
-The canaries write their probes into the run directory themselves; what is judged here is what they wrote.
+The canaries write their probes into the run directory; alarms are evaluated from those files.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ Emit = Callable[..., object]
 
 
 class RealCanaries:
-    """One canary a zone, on the load's table, and the board of their alarms."""
+    """Canary processes on the load's table, one per zone, and their alarm board."""
 
     def __init__(
         self, fleet: CanaryFleet, launcher: Launcher, spec: CanarySpec, emit: Emit, plant: ModuleType | None = None
@@ -55,7 +55,7 @@ class RealCanaries:
             raise PlatformError(str(error)) from error
 
     def start(self) -> None:
-        """Judge windows from now on: what the canaries saw of a cluster that was still warming up raises no alarm."""
+        """Start evaluating windows. Probes from the warm-up raise no alarm."""
         zones = sorted({endpoint.az for endpoint in self._fleet.endpoints})
         spec, grace_s = self.spec, self._fleet.grace_s
         board = AlarmBoard(
@@ -76,7 +76,7 @@ class RealCanaries:
         self._attend()
 
     def died(self) -> str | None:
-        """What went wrong with the canaries although nobody asked them to end."""
+        """Why the canaries failed or exited unexpectedly, or None."""
         if self.stopping:
             return None
         return self.failure or self._fleet.died()
@@ -86,14 +86,14 @@ class RealCanaries:
         return [] if self._board is None else self._board.firing()
 
     def stop(self) -> list[str]:
-        """End the canaries; what went wrong, in sentences."""
+        """Stop the canaries and return any error messages."""
         if self.stopping:
             return []
         self.stopping = True
         self._close()
         self.emit("canaries", state="end")
         problems = self._fleet.stop()
-        self._fleet.probes()  # their last lines, which say what they cost
+        self._fleet.probes()  # their last lines report their CPU time
         for az, line in sorted(self._fleet.finished.items()):
             self.emit("canary", az=az, sent=line["sent"], good=line["good"], cpu_s=line["cpu_s"])
         return problems
@@ -110,7 +110,7 @@ class RealCanaries:
             self._thread.join(5.0)
 
     def _attend(self) -> None:
-        """Have somebody there for the canaries from now on; idempotent."""
+        """Start the monitoring thread; idempotent."""
         if self._thread.ident is None:
             self._thread.start()
 
@@ -118,11 +118,11 @@ class RealCanaries:
         while not self._closing.wait(LOOK_S):
             try:
                 if self._board is None:
-                    self._fleet.beat()  # they are not judged yet, and must not end for that
+                    self._fleet.beat()  # heartbeat: keeps them alive until evaluation starts
                 else:
                     self._look(self._board)
             except Exception as error:
-                # Alarms that nobody raises any more must end the run, not look like quiet.
+                # Failed alarm evaluation must end the run, not look like an absence of alarms.
                 self.failure = f"the canaries' alarms failed: {type(error).__name__}: {error}"
                 return
 

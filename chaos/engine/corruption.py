@@ -1,9 +1,9 @@
-"""The corruption ledger of a run: what was damaged, and what the nodes' own events say found and mended it.
+"""The corruption ledger of a run: injected damage, and its detection and repair according to node events.
 
-An entry is written, durably, before its damage is done. It is *found* by an event of its node that names the file it is
-in (or, for a B-tree, the image: one bad page condemns it whole), *repaired* once the node has another image, another
-log, or the group its voters again, and *gone* where the bytes were rewritten before anything read them. Matching is a
-pure function of events, so that the simulator's and a real cluster's are judged alike.
+An entry is written durably before the damage is done. It is *found* when an event of its node names its file (or its
+B-tree: one bad page invalidates the tree), *repaired* once the node has a new B-tree or log or the group has all its
+voters again, and *gone* if the bytes were rewritten before being read. Matching is a pure function of events, so
+simulated and real clusters are treated alike.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ from reports.rundir.ledger import DamageEntry
 
 Emit = Callable[..., object]
 ReadBack = Callable[[DamageEntry], bytes | None]
-"""What stands at an entry's place now; None where the file is gone. Raises where its node cannot be asked."""
+"""Reads an entry's current bytes; None if the file is gone. Raises if the node is unreachable."""
 
 SETTLE_S = 1.0
-"""After a find in the log, until the view of who is whole can be believed to know of it."""
+"""Delay after log damage is detected until the replication view reflects it."""
 LOST_IN_LOG = ("lost votes", "damaged at rest")
-"""What a damage to promised bytes must be called; taken for a torn tail, it would be votes forgotten in silence."""
+"""Valid diagnoses of damage to durable log bytes. Treating it as a torn tail would silently lose votes."""
 TELLING = ("tree-damage", "snapshot-installed", "tree-replayed", "recovered", "log-damage", "log-renewed",
            "archive-damage", "archive-repaired", "replica-damage", "healed")  # fmt: skip
 
@@ -48,7 +48,7 @@ class CorruptionLedger:
         self._done: set[str] = set()
         """Faults whose damage was done."""
         self._closed: set[str] = set()
-        """Faults of which it was said that everything is mended."""
+        """Faults already reported as repaired."""
         self._targets: dict[str, tuple[str, list[str]]] = {}
 
     @property
@@ -57,7 +57,7 @@ class CorruptionLedger:
             return list(self._entries.values())
 
     def planned(self, fault: str, kind: str, found: Iterable[Damage]) -> None:
-        """Write down, durably, what is about to be done. A second attempt of the same fault replaces the first."""
+        """Durably record damage before it is done. A second attempt of the same fault replaces the first."""
         with self._lock:
             found = list(found)
             self._targets[fault] = (kind, sorted({one.node for one in found}))
@@ -71,13 +71,13 @@ class CorruptionLedger:
                 )  # fmt: skip
 
     def abandoned(self, found: Iterable[Damage]) -> None:
-        """The damage was not done after all: its place had been rewritten."""
+        """Record that the damage was skipped because its bytes had been rewritten."""
         with self._lock:
             for entry in [self._entries[one.id] for one in found]:
                 self._put(msgspec.structs.replace(entry, live=False, what="nothing: the place had been rewritten"))
 
     def injected(self, fault: str) -> None:
-        """The damage is done."""
+        """Record that the fault's damage was done."""
         with self._lock:
             self._done.add(fault)
         for entry in self.entries:
@@ -87,7 +87,7 @@ class CorruptionLedger:
         self._close_faults()
 
     def take(self, event: Mapping[str, Any]) -> None:
-        """Learn from an event of a node."""
+        """Update the entries from a node event."""
         if event.get("event") not in TELLING:
             return
         with self._lock:
@@ -103,7 +103,7 @@ class CorruptionLedger:
         self._close_faults()
 
     def whole(self) -> None:
-        """Every group has its voters again: what recovery had found in a log is made good."""
+        """Mark log damage found by recovery as repaired. Call when all groups are fully replicated."""
         with self._lock:
             now = self._t(self._now())
             for entry in list(self._entries.values()):
@@ -115,7 +115,7 @@ class CorruptionLedger:
         self._close_faults()
 
     def settle(self, read_back: ReadBack) -> None:
-        """At the end: what nothing found may have been rewritten meanwhile. Read it and see."""
+        """Read undetected damage back, and mark it as gone if it was rewritten."""
         with self._lock:
             for entry in [e for e in self._entries.values() if e.found_s is None and e.live]:
                 now = read_back(entry)
@@ -130,7 +130,7 @@ class CorruptionLedger:
         return any(entry.place == "archive" and entry.found_s is None for entry in self.open())
 
     def telling(self) -> Callable[..., None]:
-        """For a scrub from outside: puts on the timeline what it tells, and lets the ledger learn from it."""
+        """An event callback for the controller's scrub that feeds both the timeline and the ledger."""
 
         def tell(event: str, **fields: Any) -> None:
             self._emit(event, **fields)
@@ -139,15 +139,15 @@ class CorruptionLedger:
         return tell
 
     def mending(self) -> bool:
-        """Whether something that was found is not mended yet."""
+        """Whether any detected damage is still unrepaired."""
         return any(entry.found_s is not None for entry in self.open())
 
     def open(self) -> list[DamageEntry]:
-        """What is in live bytes and not yet mended."""
+        """Entries for unrepaired damage to live bytes."""
         return [e for e in self.entries if e.live and e.repaired_s is None and e.gone_s is None]
 
     def standing(self) -> Disturbance:
-        """What the guard must count with: damaged replicas, until they are mended."""
+        """The replicas with unrepaired damage, for the guard."""
         open_ = [entry for entry in self.open() if entry.place != "archive"]
         hurt = frozenset(
             Hurt(entry.node, group, entry.place)
@@ -165,7 +165,7 @@ class CorruptionLedger:
         self._emit("corruption", id=entry.id, node=entry.node, file=entry.file, state=state, detail=detail)
 
     def _close_faults(self) -> None:
-        """A fault of this kind is over when the database has mended all of it."""
+        """Emit ``healed`` for each fault whose damage is all repaired or gone."""
         with self._lock:
             open_ = {entry.fault for entry in self.open()}
             for fault, (kind, targets) in self._targets.items():
@@ -179,13 +179,13 @@ class CorruptionLedger:
 
 
 def after(entry: DamageEntry, event: Mapping[str, Any], at_s: float) -> DamageEntry:
-    """The entry once an event of a node is known; the same object where the event says nothing about it."""
+    """The entry updated by a node event; the same object if the event does not affect it."""
     what = str(event.get("event"))
     if at_s < entry.injected_s or entry.gone_s is not None:
         return entry
     if entry.place == "archive":
         return after_archive(entry, what, event, at_s)
-    # What compares replicas runs where the group is led, and names the one that differs.
+    # Replicas are compared on the leader, whose event names the node that differs.
     if event.get("node_damaged", event.get("node_healed", event.get("node"))) != entry.node:
         return entry
     name = entry.file.rpartition("/")[2]
@@ -198,7 +198,7 @@ def after(entry: DamageEntry, event: Mapping[str, Any], at_s: float) -> DamageEn
         if mended and entry.found_s is not None and entry.repaired_s is None:
             return msgspec.structs.replace(entry, repaired_s=at_s)
     if entry.place == "btree" and what == "recovered" and entry.found_by == "recovery" and entry.repaired_s is None:
-        # Discarded at the start, the image is rebuilt from the node's own log or from a peer.
+        # A B-tree discarded at startup is rebuilt from the node's own log or from a peer.
         return msgspec.structs.replace(entry, repaired_s=at_s)
     if entry.place == "log":
         same_file = event.get("file") == name or entry.mode == "truncate"
@@ -210,7 +210,7 @@ def after(entry: DamageEntry, event: Mapping[str, Any], at_s: float) -> DamageEn
 
 
 def after_archive(entry: DamageEntry, what: str, event: Mapping[str, Any], at_s: float) -> DamageEntry:
-    """As :func:`after`, for an object that any replica's agent may find and mend."""
+    """As :func:`after`, for an object that any replica's agent may find and repair."""
     if not entry.file.endswith(str(event.get("object") or "\0")):
         return entry
     if what == "archive-damage" and entry.found_s is None:

@@ -1,8 +1,8 @@
 """A game day from deployment to verdict: the phases, in order, whatever happens in between.
 
-The order is a promise: whatever was injected is healed before anything is judged, the system is taken down before the
-host is searched for leftovers, and a verdict is written even when a person, a stop condition or a failure of the
-platform cut the run short. Evidence goes to the run directory the moment it is known.
+The order is guaranteed: faults are reverted before any check runs, the system is taken down before the host is searched
+for leftovers, and a verdict is written even if the user, a stop condition or a platform failure cut the run short.
+Evidence is written to the run directory immediately.
 """
 
 from __future__ import annotations
@@ -70,14 +70,14 @@ class GameDay:
         self.parts: Parts | None = None
         self.method: Method | None = None
         self.failure: BaseException | None = None
-        """What the platform failed at; None where all that happened is about the database, the plan or a person."""
+        """The first platform error. Stops caused by the database, the plan or the user do not count."""
         self._listener_errors: set[str] = set()
         self._look_away: Callable[[], None] = lambda: None
 
-    # The whole.
+    # The run.
 
     def play(self) -> Verdict:
-        """Play the game day and return its verdict. Raises only for what made even a verdict impossible."""
+        """Run the game day and return its verdict. Raises only if no verdict can be written."""
         if why := self._locked_out():
             raise LockedOut(why)
         created = RunDir.create(self.options.out, self.prepared.name, self.prepared.seed)
@@ -85,7 +85,7 @@ class GameDay:
             return self._play(created)
 
     def _locked_out(self) -> str:
-        """Faults within one process harm nothing, so 'blackstart stop' is not about them."""
+        """Why 'blackstart stop' forbids this run, if it does. In-process faults are harmless and exempt."""
         return "" if self.system.about.kind in ONE_PROCESS else why_locked()
 
     def _play(self, created: RunDir) -> Verdict:
@@ -115,7 +115,7 @@ class GameDay:
 
     @contextlib.contextmanager
     def _threads_supervised(self) -> Iterator[None]:
-        """An observer whose thread has crashed would go on showing its last good state, so that ends the run."""
+        """End the run if a thread crashes: a dead observer would keep showing its last good state."""
         previous = threading.excepthook
 
         def crashed(crash: threading.ExceptHookArgs) -> None:
@@ -148,7 +148,7 @@ class GameDay:
             self._phase("steady-after", self._steady_after)
 
     def _backward(self) -> None:
-        """What is always done, each step whatever became of the one before."""
+        """Run the closing phases, each even if the previous one failed."""
         steps = {"rollback": self._roll_back, "quiesce": self._quiesce, "verify": self._verify}
         steps["tear-down"] = self.system.tear_down
         if isinstance(self.system, OnHost):
@@ -169,7 +169,7 @@ class GameDay:
         return self.parts is not None and self.parts.load.started and not self.stop.hurry.is_set()
 
     def _phase(self, name: str, work: Callable[[], None]) -> None:
-        """A phase in the event log, from its begin to its end however it ends."""
+        """Run a phase and log its begin and end, even if it fails."""
         self.emit("phase", phase=name, state="begin")
         try:
             work()
@@ -177,8 +177,8 @@ class GameDay:
             self.emit("phase", phase=name, state="end")
 
     def emit(self, event: str, **fields: Any) -> None:
-        """Write an event to the timeline, and tell the display. Where it cannot be written the run is asked to end;
-        nothing is raised, as healing and tearing down must go on."""
+        """Write an event to the timeline and pass it to the listener. A write error requests a stop instead of raising,
+        because rollback and tear-down must continue."""
         try:
             line = self.log.append(event, **fields)
         except OSError as error:
@@ -199,10 +199,10 @@ class GameDay:
         return self.run.start_boot_s + self.clock.now()
 
     def _unwritable(self, error: OSError) -> PlatformError:
-        """End the run, as what it saw cannot be kept; the error for the user."""
+        """Stop the run because its directory is unwritable, and return the error."""
         failure = PlatformError(
             f"the run's directory {self.run.path} cannot be written: {error.strerror}",
-            hint="What was broken was healed, and the cluster taken down; for a verdict, free some space there, "
+            hint="Faults were reverted and the cluster was taken down. To get a verdict, free some space there, "
             "or choose another place with --out.",
         )
         self.failure = self.failure or failure
@@ -230,7 +230,7 @@ class GameDay:
         self.monitor.fault_in = lambda: bool(method.active)
 
     def _ask(self) -> Ask | None:
-        """A question that nobody answers must not keep faults in once the run is to end."""
+        """The prompt callback, made interruptible so that an unanswered prompt cannot keep faults active."""
         ask = self.options.ask
         return None if ask is None else lambda prompt, timeout_s: self.stop.outwait(lambda: ask(prompt, timeout_s))
 
@@ -264,7 +264,7 @@ class GameDay:
             self._await_clear(self.parts.canaries, healed_s)
 
     def _await_clear(self, canaries: Canaries, healed_s: float) -> None:
-        """Go on until every alarm that is promised to clear has, or is too late."""
+        """Wait until each expected alarm has cleared or missed its deadline."""
         for promise in self.playbook.expect.alarms:
             limit = healed_s + (promise.clears_within or 0.0) + self.playbook.canaries.window
             while promise.name in canaries.firing() and self.clock.now() < limit:
@@ -277,7 +277,7 @@ class GameDay:
             raise PlatformError("; ".join(problems))
 
     def _quiesce(self) -> None:
-        """The load ends, and the system has time to become whole before it is judged."""
+        """Stop the load, and wait for the system to recover before it is checked."""
         self._look_away()
         if self.parts is None:
             return
@@ -304,7 +304,7 @@ class GameDay:
             self.emit("section", title=str(title), lines=[lines] if isinstance(lines, str) else [*map(str, lines)])
 
     def _conclude(self) -> Verdict:
-        """Judge, and render what people and machines read."""
+        """Compute the verdict and render the reports."""
         seen = self.system.live_checks()
         self.emit("phase", phase="report", state="begin")
         verdict = conclude(self.run, also=seen)

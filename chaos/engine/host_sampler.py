@@ -1,7 +1,7 @@
-"""Samples who uses this machine's CPUs during a run, from Linux's ``/proc``. Elsewhere nothing is recorded.
+"""Samples this machine's CPU usage by owner during a run, from Linux's ``/proc``. Elsewhere nothing is recorded.
 
-A process counts as another's only on evidence, since that can turn a failed run into an invalid one. What may be the
-run's doing, such as the kernel's threads and the container engine, stays unattributed.
+A process counts as unrelated only on evidence, since that can turn a failed run into an invalid one. Usage that the run
+may have caused, such as by kernel threads and the container engine, stays unattributed.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from reports.rundir.host import HostSample
 EVERY_S = 1.0
 PROC = Path("/proc")
 ENGINE = ("docker", "containerd", "runc", "crun", "conmon", "fuse-overlayfs", "rootlesskit", "slirp4netns")
-"""How the names of a container engine's processes begin."""
+"""Name prefixes of container engine processes."""
 KERNEL_THREAD = 0x00200000
 """``PF_KTHREAD`` among a process's flags."""
 _CONTAINER = re.compile(rb"[0-9a-f]{64}")
@@ -41,7 +41,7 @@ class ProcessTimes(NamedTuple):
     started: int
     ticks: int
     children_ticks: int
-    """Of the children that it has waited for: this is how short-lived processes count."""
+    """Ticks of reaped children, which account for short-lived processes."""
 
 
 class Ticks(NamedTuple):
@@ -139,8 +139,8 @@ class CpuAccounting:
 
 
 def sample_between(before: Ticks, after: Ticks, begin_s: float, end_s: float) -> HostSample:
-    """Processes are not read at one instant, so differences are bounded by what the machine really did, and the run's
-    own share is served first."""
+    """CPU shares between two readings. Readings are not atomic, so shares are capped at the machine's busy time, with
+    the run's own allotted first."""
     total, busy, steal, own, other = (later - earlier for earlier, later in zip(before, after, strict=True))
     own = min(max(own, 0), busy)
     other = min(max(other, 0), busy - own)

@@ -1,4 +1,4 @@
-"""Working hours: when people are there to look at what a game day breaks. Pure; moments are Unix seconds."""
+"""Working hours during which game days may run. Pure; times are Unix seconds."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Hours(NamedTuple):
         return cls(frozenset(days), opens, closes + timedelta(days=closes < opens), zone)
 
     def next_slot(self, now: float, length_s: float) -> tuple[float, float]:
-        """The first moment from which so much fits into the hours, and when they end then. Raises
+        """The earliest start at which ``length_s`` fits into the hours, and the closing time. Raises
         :class:`InputError` if it never fits."""
         today = datetime.combine(datetime.fromtimestamp(now, self.zone), time(), self.zone)
         for ahead in range(-1, 15):  # yesterday's night shift; next week's day may be the one that lacks an hour

@@ -1,9 +1,8 @@
-"""The method of a game day: every action at its time, held against the budget, verified and undone.
+"""The method of a game day: each action is scheduled, checked against the blast radius, verified and reverted.
 
-An action is a generator that yields the moments at which it goes on. A system's scheduler decides how it waits: in a
-thread on the machine's clock, or in turn with all others on virtual time. Injections take turns, so that each is held
-against what the others have already broken; healing does not, because booting a zone takes seconds and must not delay
-the next action.
+An action is a generator that yields the times at which it resumes. The system's scheduler runs it in a thread on real
+time, or cooperatively on virtual time. Injections are serialized, so that the guard sees all active faults. Reverts are
+not, because booting a zone takes seconds and must not delay the next action.
 """
 
 from __future__ import annotations
@@ -46,7 +45,7 @@ class NoTargets(InputError):
 
 
 class ActiveFault(NamedTuple):
-    """A fault that is in, and what it does to the cluster."""
+    """An active fault and its impact on the cluster."""
 
     action: Planned
     fault: Injection
@@ -54,7 +53,7 @@ class ActiveFault(NamedTuple):
 
 
 class Method:
-    """The actions of one run and the faults that are in. ``explain``: a note says what each action disturbs."""
+    """The actions and active faults of one run. With ``explain``, a note reports each action's impact."""
 
     def __init__(
         self,
@@ -82,7 +81,7 @@ class Method:
         self.ask = ask
         self.explain = explain
         self.active: dict[int, ActiveFault] = {}
-        """By the action's number; the last one in is the last."""
+        """By action number, in order of injection."""
         self.finished: set[int] = set()
         """Numbers of the actions that are over."""
         self.pause = MethodPause(None, clock, emit)
@@ -91,10 +90,10 @@ class Method:
         self._unconfirmed: set[int] = set()
 
     def preflight(self) -> None:
-        """Ask for the mechanism of every fault, and hold what is known of the whole schedule against the budget.
+        """Check that every fault is supported and that the schedule stays within the blast radius.
 
-        Raises errors with a clear text; nothing has been touched by then. Targets that are decided late (leaders) are
-        held against the budget when the fault is injected, as everything is once more.
+        Raises before anything is changed. Targets that are resolved late (leaders) are checked at injection, when all
+        others are checked again.
         """
         for action in self.plan.actions:
             if action.kind in self.procedures:
@@ -106,17 +105,16 @@ class Method:
                 self._guard(action, total)
 
     def play(self, scheduler: Scheduler) -> None:
-        """Carry out all actions; return when all faults are healed.
+        """Run all actions; return when all faults are reverted.
 
-        Raises :class:`~chaos.engine.stop.Stopped` where the run was asked to end; faults that are in are then left to
-        :meth:`heal_rest`.
+        Raises :class:`~chaos.engine.stop.Stopped` if a stop was requested, leaving active faults to :meth:`heal_rest`.
         """
         began = self.clock.now()
         scheduler.carry_out([self._guarded(action, began) for action in self.plan.actions])
         self.stop.check()
 
     def heal_rest(self) -> list[str]:
-        """Undo whatever is still in, last in, first out. Returns what could not be undone, in sentences."""
+        """Revert all active faults, newest first. Returns a message for each failure."""
         self.faults.close()
         problems = [self._heal(number) for number in reversed(list(self.active))]
         return [problem for problem in problems if problem is not None]
@@ -160,7 +158,7 @@ class Method:
                 late = self.clock.now() >= began + moved_s + action.start_s + patience_s
                 if not patience_s or (late and action.kind != "power-off"):
                     raise
-                if late:  # a job that cuts at random leaves out what it may not
+                if late:  # random power cuts skip those that the guard refuses
                     self._event(action, "skipped", str(error))
                     return
             yield self.clock.now() + BUDGET_POLL_S
@@ -169,7 +167,7 @@ class Method:
         # An action that had to wait keeps its length.
         end = self.clock.now() + action.end_s - action.start_s if patience_s else began + moved_s + action.end_s
         self.verify(standing)
-        if not standing.fault.damage:  # damage is done at once, and is the database's to mend
+        if not standing.fault.damage:  # damage is instantaneous, and the database must repair it
             yield end
         self._heal(action.number)
 
@@ -178,17 +176,17 @@ class Method:
         return struck.intersection(node.name for node in self.nodes)
 
     def _wait_alone(self, action: Planned) -> None:
-        """Raise :class:`BeyondBudget` where an action that wants to be alone is not."""
+        """Raise :class:`BeyondBudget` if an action with ``alone`` cannot start yet."""
         why = not_alone(action, self.plan, self.playbook, self.finished, bool(self.active), self.watch.view)
         if why:
-            raise BeyondBudget(f"'{action.name}' waited in vain: {why}")
+            raise BeyondBudget(f"'{action.name}' timed out waiting: {why}")
 
     def _wait_for_power(self, action: Planned) -> None:
-        """Raise :class:`BeyondBudget` where a delayed power-off still keeps a target of this one off."""
+        """Raise :class:`BeyondBudget` if a delayed power-off still keeps a target of this one off."""
         if action.kind == "power-off" and patience_of(action, self.playbook):
             for other, _, _ in list(self.active.values()):
                 if other.kind == action.kind and set(other.targets) & set(action.targets):
-                    raise BeyondBudget(f"'{action.name}' waited in vain: '{other.name}' keeps its target off")
+                    raise BeyondBudget(f"'{action.name}' timed out waiting: '{other.name}' keeps its target off")
 
     def inject(self, planned: Planned, fault_id: str) -> ActiveFault:
         """Resolve, guard, inject. Call it for one fault at a time: the guard counts those that are active."""
@@ -208,17 +206,17 @@ class Method:
             try:
                 detail = fault.inject()
             except TargetChanged:
-                # Nothing was done: its place was rewritten after it had been chosen.
+                # Nothing was done: the chosen bytes were rewritten in the meantime.
                 del self.active[action.number]
                 self.ledger.abandoned(fault.damage)
                 continue
             self.nodes = with_added(self.nodes, [action])
             self._event(action, "injected", detail, fault.no_path)
             return standing
-        raise PlatformError(f"'{action.name}': its place was rewritten {ATTEMPTS_MAX} times while it was looked at")
+        raise PlatformError(f"'{action.name}': the chosen bytes were rewritten before all {ATTEMPTS_MAX} attempts")
 
     def _disturbed(self) -> Disturbance:
-        """Everything that is broken already: by this method's faults, by anybody else's, and by unrepaired damage."""
+        """The combined impact of this method's faults, other active faults and unrepaired damage."""
         own = [standing.harm for standing in list(self.active.values())]
         return reduce(Disturbance.and_also, [*own, *self.active_harm()], self.ledger.standing())
 
@@ -244,7 +242,7 @@ class Method:
         return Spec(action.name, action.targets, action.options, pairs, seed, groups, avoid, harm)
 
     def _guard(self, action: Planned, total: Disturbance) -> None:
-        """Hold what would be broken, with what already is, against the live membership."""
+        """Check the total impact against the blast radius, using live membership."""
         view, safety = self.watch.view, self.playbook.safety
         by_name: Mapping[str, NodeRef] = {node.name: node for node in self.nodes}
         silent = frozenset(self.watch.roles) - view.answering
@@ -261,9 +259,9 @@ class Method:
             self.emit("note", text=f"'{action.name}': budget overridden by safety.unsafe: {reason}")
 
     def _heal(self, number: int) -> str | None:
-        """Undo one fault. Returns why that failed; the fault then stays in, and :meth:`heal_rest` tries again."""
+        """Revert one fault. On failure, returns the reason and leaves it active for :meth:`heal_rest` to retry."""
         action, fault, _ = self.active[number]
-        lasting = not fault.damage  # of damage, the ledger says when the database has mended it
+        lasting = not fault.damage  # for damage, the ledger reports the repair
         if lasting:
             self._event(action, "healing")
         try:
@@ -276,7 +274,7 @@ class Method:
         self.finished.add(number)
         if lasting:
             self._event(action, "healed")
-        # Only healing shows whether unsynced data is gone. That it is does not make up for a failed first read-back.
+        # Only reverting shows whether unsynced data is gone. That does not override a failed first read-back.
         if effect is not None and not (effect.state == "confirmed" and number in self._unconfirmed):
             self._event(action, effect.state, effect.detail)
         return None
@@ -301,7 +299,7 @@ class Method:
 def not_alone(
     action: Planned, plan: RunPlan, playbook: Playbook, finished: set[int], others_in: bool, view: View
 ) -> str:
-    """Why an action that wants to be alone may not begin yet; empty where it may, or does not mind."""
+    """Why an action with ``alone`` cannot start yet; empty if it can, or lacks that option."""
 
     def alone(number: int) -> bool:
         return bool(getattr(playbook.method[number], "alone", False))
@@ -309,12 +307,12 @@ def not_alone(
     if not alone(action.number):
         return ""
     if any(a.number < action.number and alone(a.number) and a.number not in finished for a in plan.actions):
-        return "one before it is not over"
-    return "another fault is in" if others_in else "not every group has its voters" if view.lacking else ""
+        return "an earlier action has not ended"
+    return "another fault is active" if others_in else "not every group has its voters" if view.lacking else ""
 
 
 def harm_of(damage: Sequence[Damage], options: Mapping[str, Any], view: View) -> Disturbance:
-    """What damage breaks. A helix can be mended where every log still holds its group's whole history."""
+    """The impact of damage. A helix is repairable if every log still holds its group's full history."""
     complete = {group.view.group for group in view.groups if group.log_from_start}
     whole = all(name in complete for one in damage for name in one.groups)
     return hurt(damage, healable=options.get("mode") == "helix" and whole)

@@ -1,6 +1,6 @@
 """Pausing a run: no further action begins, and the rest of the schedule moves back by the length of the pause.
 
-Faults that are in end on time, and stop conditions and ``safety.max-duration`` go on: a pause never prolongs harm.
+Active faults end on time, and stop conditions and ``safety.max-duration`` still apply: a pause never prolongs harm.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Time and turns on the machine's own clock, for every system whose nodes really run."""
+"""The real-time clock and scheduler, for systems that are not simulated."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class RealClock:
 
 
 class Threads:
-    """Implements :class:`chaos.engine.system.Scheduler`: each work has a thread, which is asleep most of its life."""
+    """Implements :class:`chaos.engine.system.Scheduler` with one mostly idle thread per action."""
 
     def __init__(self, clock: RealClock, stop: StopRequest) -> None:
         self._clock = clock

@@ -1,4 +1,4 @@
-"""What a run writes about itself before it begins: the plan as the report reads it, and the playbook as resolved."""
+"""The files written before a run begins: the plan for the report, and the resolved playbook."""
 
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
 
 
 def environment(prepared: Prepared, options: RunOptions) -> dict[str, Any]:
-    """For a run that deployed nothing. Of a foreign system no partitions are known: its keys count as one."""
+    """Plan fields for a run that deployed nothing. An external system counts as a single partition."""
     if isinstance(prepared.subject, ExternalTarget):
         return {"targets": str(prepared.topology_path.resolve()), "partitions": 1}
     return {"shipped": False} if options.cluster else {}
@@ -128,14 +128,14 @@ def required_checks(prepared: Prepared, about: About, options: RunOptions) -> li
 
 
 def not_tested(tried: set[str], *, external: bool) -> list[str]:
-    """What this run says nothing about, in sentences."""
+    """Sentences listing the faults that were not injected."""
     available = KINDS if external else KINDS | DATABASE_KINDS
     missing = [text for kind, text in available.items() if kind not in tried]
     return [f"Faults that were not injected: {', '.join([*missing, 'disks that ignore fsync'])}."]
 
 
 def write_resolved(prepared: Prepared, run: RunDir) -> None:
-    """Keep the playbook as resolved, and its topology where Blackstart does not come with it."""
+    """Write the resolved playbook, and its topology unless that ships with Blackstart."""
     run.playbook.write_text(resolved_playbook(prepared), encoding="utf-8")
     if not isinstance(prepared.subject, ExternalTarget) and not prepared.has_shipped_topology:
         value = written(prepared.topology.as_data())
@@ -153,7 +153,7 @@ def resolved_playbook(prepared: Prepared) -> str:
 
 
 def written(item: Any, key: str = "") -> Any:
-    """A value as a playbook has it: no field without a value, durations with their unit, and no variables."""
+    """Convert a value to playbook syntax: omit null fields, add units to durations, escape variables."""
     if isinstance(item, dict):
         return {k: written(v, k) for k, v in item.items() if v is not None}
     if isinstance(item, list):
@@ -164,7 +164,7 @@ def written(item: Any, key: str = "") -> Any:
 
 
 TOPOLOGY = "topology.yaml"
-"""In a run directory, beside the playbook that names it."""
+"""File name in a run directory, referenced by its playbook."""
 DURATIONS = {
     "max-duration", "lease", "at", "for", "timeout", "writes", "redundancy", "before", "after", "boot-stagger",
     "interval", "window", "within", "clears-within", "patience", "every", "down", "lag", "latency",
@@ -174,7 +174,7 @@ DURATIONS = {
 
 
 def commit() -> str:
-    """The commit that this code is of, with a mark where it was changed; empty where that is not known."""
+    """This code's commit, with ``-dirty`` if modified; empty if unknown."""
     if not (ROOT / ".git").exists():
         return installed_commit()
     argv = ["git", "-C", str(ROOT), "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*"]

@@ -1,4 +1,4 @@
-"""The steady state and the stop conditions: measured promises, judged at the edges, continuously, or under fault."""
+"""Evaluates stop conditions and steady-state probes: before and after the method, continuously, or under fault."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 WINDOW_S = 4.0
 LOOK_BACK_S = 30.0
-"""How far before the window requests are looked for that are still unanswered."""
+"""How far before the window to look for unanswered requests."""
 NO_DATA_S = 10.0
 """A stop condition that has had no data for so long, and for its own ``for``, aborts the run."""
 When = Literal["before", "during", "after"]
@@ -44,7 +44,7 @@ class Monitor:
         self._deadline = clock.now() + playbook.safety.max_duration
 
     def edge(self, when: When, seconds: float) -> list[str]:
-        """Judge every edge probe now; the sentences of those that do not hold."""
+        """Evaluate the edge probes; return a message for each that fails."""
         return [
             text
             for probe in self.playbook.steady_state_hypothesis.probes
@@ -56,7 +56,7 @@ class Monitor:
         if reading is None:
             return ""
         ok, value, no_data = reading
-        # While things go on, only the first reading and changes are worth a line.
+        # When polling, log only the first reading and changes.
         if not quiet or self._recorded.get((id(probe), when)) != (ok, no_data):
             self._recorded[id(probe), when] = ok, no_data
             self.emit(
@@ -91,7 +91,7 @@ class Monitor:
         return window.availability() if query == "availability" else window.operations_per_second()
 
     def _is_met(self, condition: StopCondition) -> bool | None:
-        """None where it has no data."""
+        """None if there is no data."""
         if condition.query is not None and condition.when is not None:
             measured = self._compare(condition.query, condition.when)
             return None if measured.no_data else measured.ok
@@ -124,7 +124,7 @@ class Monitor:
             self.stop.request("aborted", f"stop condition '{name}' held for {condition.for_:g} s{what}")
 
     def look(self) -> None:
-        """Ask the run to end where it is too long, blind or beyond a stop condition; judge what must hold all along."""
+        """Stop the run on timeout, loss of the system or a client, or a stop condition; evaluate ongoing probes."""
         now, safety = self.clock.now(), self.playbook.safety
         if now > self._deadline:
             limit = f"{safety.max_duration:g} s"

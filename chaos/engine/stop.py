@@ -1,4 +1,4 @@
-"""How a run is asked to end early: by a person, by a stop condition, or by trouble of our own."""
+"""Requests to end a run early: from the user, a stop condition or a platform error."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Stopped(Exception):
 
 
 class StopRequest:
-    """Set once; the first reason counts. ``hurry`` is set by a second Ctrl-C: what can be skipped is skipped."""
+    """A request to end the run; the first reason wins. A second Ctrl-C sets ``hurry``, which skips optional steps."""
 
     def __init__(self) -> None:
         self._event = threading.Event()
@@ -32,7 +32,7 @@ class StopRequest:
         self.hurry = threading.Event()
 
     def request(self, ended: Ended, reason: str) -> None:
-        """Ask the run to end; everything is healed and a verdict is written all the same."""
+        """Ask the run to end. Faults are still reverted and a verdict is written."""
         with self._lock:
             if not self._event.is_set():
                 self.ended, self.reason = ended, reason
@@ -43,7 +43,7 @@ class StopRequest:
         return self._event.is_set()
 
     def wait(self, seconds: float) -> bool:
-        """Sleep, but not past a request; whether there is one."""
+        """Sleep, waking early on a stop request; return whether there is one."""
         return self._event.wait(max(0.0, seconds))
 
     def check_hurry(self) -> None:
@@ -52,7 +52,7 @@ class StopRequest:
             raise Stopped("a second Ctrl-C")
 
     def check(self) -> None:
-        """Raise :class:`Stopped` where the run was asked to end."""
+        """Raise :class:`Stopped` if the run was asked to end."""
         if self._event.is_set():
             raise Stopped(self.reason)
 
@@ -62,7 +62,7 @@ class StopRequest:
             raise Stopped(self.reason)
 
     def outwait(self, work: Callable[[], T]) -> T | None:
-        """What ``work`` returns; None as soon as the run is asked to end. The work is then left to itself."""
+        """Run ``work`` in a thread and return its result. On a stop request, abandon it and return None."""
         result: Future[T] = Future()
 
         def run() -> None:
@@ -80,8 +80,8 @@ class StopRequest:
 
 @contextmanager
 def aborts(stop: StopRequest, run: Path, also: Callable[[], str] = str) -> Iterator[None]:
-    """A person may end the run from another process, such as the live page's, just as with one Ctrl-C.
-    ``also`` is asked for a further reason."""
+    """Treat an abort from another process, such as the live page, like one Ctrl-C. ``also`` is polled for other reasons
+    to stop."""
     closing = threading.Event()
 
     def listen(asked: Callable[[], str]) -> None:
@@ -103,10 +103,10 @@ def aborts(stop: StopRequest, run: Path, also: Callable[[], str] = str) -> Itera
 
 @contextmanager
 def signals(stop: StopRequest) -> Iterator[None]:
-    """SIGINT, SIGTERM and SIGHUP ask the run to end; a second one skips what is not healing or cleaning up.
+    """SIGINT, SIGTERM and SIGHUP ask the run to end; a second one skips all but rollback and cleanup.
 
-    Under ``nohup`` a run goes on when its terminal is closed. Without it, the shell and the kernel both send a SIGHUP:
-    that is no hurry.
+    Under ``nohup`` a run survives its terminal. Otherwise the shell and the kernel both send SIGHUP, so SIGHUP never
+    counts as a second signal.
     """
 
     def handler(number: int, frame: Any) -> None:

@@ -33,7 +33,7 @@ Ask = Callable[[str, float], str | None]
 """``ask(prompt, timeout_s)``: a person's answer, or None without one in time."""
 Line = dict[str, Any]
 Work = Iterator[float]
-"""Something that takes its time: it yields the moments, on the run's clock, at which it goes on."""
+"""A task that yields the times, on the run's clock, at which it resumes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,23 +77,23 @@ class Clock(Protocol):
         ...
 
     def pause(self, seconds: float) -> None:
-        """Let time pass at the end of a run, which only a second Ctrl-C cuts short."""
+        """Sleep during the closing phases; only a second Ctrl-C interrupts it."""
         ...
 
 
 class Scheduler(Protocol):
-    """Does things at their time."""
+    """Runs tasks on schedule."""
 
     def carry_out(self, works: Sequence[Work]) -> None:
-        """Carry out all of them, each at its own moments. Ends early where the run is asked to end."""
+        """Run the tasks concurrently. Returns early if a stop is requested."""
         ...
 
     def keep_looking(self, look: Callable[[], None]) -> Callable[[], None]:
-        """Call ``look`` about twice a second while actions are carried out; returns what ends that."""
+        """Call ``look`` about twice a second while actions run. Returns a function that cancels this."""
         ...
 
 
-# Those who take part.
+# The components of a run.
 
 
 class Load(Protocol):
@@ -105,7 +105,7 @@ class Load(Protocol):
     def start(self) -> None: ...
 
     def stop(self) -> list[str]:
-        """End arrivals and wait for what is in flight. Returns what went wrong, in sentences."""
+        """Stop sending and wait for requests in flight. Returns any error messages."""
         ...
 
     def recent(self, seconds: float) -> list[Line]:
@@ -113,7 +113,7 @@ class Load(Protocol):
         ...
 
     def died(self) -> str | None:
-        """Why a client ended that was not asked to; None while all run."""
+        """Why a client exited unexpectedly; None while all run."""
         ...
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
@@ -139,12 +139,12 @@ class EvidenceReader(Protocol):
     """Gathers evidence of its own beside the load, such as a consumer of the table's stream."""
 
     def finish(self, check: Callable[[], None]) -> None:
-        """Nothing is written any more: complete the evidence, and store it. ``check`` raises where that must end."""
+        """Complete and store the evidence after writes have stopped. ``check`` raises to cancel."""
         ...
 
 
 class Watch(Protocol):
-    """Knows who answers, who leads, and which groups have all their voters."""
+    """Observes node reachability, leaders and the replication of groups."""
 
     @property
     def view(self) -> View: ...
@@ -160,7 +160,7 @@ class Watch(Protocol):
         ...
 
     def wait_for(self, what: Callable[[View], bool], limit_s: float, stop: Callable[[], bool]) -> bool:
-        """Return True once a fresh view satisfies ``what``; False at the limit or when ``stop`` says so."""
+        """Return True once a fresh view satisfies ``what``; False at the limit or when ``stop()`` is true."""
         ...
 
 
@@ -174,7 +174,7 @@ class Injection(Protocol):
 
     @property
     def no_path(self) -> Sequence[str]:
-        """Zones whose canaries have no path to any router while it is in."""
+        """Zones whose canaries have no path to any router while the fault is active."""
         ...
 
     def inject(self) -> str:
@@ -187,15 +187,15 @@ class Injection(Protocol):
         ...
 
     def heal(self) -> Effect | None:
-        """Undo it. Idempotent. Returns an effect where only healing could show it."""
+        """Revert the fault; idempotent. Returns an effect if only reverting can show it."""
         ...
 
 
 class Faults(Protocol):
-    """What can be done to the nodes."""
+    """Creates faults for a system's nodes."""
 
     def preflight(self, kind: str, spec: Spec) -> None:
-        """Raise where this system has no mechanism for the fault."""
+        """Raise if this system has no mechanism for the fault."""
         ...
 
     def prepare(self, kind: str, fault_id: str, spec: Spec) -> Injection:
@@ -203,7 +203,7 @@ class Faults(Protocol):
         ...
 
     def close(self) -> None:
-        """No fault is to last any longer; those that are in can still be healed."""
+        """Stop renewing leases. Active faults can still be reverted."""
         ...
 
 
@@ -223,20 +223,20 @@ class Procedure(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class About:
-    """What the run's plan says of a system."""
+    """A system's description in the run's plan."""
 
     kind: str
     cluster: str
     shared: Sequence[str]
-    """What all zones have in common, which a reader must know; sentences."""
+    """Sentences for the report on the resources that all zones share."""
     unseen: frozenset[str] = field(default=frozenset())
     """Checks that this system has no evidence for."""
     unmarked: Unmarked = "nowhere"
-    """Where on this machine it may have processes that cannot be told from other people's."""
+    """Where on this machine it may have processes that are indistinguishable from unrelated ones."""
 
 
 class RunRecords(NamedTuple):
-    """Where a system writes what it sees."""
+    """The outputs for a system's evidence."""
 
     run: RunDir
     emit: Emit
@@ -244,7 +244,7 @@ class RunRecords(NamedTuple):
 
 
 class Targets(NamedTuple):
-    """The nodes, who knows their state, and what can be done to them."""
+    """The nodes, their observer, and the available faults and procedures."""
 
     nodes: Sequence[NodeRef]
     watch: Watch
@@ -252,17 +252,17 @@ class Targets(NamedTuple):
     procedures: Mapping[str, Procedure] = {}
     """By the kind of action."""
     active_harm: Callable[[], Sequence[Disturbance]] = tuple
-    """What each active fault disturbs, whoever injected it. Not needed where only one method can inject faults."""
+    """The impact of each active fault, from any source. Not needed if only one method can inject faults."""
 
 
 class Parts(NamedTuple):
-    """Those who take part in a run, once the system serves."""
+    """The components of a run, available after warm-up."""
 
     targets: Targets
     load: Load
     canaries: Canaries | None = None
     gone: Callable[[], str | None] = lambda: None
-    """Who removed the system during the run; None while it is there."""
+    """A message if the system was removed during the run, else None."""
     readings: Sequence[EvidenceReader] = ()
     probe_target: Callable[[str], ProbeTarget] | None = None
     """How a probe reaches the node that it names."""
@@ -288,7 +288,7 @@ class InstrumentedSystem(System):
 
 @runtime_checkable
 class OnHost(Protocol):
-    """A system that makes things on the host, and could leave some of them there."""
+    """A system that creates resources on the host and could leak them."""
 
     def look_before(self) -> None: ...
 

@@ -17,17 +17,17 @@ class WatchedGroup:
 
     view: GroupView
     full: bool
-    """It has a leader, and as many durable voters as it should: they answer and have what the leader had committed. Log
-    replicas count like any."""
+    """It has a leader and enough durable voters, which respond and have the leader's committed entries. Log replicas
+    count."""
     commit: int
     why: str
-    """What is missing where it is not full."""
+    """The reason if it is under-replicated."""
     whole: bool = False
-    """All of that with storage replicas alone: nobody has to stand in for one."""
+    """Fully replicated by storage replicas alone, without log replicas."""
     behind: bool = False
-    """All that is missing is that a voter, who answers, has not yet what was committed a round ago."""
+    """The only problem is a responding voter that lacks entries committed one poll ago."""
     log_from_start: bool = False
-    """Every voter's log still reaches back to the group's first entry, so that each could fill an image by itself."""
+    """Every voter's log still reaches back to the group's first entry, so that each could rebuild its B-tree."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,13 +37,13 @@ class View:
     answering: frozenset[str]
     groups: tuple[WatchedGroup, ...]
     aside: tuple[tuple[str, str], ...] = ()
-    """Nodes that answer, but stand aside until their disk works again; and what is wrong with it."""
+    """Nodes that respond but are out of service until their disk works again, each with the disk error."""
     split: tuple[str, ...] = ()
-    """Groups that were first seen to have ended in this round."""
+    """Groups whose split was first seen in this poll."""
     heat: Mapping[str, Any] | None = None
-    """What the acting control plane says of its partitions."""
+    """Partition load, as reported by the control plane leader."""
     drained: tuple[str, ...] = ()
-    """Nodes that leaders and replicas are to leave, as the control plane last said."""
+    """Drained nodes, as last reported by the control plane."""
 
     @property
     def below(self) -> int:
@@ -57,7 +57,7 @@ class View:
 
     @property
     def redundancy(self) -> float:
-        """The share of groups that are full; 0 where there are none."""
+        """The share of groups that are full; 0 if there are none."""
         return 1 - self.below / len(self.groups) if self.groups else 0.0
 
     @property
@@ -66,7 +66,7 @@ class View:
         return bool(self.groups) and self.lacking == 0
 
     def serves(self, partitions: int) -> bool:
-        """Whether all groups are whole, and there are enough of them for a table of so many partitions."""
+        """Whether all groups are fully replicated, and at least ``partitions`` of them hold table data."""
         data = [group for group in self.groups if group.view.table not in (SYSTEM, "")]
         return self.lacking == 0 and len(data) >= partitions
 

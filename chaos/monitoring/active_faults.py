@@ -1,4 +1,4 @@
-"""Which faults somebody put into a cluster by hand, for whoever watches it and may not wait."""
+"""Non-blocking access to a cluster's active ad hoc faults, for observers."""
 
 from __future__ import annotations
 
@@ -19,32 +19,32 @@ ASK_EVERY_S = 0.5
 
 
 class ObservedFault(NamedTuple):
-    """A fault that is in. ``entry`` tells it from all others of the cluster; empty where an older log does not say."""
+    """An active fault. ``entry`` is its unique id within the cluster; empty in older logs."""
 
     kind: str
     targets: list[str]
     entry: str
 
     def same(self, other: ObservedFault) -> bool:
-        """Whether both are one fault, as far as this one knows."""
+        """Compare by ``entry``, or without one by kind and targets."""
         return self.entry == other.entry if self.entry else self[:2] == other[:2]
 
 
 class FaultsThere(Protocol):
-    """Knows the faults that are in."""
+    """A source of active faults."""
 
     def seen(self) -> list[tuple[str, ObservedFault]] | None:
-        """Each with the name that it was given, which others may have, too. None where it cannot be told now."""
+        """The active faults with their names, which need not be unique. None if currently unknown."""
 
     def start(self) -> None:
-        """From now on :meth:`seen` is called."""
+        """Prepare for calls to :meth:`seen`."""
 
     def close(self) -> None:
-        """Nobody asks any more; idempotent."""
+        """Stop polling; idempotent."""
 
 
 class JournalFaults:
-    """Where nodes have machines of their own, every fault is in the journal."""
+    """Reads active faults from the journal, for clusters that are not embedded."""
 
     def __init__(self, state_dir: Path) -> None:
         self._journal = Journal(state_dir)
@@ -53,7 +53,7 @@ class JournalFaults:
         try:
             entries = self._journal.entries()
         except PlatformError:
-            return None  # half written, or of another version: the next look will tell
+            return None  # half written, or of another version: retry at the next poll
         return [(e.name, ObservedFault(e.kind, list(e.targets), f"{e.id} {e.created_wall_s:.3f}")) for e in entries]
 
     def start(self) -> None: ...
@@ -62,7 +62,7 @@ class JournalFaults:
 
 
 class EmbeddedFaults:
-    """An embedded cluster's process has its faults in memory. A thread asks it, as the answer may take a while."""
+    """Polls an embedded cluster's process for its in-memory faults, in a thread because it may be slow."""
 
     def __init__(self, cluster: EmbeddedCluster) -> None:
         self._cluster = cluster
@@ -90,10 +90,9 @@ class EmbeddedFaults:
                 continue
             self._seen = [
                 (f"{fault['action']} 1", ObservedFault(fault["action"], fault["targets"], f"{fault['id']} {process}"))
-                for fault in told  # whose ids begin again with each process
+                for fault in told  # ids restart with each process
             ]
 
 
 def active_faults(cluster: Cluster) -> FaultsThere:
-    """What knows this cluster's faults."""
     return EmbeddedFaults(cluster) if isinstance(cluster, EmbeddedCluster) else JournalFaults(cluster.state_dir)

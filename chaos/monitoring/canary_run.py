@@ -1,6 +1,6 @@
-"""The directory of canaries that are left running: one for as long as they last, and across restarts.
+"""The run directory of standalone canaries, reused across restarts.
 
-It has the form of a run's, so that whatever reads runs reads it, too; it is bounded.
+It has the layout of a game day's, so the same tools read it. Its size is bounded.
 """
 
 from __future__ import annotations
@@ -35,42 +35,42 @@ if TYPE_CHECKING:
     from loadgen.fleet import Credentials, Launcher
 
 KEEP_BYTES = 16 << 20
-"""Of every canary's probes, some 60,000: the series has the windows of the weeks before."""
+"""Probe log size per canary, about 60,000 probes. The series keeps the windows of earlier weeks."""
 NEEDED = {
     "alarm": {"name", "state"},
     "fault": {"name", "state", "fault_kind", "targets"},
     "notify": {"receiver", "result", "notices"},
 }
-"""Events that are remembered, and the fields without which they say nothing."""
+"""Events that are reloaded after a restart, and their required fields."""
 REMEMBERED_BYTES = 4 << 20
 """How much of the event log is read back after a restart."""
 EVENTS_BYTES = REMEMBERED_BYTES // 2
-"""An event log of this size is moved aside, in the place of the one before."""
+"""The event log is rotated at this size; one old file is kept."""
 
 
 class Companion(Protocol):
-    """Does beside the canaries what is particular to that which they watch."""
+    """Target-specific work that runs alongside the canaries."""
 
     def prepare(self, table: str) -> Sequence[Endpoint]:
-        """Make ready what the canaries need; the endpoints as they are to be tried. Raises errors for users."""
+        """Set up the canaries' table and return the endpoints to probe. Raises user-facing errors."""
 
     def watch(self, fleet: CanaryFleet) -> None:
-        """The canaries are there: from now on :meth:`look` is called several times a second."""
+        """Called once the canaries run. :meth:`look` is then called several times a second."""
 
     def look(self, probes: Sequence[Probe]) -> None:
-        """Take a look, and note what the canaries met since the last one; it must not wait for anybody."""
+        """Poll the target and process the probes since the last call. Must not block."""
 
     def close(self) -> None:
-        """The canaries have ended, or never began; idempotent."""
+        """Clean up, even if the canaries never started; idempotent."""
 
 
 @dataclass(frozen=True, slots=True)
 class MonitorTarget:
-    """``id`` names the directory: canaries that are started on the same again go on in it."""
+    """The target of canaries. ``id`` names the directory, which is reused after a restart."""
 
     id: str
     name: str
-    """For a person, in a sentence."""
+    """Display name, for messages."""
     canaries: tuple[str, ...]
     """One process each, in the zone of this name."""
     endpoints: tuple[Endpoint, ...]
@@ -80,44 +80,44 @@ class MonitorTarget:
     plan: Plan
     companion: Callable[[CanaryRun], Companion]
     each: str = ZONE
-    """What the endpoints' names stand for: ``zone``, or ``endpoint`` where each is a database of its own."""
+    """What the endpoints' names stand for: ``zone``, or ``endpoint`` if each is a database of its own."""
 
 
 class EventListener(Protocol):
-    """Hears of everything that is told in a canary run; it must not wait for anybody."""
+    """Receives every event of a canary run. Must not block."""
 
     def hear(self, event: dict[str, Any]) -> None:
-        """An event, as it was written."""
+        """Receive a logged event."""
 
     def alive(self) -> None:
-        """The canaries are being judged."""
+        """Heartbeat of alarm evaluation."""
 
     def close(self) -> None:
-        """The canaries have ended; what is told until this returns is still written."""
+        """Called when the canaries end. Events emitted until it returns are still logged."""
 
 
 class CanaryRun:
     """The directory and its event log. ``again`` is the command that starts the same canaries."""
 
     _before: RunDir | None = None
-    """The newest directory of canaries on the same, from before this machine was started again."""
+    """The newest directory for the same target from before the last reboot."""
 
     def __init__(self, watched: MonitorTarget, out: Path, again: str = "") -> None:
         self.watched = watched
         self.fresh = False
-        """Nobody has watched into this directory before."""
+        """Whether the directory was just created."""
         self.run = self._directory(out)
         self._lock = self._locked()
         announce(clusters() / watched.id, self.run.path)
         self._events = remember(self.run.events)
         self.log = EventLog(self.run.events, self.run.start_boot_s)
         self.first = self.fresh and self._before is None
-        """Nor into another one, before this machine was started again."""
+        """Whether it is fresh and has no predecessor from before a reboot."""
         if self.fresh and self._before is not None:
             self._inherit(self._before)
             self._events = [self._take_over(event) for event in unfinished(remember(self._before.events))]
         self.firing: set[str] = set()
-        """Alarms that were on when earlier canaries on the same ended."""
+        """Alarms that were firing when the previous canaries ended."""
         for event in self.remembered("alarm"):
             (self.firing.add if event["state"] == "fired" else self.firing.discard)(event["name"])
         self._writing = threading.Lock()
@@ -125,7 +125,7 @@ class CanaryRun:
         self.emit("run", state="begin", playbook="canaries", cluster=watched.id, again=again)
 
     def emit(self, event: str, **fields: Any) -> None:
-        """Append to the event log; several threads do."""
+        """Append to the event log; thread-safe."""
         with self._writing:
             self._rotate()
             written = self.log.append(event, **fields)
@@ -133,16 +133,16 @@ class CanaryRun:
             self.listener.hear(written)
 
     def judged(self) -> None:
-        """Whoever judges the canaries calls this several times a second."""
+        """Heartbeat; alarm evaluation calls it several times a second."""
         if self.listener is not None:
             self.listener.alive()
 
     def remembered(self, *kinds: str) -> list[dict[str, Any]]:
-        """Events of these kinds that earlier canaries told in this directory, as far as they were read back."""
+        """The reloaded events of these kinds from earlier canaries in this directory."""
         return [event for event in self._events if event["event"] in kinds]
 
     def close(self, ended: str) -> None:
-        """Say that nobody watches any more."""
+        """Log the end of the run and unlock."""
         if self.listener is not None:
             self.listener.close()
         self.emit("run", state="end", ended=ended, reason="")
@@ -150,13 +150,13 @@ class CanaryRun:
         os.close(self._lock)
 
     def discard(self) -> None:
-        """Nothing could be watched: leave no directory that says otherwise, unless there was one before."""
+        """Close after a failed start, and remove the directory if it was just created."""
         self.close("error")
         if self.fresh:
             shutil.rmtree(self.run.path, ignore_errors=True)
 
     def _directory(self, out: Path) -> RunDir:
-        """The directory that earlier canaries on the same used, or a new one."""
+        """The directory used for this target since boot, or a new one."""
         suffix = f"-canaries-{self.watched.id}"
         for path in sorted(out.glob(f"*{suffix}"), reverse=True):
             try:
@@ -187,7 +187,7 @@ class CanaryRun:
         return run
 
     def _locked(self) -> int:
-        """Hold the directory, so that no two runs of canaries write it."""
+        """Lock the directory, so that no two runs of canaries write it."""
         descriptor = os.open(self.run.path / ".lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -195,12 +195,12 @@ class CanaryRun:
             os.close(descriptor)
             raise InputError(
                 f"canaries watch {self.watched.name} already, into {self.run.path}",
-                hint="`blackstart dashboard` shows them; another --out takes canaries of its own.",
+                hint="`blackstart dashboard` shows them; use another --out to start more.",
             ) from error
         return descriptor
 
     def _rotate(self) -> None:
-        """Begin the log anew when it is full, with what still holds: readers need no other file."""
+        """Rotate a full log, carrying over the current state so that readers need no other file."""
         path = self.run.events
         if not path.exists() or path.stat().st_size < EVENTS_BYTES:
             return
@@ -212,20 +212,20 @@ class CanaryRun:
         self.log = EventLog(path, self.run.start_boot_s)
 
     def _inherit(self, before: RunDir) -> None:
-        """A month's budget outlasts a reboot, and so does the duty to remove the tables that were made."""
+        """Carry the monthly error budget and the list of tables to remove across a reboot."""
         for database in before.canaries.glob("*.sqlite"):
             copy_database(database, self.run.canaries / database.name)
         with suppress(FileNotFoundError):
             shutil.copy(before.canaries / "endpoints.json", self.run.canaries)
 
     def _take_over(self, event: dict[str, Any]) -> dict[str, Any]:
-        """Write an event of an earlier directory into this one, as of when it happened by the wall clock."""
+        """Copy an event from an earlier directory, keeping its wall-clock time."""
         told = {key: value for key, value in event.items() if key not in ("event", "t", "boot", "wall")}
         return self.log.append(event["event"], wall_s=event["wall"], **told)
 
 
 def remember(path: Path) -> list[dict[str, Any]]:
-    """What earlier canaries told of alarms, of who heard of them, and of faults, by time."""
+    """Read the alarm, notification and fault events at the end of a log, in order."""
     events = []
     tail = Tail(path, REMEMBERED_BYTES)
     for line in tail.lines(2 * REMEMBERED_BYTES):
@@ -255,7 +255,7 @@ def unfinished(events: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 
 
 def standing(events: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Of these events, by time, those that say how things are now: the last word on each thing that is not over."""
+    """The events that describe the current state, in time order: the latest for each subject that has not ended."""
     last: dict[tuple[Any, ...], dict[str, Any]] = {}
     for event in events:
         kind = event.get("event")

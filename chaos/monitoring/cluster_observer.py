@@ -1,6 +1,6 @@
-"""What canaries beside a cluster cannot see from its endpoints: who answers, who leads, which faults somebody put in.
+"""Observes cluster state that canaries cannot see from the endpoints: node status, leaders and active faults.
 
-A game day's engine tells such things by itself. Here they are found out by looking at the nodes and at the faults.
+In a game day the engine emits these events. Here they come from polling the nodes and the faults.
 """
 
 from __future__ import annotations
@@ -30,14 +30,14 @@ TABLE_LIMIT_S = 60.0
 
 
 class ClusterObserver:
-    """Tells a run of canaries what happens in the cluster, and goes on where an earlier eye stopped."""
+    """Logs cluster events to a canary run, resuming from the previous observer's state."""
 
     def __init__(self, cluster: Cluster, canary_run: CanaryRun) -> None:
         self.cluster = cluster
         self._emit = canary_run.emit
         self._endpoints = canary_run.watched.endpoints
         self._faults: dict[str, ObservedFault] = {}
-        """Faults that are in, by the name that the run has for them."""
+        """Active faults, by their name in the run."""
         self._named: set[str] = set()
         self._looked = False
         for event in canary_run.remembered("fault"):
@@ -51,7 +51,7 @@ class ClusterObserver:
         self._watcher: Watcher | None = None
 
     def prepare(self, table: str) -> Sequence[Endpoint]:
-        """Make the canaries' own table, so that they need no load to be there."""
+        """Create the canaries' own table, so that they do not depend on a load."""
         it = self.cluster
         admin = Admin(list(it.endpoints.values()), it.access_key, it.secret_key, it.region)
         try:
@@ -68,7 +68,7 @@ class ClusterObserver:
         self._there.start()
 
     def look(self, probes: Sequence[Probe] = ()) -> None:
-        """Tell of faults that came or went."""
+        """Log injected and reverted faults."""
         if self._watcher is not None:
             self._follow_growth(self._watcher)
         seen = self._there.seen()
@@ -86,7 +86,7 @@ class ClusterObserver:
             if name not in there:
                 self._tell(name, fault, "healed", "" if self._looked else UNSEEN)
         for wanted, fault in fresh:
-            # By hand, all of one kind have the same name.
+            # Ad hoc faults of one kind share a name.
             name = distinct(wanted, self._named)
             self._named.add(name)
             self._tell(name, fault, "injecting")
@@ -110,7 +110,6 @@ class ClusterObserver:
         self._emit("fault", name=name, fault_kind=fault.kind, targets=fault.targets, **more)
 
     def close(self) -> None:
-        """Stop looking."""
         self._there.close()
         if self._watcher is not None:
             self._watcher.close()
@@ -118,7 +117,7 @@ class ClusterObserver:
 
 
 def cluster_target(cluster: Cluster) -> MonitorTarget:
-    """A cluster of this machine: a canary in every zone of its first region, and an eye on the nodes."""
+    """A cluster of this machine: a canary in every zone of its first region, and a node observer."""
 
     zones = tuple(az for az in sorted(cluster.endpoints) if cluster.topology.region_of(az) == cluster.region)
     return MonitorTarget(

@@ -1,8 +1,8 @@
-"""The canaries' table at endpoints that are not ours to keep: made where it is missing, removed at the end.
+"""Manages the canaries' table at external endpoints: created if missing, removed at the end.
 
-Only a table that these canaries made is ever removed; which those are outlives a restart. A database that comes back
-without its table, as those in memory do, gets it again. Which operations an endpoint lacks is found out before the
-canary begins, or each of them would look like an outage.
+Only tables that these canaries created are removed; their list survives a restart. The table is recreated if a database
+loses it, as in-memory ones do. Unsupported operations are detected before the canary starts, because they would look
+like an outage.
 """
 
 from __future__ import annotations
@@ -32,20 +32,20 @@ TAG: Final = "blackstart:made-by"
 TABLE_LIMIT_S: Final = 60.0
 AGAIN_LIMIT_S: Final = 10.0
 AGAIN_EVERY_S: Final = 3.0
-"""Between two attempts to give an endpoint its table again."""
+"""Interval between attempts to recreate a table."""
 RENEW_EVERY_S: Final = 30.0
 TOGETHER: Final = 8
 PAUSE_S: Final = 0.3
 MISSING: Final = "ResourceNotFoundException"
 DENIED: Final = "AccessDenied"
-"""How the errors begin that say that the credentials lack a permission."""
+"""Prefix of the error types for a missing permission."""
 LACKING: Final = ("UnknownOperationException", "ValidationException")
-"""Answers that say of an operation that it is not offered in this form."""
+"""Error types that indicate an unsupported operation."""
 ITEM_BYTES: Final = 256
 
 
 class KnownEndpoint(msgspec.Struct):
-    """What was found out about an endpoint, kept for canaries that go on here."""
+    """The state of an endpoint that is kept across restarts."""
 
     made: tuple[str, ...] = ()
     """Tables that these canaries made there."""
@@ -86,8 +86,8 @@ class EndpointTables:
         self._closed = False
 
     def prepare(self, table: str) -> Sequence[Endpoint]:
-        """Make the tables that are missing. One endpoint that does not answer ends it, unless it was watched before:
-        then its outage is what the canaries are there to tell."""
+        """Create missing tables. An unreachable endpoint is an error on the first start only; later it is an outage for
+        the canaries to report."""
         self._tables = {name: endpoint.table or table for name, endpoint in self.endpoints.items()}
         work = {name: self._pool.submit(self._settle, name, TABLE_LIMIT_S) for name in self.endpoints}
         errors = {name: error for name, future in work.items() if (error := future.exception()) is not None}
@@ -104,11 +104,11 @@ class EndpointTables:
         ]
 
     def watch(self, fleet: CanaryFleet) -> None:
-        """The canary has begun: it may need other credentials later."""
+        """Keep the fleet, to renew its credentials later."""
         self._fleet = fleet
 
     def look(self, probes: Sequence[Probe]) -> None:
-        """Give an endpoint its table again where the canary misses it, and the canary new credentials."""
+        """Recreate tables that probes report missing, and renew the canary's credentials."""
         now = time.monotonic()
         for name in sorted({probe.endpoint_az for probe in probes if probe.error == MISSING}):
             last = self._again.get(name)
@@ -129,8 +129,8 @@ class EndpointTables:
                 self._remove(name, table)
 
     def _settle(self, name: str, limit_s: float) -> None:
-        """See to it that the table is there and which operations are. Raises :class:`TableFailed` for an endpoint that
-        does not answer, and :class:`InputError` for one that refuses."""
+        """Ensure that the table exists, and detect unsupported operations. Raises :class:`TableFailed` if the endpoint
+        does not respond, :class:`InputError` if it refuses."""
         admin, known, table = self._admin(name), self._known[name], self._tables[name]
         deadline = time.monotonic() + limit_s
         while True:
@@ -146,7 +146,7 @@ class EndpointTables:
                     self._store()
                 break
             if _error(answer).startswith(DENIED):
-                break  # who may not describe it may still use it: the trial will tell
+                break  # the table may be usable without DescribeTable: the trial checks that
             if 400 <= status < 500 and "Thrott" not in _error(answer):
                 raise InputError(f"endpoint {name} refuses: {_said(status, answer)}", hint=_advice(answer))
             if time.monotonic() > deadline or self._closed:
@@ -156,12 +156,12 @@ class EndpointTables:
         self._store()
 
     def _check_keys(self, name: str, described: dict[str, Any]) -> None:
-        """A table that was there before must be one that canaries can use."""
+        """Reject an existing table with an incompatible key schema."""
         keys = [(key.get("AttributeName"), key.get("KeyType")) for key in described.get("KeySchema", ())]
         if keys and keys != [("pk", "HASH")]:
             raise InputError(
                 f"endpoint {name} has a table {self._tables[name]} with other keys than the canaries'",
-                hint="Name another with --table; it is made where it is missing.",
+                hint="Name another with --table; it is created if missing.",
             )
 
     def _lacking(self, name: str, admin: Admin) -> tuple[tuple[OpName, ...], tuple[OpName, ...]]:
@@ -190,8 +190,8 @@ class EndpointTables:
         try:
             self._settle(name, AGAIN_LIMIT_S)
         except (TableFailed, BlackstartError, NoCredentials, ValueError):
-            return  # the canary goes on to miss it, which brings the next attempt
-        self._emit("note", text=f"endpoint {name} had lost the canaries' table; it has it again")
+            return  # the next probe that misses the table triggers a retry
+        self._emit("note", text=f"endpoint {name} had lost the canaries' table; it was recreated")
 
     def _renew(self) -> None:
         try:
@@ -201,7 +201,7 @@ class EndpointTables:
                 self._credentials = fresh
             self._trouble = ""
         except (NoCredentials, OSError) as error:
-            if str(error) != self._trouble:  # said once, however long it lasts
+            if str(error) != self._trouble:  # reported once, however long it lasts
                 self._trouble = str(error)
                 self._note(self._trouble)
 
@@ -221,7 +221,7 @@ class EndpointTables:
         it, endpoint = self._credentials, self.endpoints[name]
         try:
             return Admin([endpoint.url], it.access_key, it.secret_key, endpoint.region or it.region, it.session_token)
-        except ValueError as error:  # its name leads nowhere at the moment
+        except ValueError as error:  # its host name does not resolve at the moment
             raise TableFailed(str(error)) from error
 
     def _note(self, text: str) -> None:

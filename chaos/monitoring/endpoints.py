@@ -1,4 +1,4 @@
-"""DynamoDB endpoints as something to watch: on AWS, of another database, of a cluster that somebody else started."""
+"""DynamoDB endpoints as a canary target: AWS, a compatible database, or a cluster started elsewhere."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ EACH: Final = "endpoint"
 
 
 class EndpointCanarySpec(CanarySpec):
-    """The same for the one canary at endpoints, which tries each of them in every interval."""
+    """Settings of the endpoint canary, which probes every endpoint in each interval."""
 
     @model_validator(mode="after")
     def window_of_some_rounds(self) -> EndpointCanarySpec:
-        """In place of the rule for zones."""
+        """Overrides the rule for zones."""
         if self.window < 2 * self.interval * (1 - 1e-9):
             raise ValueError("a window holds at least two intervals, or some would be without a request")
         return self
@@ -52,7 +52,7 @@ def parse_endpoints(texts: Sequence[str]) -> tuple[Endpoint, ...]:
             raise InputError(f"--endpoint: {error}", hint=hint) from error
         name = name or address.host_header
         if not re.fullmatch(ENDPOINT_NAME, name):
-            raise InputError(f"--endpoint: {name!r} is no name: letters, digits, dots, colons and dashes, at most 63")
+            raise InputError(f"--endpoint: {name!r} is not a name: use up to 63 letters, digits, dots, colons, dashes")
         if name in found:
             raise InputError(f"--endpoint: two are called {name}", hint="Give each a name of its own: NAME=URL.")
         found[name] = Endpoint(name, url, region=region_of(address.host))
@@ -60,7 +60,7 @@ def parse_endpoints(texts: Sequence[str]) -> tuple[Endpoint, ...]:
 
 
 def is_paid(endpoint: Endpoint) -> bool:
-    """Whether requests to it cost money that AWS asks for."""
+    """Whether AWS charges for requests to the endpoint."""
     return on_aws(Address.parse(endpoint.url).host)
 
 
@@ -73,9 +73,9 @@ def endpoints_watched(
     operations: Sequence[OpName] = STEPS,
     watch_file: str | None = None,
 ) -> MonitorTarget:
-    """Endpoints, each a database of its own as far as anybody knows: one canary on this machine tries them all.
+    """A target of endpoints, treated as independent databases. One canary on this machine probes them all.
 
-    ``say`` tells a person what is to be known of them. ``watch_file`` is where they were named, if in one.
+    ``say`` prints notes for the user. ``watch_file`` is the file that lists the endpoints, if any.
     """
     if keys.throw_away:
         say("throw-away keys are used: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, name others")

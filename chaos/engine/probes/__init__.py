@@ -1,1 +1,1 @@
-"""Probes that users write: asking a system from outside, without ever holding up the run."""
+"""User-defined probes, which query a system from outside without blocking the run."""

@@ -1,4 +1,4 @@
-"""Putting one :class:`~chaos.playbook.questions.Question` to a system."""
+"""Runs one HTTP, TCP or command probe (:class:`~chaos.playbook.questions.Question`)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ Execute = Callable[[Sequence[str], float], tuple[int, str]]
 
 
 def execute_here(argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
-    """On the controller's machine. At the timeout the program is killed with all that it started."""
+    """Run a command on the controller's machine. On timeout its process group is killed."""
     with tempfile.TemporaryFile() as output:
         process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True)
         try:
@@ -40,14 +40,14 @@ def execute_here(argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
 
 
 class ProbeTarget(NamedTuple):
-    """Who is asked. Without an address it is the controller's own machine, or a node that is off."""
+    """The target of a probe. Without an address it is the controller's machine, or a node that is off."""
 
     address: str = ""
     execute: Execute = execute_here
 
 
 def objection(question: Question, who: ProbeTarget) -> str:
-    """Why the answer is no; empty if it is yes. The text never quotes the answer, which may hold secrets."""
+    """Run a probe and return why it failed; empty on success. Never quotes the response, which may hold secrets."""
     timeout_s, began = question.timeout or TIMEOUT_S, time.monotonic()
     late = f"no answer within {timeout_s:g} s"
     if not who.address and (question.tcp or ADDRESS in question.asks()):
@@ -75,7 +75,7 @@ def objection(question: Question, who: ProbeTarget) -> str:
 
 
 def _get(url: str, question: Question, timeout_s: float) -> tuple[int, str]:
-    """No proxy and no redirect: either would lead to a machine that nobody named."""
+    """GET without proxies or redirects, which could reach a host that the user did not name."""
     parts, deadline = urlsplit(url), time.monotonic() + timeout_s
     headers = {}
     if question.authorization_file:

@@ -28,7 +28,7 @@ class ProbeReading(NamedTuple):
 
 
 class OutsideProbes:
-    """``probe_target`` says how a node is reached at the moment."""
+    """Runs external probes. ``probe_target`` resolves a node to its current address."""
 
     def __init__(self, probe_target: Callable[[str], ProbeTarget] | None) -> None:
         self._respondent = probe_target
@@ -36,7 +36,7 @@ class OutsideProbes:
         self._latest: dict[str, ProbeReading] = {}
 
     def read(self, probe: SteadyStateProbe) -> ProbeReading:
-        """Ask now, and wait for the answer."""
+        """Run the probe and wait for its result."""
         if probe.promql is not None:
             return _promql(probe)
         assert self._respondent or not probe.node, "refused when the plan was made"
@@ -44,8 +44,7 @@ class OutsideProbes:
         return ProbeReading(not why, f"failing ({why})" if why else "ok")
 
     def latest(self, probe: SteadyStateProbe) -> ProbeReading | None:
-        """The last answer, None before the first; asks again in the background, so that a probe that hangs delays no
-        stop condition."""
+        """The latest result, or None. Refreshes in the background, so that a hung probe delays no stop condition."""
         at, asked = self._asked.get(probe.name, (-math.inf, None))
         if asked is not None and asked.done():
             self._latest[probe.name] = asked.result()
@@ -62,7 +61,7 @@ class OutsideProbes:
 
 
 def _promql(probe: SteadyStateProbe) -> ProbeReading:
-    """Every series of the result must be within the tolerance. No series is no success."""
+    """Every series of the result must be within the tolerance. An empty result fails."""
     server = Prometheus(str(probe.prometheus), str(probe.promql), probe.authorization_file, probe.timeout or TIMEOUT_S)
     try:
         values = server.values(time.time())

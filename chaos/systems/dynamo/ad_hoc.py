@@ -42,15 +42,15 @@ def inject_on_cluster(cluster: Cluster, playbook: Playbook, seed: int) -> AdHocF
 
 
 def catch_up(ledger: CorruptionLedger, cluster: Cluster, view: View) -> None:
-    """Learn what became of earlier damage: nobody followed the nodes' events meanwhile."""
+    """Update the ledger from node events that were logged since the earlier damage."""
     if not ledger.open():
         return
-    NodeEvents(cluster, ledger, lambda: view.whole).close()  # which looks once more, and here for the first time
+    NodeEvents(cluster, ledger, lambda: view.whole).close()  # close() reads the events once
     with suppress(FaultRefused):  # a node that is off: what is on its disk counts as damaged until it is back
         ledger.settle(reader(machine_of(cluster)))
 
 
 def unwell(view: View) -> str:
-    """Why a cluster can bear less than usual at this moment, and what helps."""
+    """A message that explains why the cluster currently tolerates fewer faults."""
     behind = f"{view.lacking} of its {len(view.groups)} groups have a replica that is silent or behind"
-    return f"The cluster is not well just now: {behind}. Wait, and try again"
+    return f"The cluster is degraded: {behind}. Wait, and try again"

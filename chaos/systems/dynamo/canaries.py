@@ -30,7 +30,7 @@ def canaries_of(
 
     ``indexed``: the load's profile has a table with indexes, whose items have a sort key.
 
-    A planted bug that is one of canaries or alarms has ``install_canary(canary)`` or ``install_board(board)``.
+    A seeded bug in canaries or alarms defines ``install_canary(canary)`` or ``install_board(board)``.
     """
     planted = None if plant is None or plant_path is None else module_of(plant, plant_path)
     in_canary = planted is not None and hasattr(planted, "install_canary")

@@ -90,7 +90,7 @@ class ClusterSystem(DynamoSystem):
         self._marks = OwnerMarks(self.about.cluster)
         self._network_kept = False
         self._events_from: dict[str, int] = {}
-        """How much of each node's events is older than the run."""
+        """Size of each node's event file when the run began."""
         self._before: Snapshot = {}
         self._errors: list[str] = []
 
@@ -111,7 +111,7 @@ class ClusterSystem(DynamoSystem):
         records.emit("note", text=f"cluster {cluster.id} is up on {cluster.kind}")
 
     def _deploying(self, what: str, done: int, total: int) -> None:
-        """Told how far the deployment is; ends it where the run was asked to end, so that it removes what it made."""
+        """Report deployment progress. Raises on a stop request, so that the deployment cleans up."""
         self.stop.check()
         self.progress(what, done, total)
 
@@ -157,7 +157,7 @@ class ClusterSystem(DynamoSystem):
         return [self._open(StreamReading(cluster, self.records.run))] if streamed else []
 
     def _open(self, part: Part) -> Part:
-        """Have a part closed before the cluster is taken down, after all that are made later."""
+        """Register a part to be closed, in reverse order, before the cluster is taken down."""
         return self._closing.enter_context(contextlib.closing(part))
 
     def _canaries(self, cluster: Cluster) -> RealCanaries | None:
@@ -192,7 +192,7 @@ class ClusterSystem(DynamoSystem):
     def _take_down(self, cluster: Cluster) -> None:
         run, emit = self.records.run, self.records.emit
         for node in cluster.nodes.values():
-            with contextlib.suppress(RuntimeFailed, HostError):  # its engine is away; the others are still cleared
+            with contextlib.suppress(RuntimeFailed, HostError):  # its engine is down; still clean up the others
                 if node.process() is None:
                     emit("node", node=node.name, state="ended", detail=last_words(node.errors))
             for source, name in ((node.events, f"{node.name}.jsonl"), (node.errors, f"{node.name}.err")):
@@ -245,7 +245,7 @@ class ClusterSystem(DynamoSystem):
 
 
 def shared_in(topology: Topology) -> Sequence[str]:
-    """What its zones have in common in truth."""
+    """Sentences on the resources that zones share."""
     if topology.engines is None:
         return SHARED
     return (
@@ -293,9 +293,9 @@ def copy_from(source: Path, offset: int, target: Path) -> None:
 
 
 def last_words(errors: Path) -> str:
-    """Why a node ended that no fault had stopped: the last line of its stderr."""
+    """Why a node exited unexpectedly: the last line of its stderr."""
     try:
         lines = errors.read_text(errors="replace").strip().splitlines()
     except OSError:
         return "it ended by itself"
-    return f"it ended by itself: {lines[-1][:300]}" if lines else "it ended by itself and said nothing"
+    return f"it ended by itself: {lines[-1][:300]}" if lines else "it ended by itself with no error output"

@@ -1,4 +1,4 @@
-"""A cluster of ours that is up already as the system of a game day. It stays up, without the game day's tables."""
+"""An already running cluster as the system under test. It stays up; the game day's tables are deleted."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ if TYPE_CHECKING:
 DELETION_S = 60.0
 LOOK_S = 0.2
 OF_FAULTS = ("nft", "mounts")
-"""What must be as before. Processes and their interfaces are not: nodes that booted have new ones."""
+"""Resources checked for leftovers. Not processes and interfaces: rebooted nodes have new ones."""
 
 
 def refuse_in_use(cluster: Cluster) -> None:
-    """Raise :class:`InputError` unless a game day can have the cluster, and its whole budget, to itself."""
+    """Raise :class:`InputError` unless a game day can have the cluster, and its blast radius, to itself."""
     if cluster.kind not in ON_MACHINES:
         raise InputError(f"cluster {cluster.id} is {cluster.kind}", hint="--cluster takes one on docker or local.")
     if cluster.topology.regions:
@@ -36,7 +36,9 @@ def refuse_in_use(cluster: Cluster) -> None:
     if others := [use for use in claims.uses(cluster.state_dir) if use.what == claims.GAME_DAY]:
         raise InputError(f"{others[0]} is being played on cluster {cluster.id}", hint="Wait until it has ended.")
     if Journal(cluster.state_dir).entries():
-        raise InputError(f"a fault is in cluster {cluster.id}", hint=f"blackstart fault heal --cluster {cluster.id}")
+        raise InputError(
+            f"a fault is active in cluster {cluster.id}", hint=f"blackstart fault heal --cluster {cluster.id}"
+        )
 
 
 class RunningCluster(ClusterSystem):
@@ -53,7 +55,7 @@ class RunningCluster(ClusterSystem):
         for table in self.playbook.load.tables:
             if not self._is_absent(table):
                 raise InputError(
-                    f"cluster {running.id} has a table '{table}', or cannot say that it has none",
+                    f"cluster {running.id} has a table '{table}', or the check for it failed",
                     hint=f"The load needs a new one. If it can go: aws dynamodb delete-table --table-name {table}",
                 )
 

@@ -1,4 +1,4 @@
-"""The load: one driver in every zone's part of the network, and what they say each second.
+"""The load: one driver in each zone's network, and their per-second statistics.
 
 Drivers write their histories and statistics into the run directory themselves; the engine reads the statistics for the
 live display, the steady state and the stop conditions, and never stands between a driver and its evidence.
@@ -36,7 +36,7 @@ Emit = Callable[..., object]
 
 
 class Traffic:
-    """Everything the run's clients do."""
+    """Controls the run's load drivers."""
 
     def __init__(
         self, cluster: Cluster, run: RunDir, spec: LoadSpec, seed: int, emit: Emit, surges: Sequence[Surge] = ()
@@ -71,7 +71,7 @@ class Traffic:
         return Admin(list(cluster.endpoints.values()), cluster.access_key, cluster.secret_key, cluster.region)
 
     def _add_index(self) -> None:
-        """Some profiles want an index that is made while the load runs."""
+        """Add an index during the load, if the profile calls for one."""
         if self._closing.wait(LATER_S):
             return
         try:
@@ -81,7 +81,7 @@ class Traffic:
             self.emit("note", text=f"no index was added to the load's table: {error}")
 
     def prepare(self) -> None:
-        """Start the drivers and return when each has done everything slow. Raises :class:`PlatformError`."""
+        """Start the drivers and wait until all are ready. Raises :class:`PlatformError`."""
         try:
             self._fleet.launch(self._launch)
             self._fleet.await_ready(READY_LIMIT_S)
@@ -96,7 +96,7 @@ class Traffic:
         threading.Thread(target=self._add_index, name="add-index", daemon=True).start()
 
     def stop(self) -> list[str]:
-        """No further arrivals; what is in flight may end. Returns what went wrong, in sentences."""
+        """Stop sending and wait for requests in flight. Returns any error messages."""
         self.stopping = True
         problems: list[str] = []
         if not self.started:
@@ -118,12 +118,12 @@ class Traffic:
         self._fleet.kill()
 
     def died(self) -> str | None:
-        """Which driver ended although nobody asked it to."""
+        """A message if a driver exited unexpectedly."""
         if self.stopping:
             return None
         for az, client in self.clients.items():
             if client.poll() is not None and not self.stopping:
-                return f"the load driver of zone {az} ended by itself; its last words are in load/{az}.log of the run"
+                return f"the load driver of zone {az} ended by itself; its output is in load/{az}.log of the run"
         return None
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:

@@ -1,8 +1,8 @@
-"""The controller's eye on the cluster: who answers, who leads, how many durable voters every group has.
+"""The cluster observer: tracks node reachability, leaders, and each group's durable voters.
 
-Every storage and autoadmin node is asked for its ``status`` a few times a second, all at once, so that a node that is
-dark costs its own timeout and nobody else's. Changes become events; the newest view is what the guard and the steady
-state are judged by. The controller itself is on the host, where no partition reaches it.
+Every storage and autoadmin node is polled for its ``status`` a few times a second, concurrently, so that a node that is
+down delays no other. Changes become events; the guard and the steady state use the newest view. The controller runs on
+the host, which network partitions do not affect.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ POLL_S = 0.25
 CALL_TIMEOUT_S = 0.7
 SILENT_WAIT_S = 0.02
 """How long a round waits for nodes that did not answer in the last one. Their answers count in a later round: else the
-view would be three times as old with a zone dark, and recovery seem slower than it is."""
+view would be three times as old with a zone down, and recovery seem slower than it is."""
 THREADS_MAX = 256
 """One for each address of a cluster; they are started as they are needed."""
 MAP_EVERY_S = 2.0
 ROUNDS = 4
-"""Rounds for which a voter may be behind before :attr:`Watcher.redundancy` misses it: a second of them."""
+"""Rounds (one second) for which :attr:`Watcher.redundancy` tolerates a lagging voter."""
 HEAT_ROUNDS = 8
-"""The heat of partitions is taken over once in so many rounds."""
+"""Rounds between updates of partition heat."""
 BEHIND = "is behind"
 WATCHED = ("storage", "autoadmin")
 VOTERS = 3
@@ -49,7 +49,7 @@ class NodeCalls(Protocol):
 
 
 class Memory:
-    """What a round of answers is judged against: groups that exist, their tables, and the last known commits."""
+    """State kept between polls: the known groups, their tables, and their last commits."""
 
     def __init__(self, voters: int = VOTERS) -> None:
         self.voters = voters
@@ -59,7 +59,7 @@ class Memory:
         self.silent: set[str] = set()
         """Groups that no node reported in the last round; only for membership tests."""
         self.placed: dict[str, Event] = {}
-        """Where the partition of each group lies, as last told."""
+        """The table, number and key range of each group."""
         self.children: dict[str, list[str]] = {}
         """By group that was split."""
         self._heat: Mapping[str, Any] | None = None
@@ -68,7 +68,7 @@ class Memory:
         self._numbers: defaultdict[str, Iterator[int]] = defaultdict(count)
 
     def learn(self, placed: Mapping[str, Any], emit: Emit) -> Mapping[str, str]:
-        """Take a placement in, and tell where partitions lie that were not known; the table of every group."""
+        """Record a placement and emit an event for each new partition. Returns the table of every group."""
         for table in placed.get("tables", []):
             for part in table.get("partitions", []):
                 group, start, end = str(part["group"]), part.get("start", b""), part.get("end", b"")
@@ -120,7 +120,7 @@ class Memory:
         return View(frozenset(answers), tuple(groups), tuple(aside), split, self._heat, self._drained)
 
     def _follow_splits(self, reports: dict[str, list[tuple[str, Mapping[str, Any]]]]) -> tuple[str, ...]:
-        """Take parents that have ended out of ``reports``, and children whose parent has not; the new parents."""
+        """Remove split parents, and children of unfinished splits, from ``reports``. Returns newly split groups."""
         ended = {name: one["children"] for name, said in reports.items() for _, one in said if "children" in one}
         new = tuple(name for name in ended if name not in self.children)
         self.children |= ended
@@ -137,7 +137,7 @@ class Memory:
         reports: Iterable[tuple[str, Mapping[str, Any]]],
         logs: Mapping[tuple[str, str], int] = MappingProxyType({}),
     ) -> WatchedGroup:
-        """One group from what its members say. ``logs``: by group and node, what a log replica there has committed."""
+        """A group's state from its members' reports. ``logs``: each log replica's commit, by group and node."""
         said = sorted(reports, key=lambda item: as_ballot(item[1].get("ballot")), reverse=True)
         table = self.tables.get(name, "")
         leader = next((node for node, replica in said if replica.get("leader")), None)
@@ -165,7 +165,7 @@ class Memory:
         return sum(at >= wanted for at in (*(commits.get(voter, -1) for voter in voters), *standing.values()))
 
     def missing(self, name: str, view: GroupView, commits: Mapping[str, int]) -> str:
-        """Why a group is not full; empty where it is."""
+        """Why a group is not full; empty if it is."""
         if view.leader is None:
             return "no leader"
         if len(view.voters) < self.voters:
@@ -203,7 +203,7 @@ class Watcher:
         self.memory = Memory(min(VOTERS, max(1, zones)))
         self.view = EMPTY
         self._full: deque[frozenset[str]] = deque(maxlen=ROUNDS)
-        """The groups that were full, by round; only asked."""
+        """The groups that were full, by round; only for membership tests."""
         self._polls = 0
         self._asked: dict[str, Future[Mapping[str, Any] | None]] = {}
         self._changed = threading.Condition()
@@ -217,8 +217,8 @@ class Watcher:
 
     @property
     def redundancy(self) -> float:
-        """The share of groups that are full now, or lack nothing but a voter that was not behind a second ago. A voter
-        that does not answer, or a leader that is missing, counts at once."""
+        """The share of groups that are full, tolerating a voter that has lagged for under a second. An unreachable
+        voter or a missing leader counts at once."""
         groups = self.view.groups
         good = [g for g in groups if g.full or (g.behind and any(g.view.group in full for full in self._full))]
         return len(good) / len(groups) if groups else 0.0
@@ -237,7 +237,7 @@ class Watcher:
             self._closing.wait(max(0.02, self.every_s - (time.monotonic() - began)))
 
     def poll(self) -> View:
-        """One round; the new view."""
+        """Poll once; return the view."""
         self.roles = self.roles | dict.fromkeys(self._added, "storage")
         asked = self._asked
         asked.update({name: self._pool.submit(self._status, name) for name in self.roles if name not in asked})
@@ -261,12 +261,12 @@ class Watcher:
         try:
             answer = self.control.call(node, "status", {}, CALL_TIMEOUT_S)
         except Exception:
-            # Unreachable, refusing or talking nonsense: for this round it is a node that does not answer.
+            # Any failure counts as no answer for this round.
             return None
         return answer if isinstance(answer, Mapping) else None
 
     def _learn_tables(self) -> None:
-        """Which group belongs to which table, from whichever autoadmin node acts."""
+        """Fetch each group's table from the control plane leader."""
         self._map_at = time.monotonic() + MAP_EVERY_S
         answer = placement(self.control, self.roles)
         listed = self.memory.learn(answer, self.emit)
@@ -279,12 +279,12 @@ class Watcher:
         self.emit("node-added", node=node.name, role=node.role, az=node.az, rack=node.rack)
 
     def wait_for(self, what: Callable[[View], bool], timeout_s: float, stop: Callable[[], bool]) -> bool:
-        """Return True once a fresh view satisfies ``what``; False on the timeout or when ``stop`` says so."""
+        """Return True once a fresh view satisfies ``what``; False on the timeout or when ``stop()`` is true."""
         deadline = time.monotonic() + timeout_s
         with self._changed:
             asked = self._polls
             while time.monotonic() < deadline and not stop():
-                # A view that was being made when we asked may be older than what it is asked about.
+                # A poll that was already in progress may return a stale view.
                 if self._polls > asked + 1 and what(self.view):
                     return True
                 self._changed.wait(0.2)
@@ -292,7 +292,7 @@ class Watcher:
 
 
 def tell(emit: Emit, before: View, after: View) -> None:
-    """Say what changed from one view to the next."""
+    """Emit events for the changes between two views."""
     for name in sorted(before.answering ^ after.answering):
         emit("node", node=name, state="up" if name in after.answering else "down", detail="status")
     for name, why in after.aside:
@@ -332,8 +332,8 @@ def tables_in(placed: Mapping[str, Any]) -> dict[str, str]:
 
 
 def placement(control: NodeCalls, roles: Mapping[str, str]) -> Mapping[str, Any]:
-    """The placement, from the autoadmin node that acts; empty where none does at the moment. Of several regions it
-    has all tables, and is ``partial`` where one does not answer."""
+    """The placement from the control plane leader; empty if there is none. With several regions it has the tables of
+    all, and is ``partial`` if one does not answer."""
     regions: dict[str, Mapping[str, Any]] = {}
     wanted = 1
     for node in sorted(name for name, role in roles.items() if role == "autoadmin"):

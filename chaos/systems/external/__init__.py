@@ -1,4 +1,4 @@
-"""Game days on systems that we did not write.
+"""Game days on external systems.
 
-:mod:`.file` is what a user writes, :mod:`.discovery` finds what it names, :mod:`.resolve` plans a playbook against
-that, and :mod:`.system` plays it."""
+:mod:`.file` defines the target file, :mod:`.discovery` finds its nodes, :mod:`.resolve` plans a playbook against them,
+and :mod:`.system` runs it."""

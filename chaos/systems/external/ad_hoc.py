@@ -43,7 +43,7 @@ def inject_on_targets(path: Path, playbook: Playbook, seed: int) -> AdHocFault:
 
 
 def revert_ad_hoc(path: Path, *, force: bool) -> list[Healed]:
-    """Undo every fault that was aimed through this target file, whatever the file says by now."""
+    """Revert every fault injected through this target file, even if the file has since changed."""
     found, healed = records(path), []
     if not found and not path.exists():
         raise InputError(f"there is no target file {path}")

@@ -1,4 +1,4 @@
-"""From a target file to the nodes that it names. Only reads."""
+"""Finds the nodes that a target file names. Read-only."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ PLACES = ("az", "rack", "role")
 
 
 def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
-    """Raises :class:`InputError` for what is not there, or may not be a target."""
+    """Raises :class:`InputError` if a node is missing or cannot be a target."""
     if targets.machine:
         nodes = tuple(targets.node(name, spec, spec.role or name) for name, spec in sorted(targets.nodes.items()))
         targets.refuse_unused_roles(nodes)
@@ -88,7 +88,7 @@ def _has(listed: Inspected, labels: dict[str, str]) -> bool:
 
 
 def _name(listed: Inspected) -> str:
-    """Links give a container further names, below those of others."""
+    """The container's own name, ignoring the aliases that links add."""
     return str(min(listed["Names"] or [""], key=lambda name: name.count("/"))).lstrip("/")
 
 
@@ -113,7 +113,7 @@ def _member(
     role = role or service
     for word in filter(None, (name, az, rack, role)):
         if not re.fullmatch(WORD_PATTERN, word):
-            raise InputError(f"{name}: no selector could say {word!r}", hint="Use letters, digits, '.', '-' and '_'.")
+            raise InputError(f"{name}: {word!r} is not a valid name", hint="Use letters, digits, '.', '-' and '_'.")
     node, address = targets.node(name, spec, role), next(iter(networks_of(container).values()), "")
     device = disk_of(api, container, node.data)[0]
     return replace(node, az=az or name, rack=rack, address=address, device=device, container=container["Id"])

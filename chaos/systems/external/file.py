@@ -1,4 +1,4 @@
-"""The target file: which containers or hosts there are, how to tell that they are well, and who puts load on them."""
+"""The target file: a system's containers or hosts, their health checks, and the load."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ Word = Annotated[str, Field(pattern=WORD_PATTERN)]
 
 
 class FilePatterns(Strict):
-    """Which files below ``data`` the places of ``bit-rot`` mean, as patterns."""
+    """File patterns, relative to ``data``, for each place of ``bit-rot``."""
 
     btree: str = Field(default="*", description="the files that bit-rot damages by default")
     log: str | None = Field(default=None, description="those of 'place: log', such as wal/*")
@@ -43,15 +43,15 @@ class FilePatterns(Strict):
 
 
 class Traits(Strict):
-    """What a role says for all its nodes, and a node for itself."""
+    """Settings of a node, or of all nodes of a role."""
 
     data: str | None = Field(default=None, description="where its data volume is mounted; none if it keeps nothing")
     health: Question | None = None
     files: FilePatterns | None = None
     sidecars: list[str] | None = Field(default=None, description="services or containers that its faults may hit too")
     unit: str | None = Field(default=None, pattern=r"^\w[\w@:.-]*$", description="on a host: its systemd service")
-    pidfile: str | None = Field(default=None, pattern="^/", description="in its place: the file with its process id")
-    start: Words | None = Field(default=None, description="with pidfile: what starts it, run as who logs in")
+    pidfile: str | None = Field(default=None, pattern="^/", description="instead of unit: the file with its process id")
+    start: Words | None = Field(default=None, description="with pidfile: its start command, run as the SSH user")
 
     @field_validator("data")
     @classmethod
@@ -73,33 +73,33 @@ class TargetNode(Traits):
     """One node, or all containers of a scaled service."""
 
     service: str | None = Field(default=None, description="a service of the Compose project; by default, NAME")
-    container: str | None = Field(default=None, description="in its place: a container's name")
-    labels: dict[str, str] = Field(default={}, description="in its place: the containers with all these labels")
-    ssh: str | None = Field(default=None, pattern=r"^\w[\w@:./-]*$", description="in its place: a host, as for ssh")
+    container: str | None = Field(default=None, description="alternatively, a container's name")
+    labels: dict[str, str] = Field(default={}, description="alternatively, the containers with all these labels")
+    ssh: str | None = Field(default=None, pattern=r"^\w[\w@:./-]*$", description="alternatively, a host, as for ssh")
     address: IPv4Address | None = Field(
-        default=None, description="of a host, if peers use another than SSH does; or with 'machine'"
+        default=None, description="the address that peers use, if not the SSH address; also with 'machine'"
     )
-    settings: dict[str, str] = Field(default={}, description="with 'machine': what its plug-in needs to know")
+    settings: dict[str, str] = Field(default={}, description="with 'machine': settings for its plug-in")
     az: Word | None = Field(default=None, description="its zone; else the label blackstart.az, else a zone of its own")
     rack: Word | None = Field(default=None, description="else the label blackstart.rack")
     role: Word | None = Field(default=None, description="else the label blackstart.role, else NAME")
 
 
 class OwnLoad(Strict):
-    """Who uses the system during a game day. Paths start at the target file."""
+    """The load during a game day. Paths are relative to the target file."""
 
     client: str | None = Field(
         default=None,
         pattern=rf"^.+\.py:\w+$|{NAME_PATTERN}",
         description="a blackstart.Client: FILE.py:CLASS, or the name of a plug-in",
     )
-    locustfile: str | None = Field(default=None, description="in its place: any locustfile")
+    locustfile: str | None = Field(default=None, description="instead of client: any locustfile")
     host: str | None = Field(default=None, description="Locust's --host; {address} stands for the first node's")
     select: Selectors = Field(default=["all"], description="the nodes that clients connect to")
     timeout: Duration = Field(
         default=5.0,
         gt=0,
-        description="after which a client's call may have happened, and a Locust request counts as failed",
+        description="after this, a client call's outcome is unknown and a Locust request counts as failed",
     )
 
     def client_from(self, directory: Path) -> str:
@@ -118,12 +118,12 @@ class OwnLoad(Strict):
 
 
 class TargetFile(Strict):
-    """A system that somebody else deployed. Only what it names is ever touched."""
+    """An externally deployed system. Only the nodes named here are ever touched."""
 
     version: Literal[1] = Field(default=1, description="of this format")
     compose: str | None = Field(default=None, min_length=1, description="only containers of this Compose project")
     labels: dict[str, str] = Field(default={}, description="only containers with all these labels")
-    ssh_config: str | None = Field(default=None, description="for hosts: a file in the place of ~/.ssh/config")
+    ssh_config: str | None = Field(default=None, description="for hosts: a file to use instead of ~/.ssh/config")
     machine: str | None = Field(default=None, pattern=NAME_PATTERN, description="a plug-in that runs the nodes")
     system: str | None = Field(
         default=None, pattern=NAME_PATTERN, description="a plug-in that sets the system up and tears it down"
@@ -149,7 +149,7 @@ class TargetFile(Strict):
             if not (node.ssh or self.machine) and (node.address or node.unit or node.pidfile or node.start):
                 raise ValueError(f"nodes.{name}: 'address', 'unit', 'pidfile' and 'start' belong to hosts, with 'ssh'")
             if node.service and not self.compose:
-                raise ValueError(f"nodes.{name} names a service: say of which project, with 'compose'")
+                raise ValueError(f"nodes.{name} names a service: name its project with 'compose'")
             as_long = [role for role in self.roles if abs(len(role) - len(node.role or "")) <= 1]
             if node.role and node.role not in self.roles and (near := nearest(node.role, as_long)):
                 differ = f"nodes.{name} has the role '{node.role}', but 'roles' has '{near}'"
@@ -164,7 +164,7 @@ class TargetFile(Strict):
         return any(node.ssh for node in self.nodes.values())
 
     def node(self, name: str, written: TargetNode, role: str) -> MachineNode:
-        """What the file says about a node. Raises :class:`InputError`."""
+        """Build a node from its entry. Raises :class:`InputError`."""
         if role == CLIENT:
             raise InputError(
                 f"{name}: selectors keep the role '{CLIENT}' for load drivers", hint="Give it another role."
@@ -189,7 +189,7 @@ class TargetFile(Strict):
                 raise InputError(f"roles.{role}: no node has this role{suggest(role, used)}")
 
     def traits(self, node: TargetNode, role: str) -> TargetNode:
-        """A node with what its role says, where it says nothing itself."""
+        """The node, with unset fields inherited from its role."""
         general = self.roles.get(role, TargetRole())
         missing = [name for name in Traits.model_fields if getattr(node, name) is None]
         return node.model_copy(update={name: getattr(general, name) for name in missing})

@@ -1,4 +1,4 @@
-"""Which nodes of a foreign system are well, which lead, and which have started again."""
+"""Tracks the health, leaders and restarts of an external system's nodes."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ STALE = "it has not been seen healthy since the last fault ended"
 
 @dataclass(frozen=True, slots=True)
 class NodesView(View):
-    """Here a node that is in no replication group is missed, too."""
+    """A view whose ``lacking`` also counts nodes outside replication groups."""
 
     missed: int = 0
 
@@ -38,7 +38,7 @@ class NodesView(View):
 
 
 def probe_target(machine: Machine, name: str) -> ProbeTarget:
-    """A node as it is reached now. One that is off has no address: a stranger may have it."""
+    """A node's current probe target. A stopped node has no address, which may have been reassigned."""
     return ProbeTarget("" if machine.process(name) is None else machine.address(name), partial(machine.execute, name))
 
 
@@ -64,19 +64,19 @@ class TargetHealth:
     ) -> None:
         self.roles = {name: member.role for name, member in machine.nodes.items()}
         self.trouble = dict.fromkeys(self.roles, UNASKED)
-        """What is wrong with each node; empty where it is well."""
+        """Why each node is unhealthy; empty if it is healthy."""
         self.damaged: set[str] = set()
-        """Nodes whose files we have damaged. Refusing to serve is a right answer to that, so nobody waits for them."""
+        """Nodes with injected file damage. They may correctly refuse to serve, so their recovery is not awaited."""
         self._machine, self._system = machine, system
         self._emit = emit
         self._groups = groups_of(machine, roles)
         self._leader_questions = {role: spec.leader for role, spec in roles.items()}
         self._claims: list[str] = []
-        """Who says that it leads, the latest to begin last: one that is cut off may not know of its successor."""
+        """Nodes that claim leadership, newest last: a partitioned leader may not know of its successor."""
         self._processes: dict[str, Hashable | None] = dict.fromkeys(self.roles)
         self._ours: set[str] = set()
         self._own_checks: dict[str, HealthCheck | None] = {}
-        """Of nodes without ``health`` in the target file; None for one that has no check of its own either."""
+        """Built-in checks of nodes without ``health`` in the target file; None if a node has none."""
         self._checked_wall_s = dict.fromkeys(self.roles, 0.0)
         self._reverted_wall_s = 0.0
         self._required_wall_s = 0.0
@@ -103,17 +103,17 @@ class TargetHealth:
 
     @property
     def redundancy(self) -> float:
-        """The share of nodes that are well."""
+        """The share of nodes that are healthy."""
         return len(self.view.answering) / len(self.roles)
 
     def missing(self) -> list[str]:
-        """What keeps the system from being well, in sentences."""
+        """The reasons why the system is unhealthy."""
         with self._lock:
             found = [f"{name}: {why}" for name, why in self.trouble.items() if why and name not in self.damaged]
             stale = [name for name, at in self._checked_wall_s.items() if at < self._required_wall_s]
             found += [f"{name}: {STALE}" for name in stale if not self.trouble[name] and name not in self.damaged]
             return found + [
-                f"{role} has no leader: no healthy node says yes to {question.asks()}"
+                f"{role} has no leader: no healthy node passes {question.asks()}"
                 for role, question in self._leader_questions.items()
                 if question is not None and self._leader(role) is None
             ]
@@ -142,7 +142,7 @@ class TargetHealth:
         return True
 
     def ending(self, names: Iterable[str]) -> None:
-        """A fault is about to end these nodes: until :meth:`booted`, a new process is no surprise."""
+        """Expect a fault to stop these nodes: restarts are not reported until :meth:`booted`."""
         with self._lock:
             self._ours.update(names)
 
@@ -155,7 +155,7 @@ class TargetHealth:
         self._reverted_wall_s = time.time()
 
     def booted(self, names: Iterable[str]) -> None:
-        """What was known of the old processes does not hold for the new ones."""
+        """Reset the health state of restarted nodes."""
         for name in names:
             with self._lock:
                 self._ours.discard(name)
@@ -168,7 +168,7 @@ class TargetHealth:
             self.poll(name)
 
     def poll(self, name: str) -> None:
-        """Ask one node once."""
+        """Check one node once."""
         health, leader = (
             self._machine.nodes[name].settings.get("health"),
             self._leader_questions.get(self.roles[name]),
@@ -189,7 +189,7 @@ class TargetHealth:
             if self._machine.process(name) != process:
                 return
         except Exception as error:
-            process, why, leads = None, f"it cannot be asked: {error}", False
+            process, why, leads = None, f"it cannot be checked: {error}", False
         self._learn(name, process, why, leads=leads, began_wall_s=began)
 
     def _own_check(self, name: str) -> HealthCheck | None:

@@ -1,4 +1,4 @@
-"""From a target file to the hosts that it names. Connects to each, and only reads."""
+"""Finds the hosts that a target file names. Connects to each; read-only."""
 
 from __future__ import annotations
 

@@ -48,7 +48,7 @@ START_S = 60.0
 STOP_S = 10.0
 LOOK_S = 0.1
 USERS_MAX = 500
-"""Each is two threads of one process."""
+"""Each user takes two threads of one process."""
 UNDERSTOOD = {"profile", "rate", "users", "floor", "keys"}
 
 
@@ -58,7 +58,7 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
     if file and not (beside / file).is_file():
         raise InputError(f"load: there is no file {beside / file}")
     if not select(own.select, nodes):
-        raise InputError(f"load.select: {', '.join(own.select)} means none of {', '.join(it.name for it in nodes)}")
+        raise InputError(f"load.select: {', '.join(own.select)} matches none of {', '.join(it.name for it in nodes)}")
     if ours := sorted(spec.model_dump(exclude_defaults=True, by_alias=True).keys() - UNDERSTOOD):
         raise InputError(f"load.{ours[0]} is for Blackstart's own load", hint="Leave it out of the playbook.")
     if own.client is None:
@@ -121,7 +121,7 @@ class CustomLoad:
         self._process = self._with_orders("", argv, mounts=(), log=self._directory / "own.log")
 
     def _with_orders(self, az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path) -> Driver:
-        """A :class:`loadgen.fleet.Launcher` whose programs are told where the nodes are."""
+        """A :class:`loadgen.fleet.Launcher` that passes node addresses to its programs."""
         self._directory.mkdir(exist_ok=True)
         self._give_orders()
         program = sys.executable if argv[0] == "python" else argv[0]
@@ -146,7 +146,7 @@ class CustomLoad:
             write_private(self._directory / "orders.json", msgspec.json.encode(self._orders))
 
     def _address(self, name: str) -> str:
-        """A container that is off has none: the engine may give it to one that no client of ours may write to."""
+        """A node's address; empty if it is off, since the engine may reassign it to an unrelated container."""
         try:
             return self._cluster.address(name)
         except (OSError, RuntimeFailed):
@@ -180,7 +180,7 @@ class CustomLoad:
         return self._outwait(0.0, lambda: None)
 
     def in_vain(self) -> str | None:
-        """That the load never reached the system; None if it did, or if there is none."""
+        """A message if no operation of the load succeeded; None otherwise, or without a load."""
         told = (line["ok"] for lines in self._lines.values() for line in lines)  # lacks the last second
         if self._process is None or any(told) or any(it.outcome == "ok" for it in read_history(self._history)[0]):
             return None
@@ -204,7 +204,7 @@ class CustomLoad:
             check()
             time.sleep(LOOK_S)
         self.close()
-        return [] if code == 0 else [f"the load did not end well: {self._said()}"]
+        return [] if code == 0 else [f"the load did not exit cleanly: {self._said()}"]
 
     def close(self) -> None:
         self._stopping.set()

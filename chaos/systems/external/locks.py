@@ -1,4 +1,4 @@
-"""One controller at a time breaks a node: two would each keep their budget, and exceed it together."""
+"""Locks nodes to one controller at a time: two could together exceed the blast radius."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def records(source: Path | None = None) -> list[TargetRecord]:
 
 
 def refuse_taken(wanted: TargetRecord) -> None:
-    """Raise :class:`InputError` where somebody else plays on one of the nodes, or has left a fault in."""
+    """Raise :class:`InputError` if another controller uses one of the nodes, or left a fault active."""
     mine = {wanted.identity(member) for member in wanted.members}
     for other in records():
         if both := ", ".join(it.name for it in other.members if other.identity(it) in mine):
@@ -32,12 +32,12 @@ def refuse_taken(wanted: TargetRecord) -> None:
                 raise InputError(f"{users[0]} is working on {both}", hint="Wait until it has ended.")
             if other.id != wanted.id and Journal(other.directory).entries():
                 hint = f"Wait for its lease to end, or: blackstart fault heal --targets {other.source}"
-                raise InputError(f"an earlier fault is still in among {both}", hint=hint)
+                raise InputError(f"an earlier fault is still active among {both}", hint=hint)
 
 
 @contextlib.contextmanager
 def occupied(record: TargetRecord, what: str, run: str = "") -> Iterator[Machine]:
-    """The nodes are ours meanwhile. The record outlives the block only if a fault does: the reaper needs it then."""
+    """Lock the nodes for the block. The record is kept afterwards only if a fault is active, for the reaper."""
     with state.lock():
         refuse_taken(record)
         record.save()

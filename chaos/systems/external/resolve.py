@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class ResolvedTargets(ExternalTarget):
-    """A target file, and what it was found to name."""
+    """A target file and its discovered nodes."""
 
     targets: file.TargetFile
     record: TargetRecord
@@ -113,12 +113,12 @@ def prepare_external(
 
 
 def wants_canaries(playbook: Playbook) -> bool:
-    """They write to somebody else's system, so they run only where the playbook speaks of them."""
+    """Whether to run canaries. They write to the user's system, so the playbook must mention them."""
     return playbook.canaries.enabled and bool(playbook.canaries.model_fields_set or alarms_of(playbook))
 
 
 def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
-    """Promises for which such a run has no evidence: they would be kept without having been tried."""
+    """An error for each expectation that would pass untested, for lack of evidence."""
     verified = playbook.verify.model_dump(exclude={"logical", "scrub", "checks"}, exclude_defaults=True, by_alias=True)
     for name in sorted(verified):
         yield f"verify.{name}: only Blackstart's own database shows that"
@@ -132,7 +132,7 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
         if wanted and not (targets.load and targets.load.client):
             yield f"{name}: needs a client: give the target file 'load: {{client: FILE.py:CLASS}}'"
     for name in [*promised, *(f"recovery.{name}" for name in recovery)]:
-        yield f"expect.{name}: only Blackstart's own database shows that; promise it with a probe"
+        yield f"expect.{name}: only Blackstart's own database shows that; use a probe instead"
     measured = [(it.name, it.query) for it in playbook.steady_state_hypothesis.probes]
     for name, query in measured + [(it.name, it.query) for it in playbook.safety.stop_conditions]:
         if query not in (None, "redundancy") and targets.load is None:
@@ -140,7 +140,7 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
 
 
 def refuse_impossible(plan: RunPlan, playbook: Playbook, machine: Machine, groups: Sequence[GroupView]) -> None:
-    """Hold the plan against the budget, and ask each fault whether it can be had on all that it could hit."""
+    """Check the plan against the blast radius, and that each fault is supported on all its possible targets."""
     by_name, safety = {node.name: node for node in plan.nodes}, playbook.safety
     for number, action in enumerate(plan.actions):
         if why := clash(action, plan.actions[:number]):
@@ -160,6 +160,6 @@ def _possible_leaders(
     spec = playbook.targets[action.target_set]
     role = parse_mode(spec.mode)[1]
     if not any(group.group == role for group in groups):
-        hint = f"Say how to ask a node whether it leads, in the target file: roles: {{{role}: {{leader: ...}}}}"
+        hint = f"Add a leader probe to the target file: roles: {{{role}: {{leader: ...}}}}"
         raise InputError(f"'{action.name}': there is no role '{role}' with a leader", hint=hint)
     return tuple(node.name for node in select(spec.select, plan.nodes) if node.role == role)

@@ -144,7 +144,7 @@ class ExternalSystem(InstrumentedSystem):
         self._closing.close()
 
     def _dismiss(self, process: subprocess.Popen[bytes]) -> None:
-        """The reaper stays while there is something to undo."""
+        """Stop the reaper, unless a fault is still active."""
         if not Journal(self.record.directory).entries():
             process.terminate()
             process.wait(10.0)

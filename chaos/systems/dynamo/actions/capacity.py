@@ -1,4 +1,4 @@
-"""Surges and growth among a system's faults: the method carries all of them out alike."""
+"""Adds surges and growth to a system's faults, so that the method runs them alike."""
 
 from __future__ import annotations
 

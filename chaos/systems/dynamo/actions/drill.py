@@ -1,4 +1,4 @@
-"""Gets the load's table back as a person would, through the API, and reads what came back."""
+"""Restores the load's table through the public API, and reads the result."""
 
 from __future__ import annotations
 
@@ -21,36 +21,35 @@ if TYPE_CHECKING:
 
 LOOK_S = 0.1
 CLOCKS_NS = 400_000_000
-"""How far a partition's time may be from the history's: with one wrong clock, by the time between two heartbeats."""
+"""Maximum skew between a partition's time and the history's: with one wrong clock, a heartbeat interval."""
 BACKUP_TRIES = 3
-"""A backup that a fault delays has a moment too vague to be judged; another one is made then."""
+"""A backup delayed by a fault is retried, because its point in time is too imprecise to check."""
 PASSING = ("Throttling", "ThroughputExceeded", "BackupInUse")
 
 
 class NotRestored(Exception):
-    """The database refused, or did not come to an end."""
+    """The database refused a request or timed out."""
 
 
 class Clocks:
-    """Those of the machine on which the history is recorded."""
+    """The clocks of the machine that records the history."""
 
     def __init__(self, wall: Callable[[], float], boot_ns: Callable[[], int]) -> None:
         self.wall = wall
         self.boot_ns = boot_ns
         self._readings = [self._read()]
-        """Of both clocks at once, wall first, in nanoseconds."""
+        """Simultaneous (wall, boot) readings, in nanoseconds."""
 
     def _read(self) -> tuple[int, int]:
         return round(self.wall() * 1e9), self.boot_ns()
 
     def was_set(self, step_s: float) -> None:
-        """The wall clock has just jumped, as it does when an embedded cluster had to wait for the machine."""
+        """Record a wall-clock jump, as happens when an embedded cluster had to wait for the machine."""
         wall_ns, boot_ns = self._read()
         self._readings += [(wall_ns - round(step_s * 1e9), boot_ns), (wall_ns, boot_ns)]
 
     def when(self, second: int) -> list[int]:
-        """The earliest and the latest boot time of a second that is past. They differ if the wall clock was set around
-        then, and nobody said so."""
+        """The earliest and latest boot time of a past Unix second. They differ after an unrecorded clock jump."""
         moment_ns, now = second * 10**9, self._read()
         before = next((it for it in reversed(self._readings) if it[0] <= moment_ns), None)
         after = next((it for it in self._readings if it[0] >= moment_ns), now)
@@ -88,7 +87,7 @@ class Drill:
         self.served = False
 
     def limit(self, seconds: float) -> None:
-        """Give up so long from now."""
+        """Set the deadline, relative to now."""
         self._until_ns = self._clocks.boot_ns() + seconds * 1e9
 
     def _note(self, **fields: Any) -> None:
@@ -112,7 +111,7 @@ class Drill:
         await self._ask("UpdateContinuousBackups", {"TableName": TABLE, "PointInTimeRecoverySpecification": wanted})
 
     async def restore(self, second: int | None, within_s: float) -> None:
-        """To a second since the epoch, or by way of a backup; returns when the table serves, or never will."""
+        """Restore to a Unix second, or from a new backup if None. Returns when the table is active, or on failure."""
         began = self._clocks.boot_ns()
         try:
             operation, source = await self._source(second)

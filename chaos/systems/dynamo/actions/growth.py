@@ -1,4 +1,4 @@
-"""Adding storage nodes to a running cluster, by hand or as an action. The control plane fills them by itself."""
+"""Adding storage nodes to a running cluster, ad hoc or as an action. The control plane fills them by itself."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def _admins(cluster: Cluster) -> list[str]:
 
 
 def acting_status(control: Control, cluster: Cluster) -> Mapping[str, Any]:
-    """What the node says that acts as the control plane. Raises :class:`PlatformError`."""
+    """The status of the control plane leader. Raises :class:`PlatformError`."""
     deadline = time.monotonic() + ACTING_S
     while time.monotonic() < deadline:
         for admin in _admins(cluster):
@@ -36,14 +36,14 @@ def acting_status(control: Control, cluster: Cluster) -> Mapping[str, Any]:
                 if status.get("acting"):
                     return status
         time.sleep(POLL_S)
-    raise PlatformError("nobody acts as the control plane", hint="'blackstart cluster status' shows who is away.")
+    raise PlatformError("the control plane has no leader", hint="'blackstart cluster status' lists down nodes.")
 
 
 def grow(
     cluster: Cluster, control: Control, racks: Sequence[str], watch: Callable[[DeployedNode], None] = lambda node: None
 ) -> list[str]:
-    """Start one more storage node in each of the racks; their names. ``watch`` is given each before it starts: the
-    first may vote before the last is ready."""
+    """Add a storage node to each rack and return their names. ``watch`` is called before each starts, because the first
+    may vote before the last is ready."""
     format = acting_status(control, cluster).get("format", OLDEST)
     if format < CAPACITY:
         raise InputError(f"cluster {cluster.id} still has format {format}", hint="First: blackstart cluster activate")
@@ -51,7 +51,7 @@ def grow(
     def introduce(name: str) -> None:
         peer, told = cluster.state.node(name).as_added_peer(), False
         for admin in _admins(cluster):
-            with suppress(ControlError):  # one is enough; whoever is off reads it at its start
+            with suppress(ControlError):  # one is enough; a node that is down reads it at startup
                 control.call(admin, "introduce", [peer])
                 told = True
         if not told:

@@ -1,4 +1,4 @@
-"""The action ``restore``. It goes on beside the method; what came back is read when the load has ended."""
+"""The ``restore`` action. It runs in the background; the restored table is read after the load ends."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def in_thread(work: Coroutine[Any, Any, None]) -> Started:
 
 
 class WithRestores:
-    """Implements :class:`chaos.engine.system.Faults`, a system's own and restores, and is their
+    """Adds restores to a system's :class:`chaos.engine.system.Faults`, and is their
     :class:`~chaos.engine.system.EvidenceReader`."""
 
     def __init__(self, faults: Faults, api: ApiAccess, clock: Clock, records: RunRecords, item_bytes: int) -> None:
@@ -83,7 +83,7 @@ class WithRestores:
             self._records.run.write_restores(RestoredTables(tables=[drill.found for drill, _ in begun]))
 
     def abandon(self) -> None:
-        """The system is about to go."""
+        """Cancel all restores before tear-down."""
         for one in self._restores:
             one.drill.limit(0)
 

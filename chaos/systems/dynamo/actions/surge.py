@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 KIND = "surge"
 SENT_SHARE_MIN = 0.8
-"""Of what was planned, less what chance may take."""
+"""Share of the planned operations that must be sent, less a margin for chance."""
 
 
 class Surging:
@@ -38,7 +38,7 @@ class Surging:
         it = self._surge
         lines = self._load.recent(it.end_s + 1)
         sent = sum(line.get("surges", {}).get(it.name, 0) for line in lines)
-        # Each zone tells of a second once it is over, and not all at the same moment.
+        # Zones report a second after it ends, and not all at the same moment.
         seconds = Counter(line["second"] for line in lines)
         zones = max(seconds.values(), default=1)
         planned = sum(it.operations_until(at + 1) - it.operations_until(at) for at in seconds.elements()) / zones

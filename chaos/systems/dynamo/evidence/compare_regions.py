@@ -1,7 +1,7 @@
 """The scrub across regions: the checksums of a global table's items, region against region.
 
-Regions share no log position at which they would have to be equal, and a write under way makes them differ rightly. So
-an item counts only if it differs in two readings, with the same versions in both.
+Regions share no log position at which they must be equal, and a write in flight is a legitimate difference. So an item
+counts only if it differs in two readings, with the same versions in both.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ class ComparedTable(NamedTuple):
 
 
 class RegionScrub:
-    """``sleep(seconds)`` lets time pass: real or virtual."""
+    """Compares global tables across regions. ``sleep`` uses real or virtual time."""
 
     def __init__(self, calls: NodeCalls, roles: Mapping[str, str], sleep: Callable[[float], object]) -> None:
         self._calls = calls

@@ -1,7 +1,7 @@
 """Reading tables with secondary indexes, and these indexes, from the storage nodes, for the check ``indexes``.
 
-The control plane says which tables there are; a partition's leader is asked for all its rows as they are stored. Waits
-first until no index is being built, and no partition has index changes on their way.
+The control plane lists the tables, and each partition's leader returns its stored rows. Waits first until no index is
+being built and no index changes are pending.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ DRAIN_S = 20.0
 RETRY_S = 0.3
 TRIES = 20
 ROWS_MAX = 200_000
-"""Of one table with its indexes: more would not fit into a run directory sensibly."""
+"""Row limit per group, to keep the run directory small."""
 
 Row = tuple[bytes, bytes]
 
@@ -34,7 +34,7 @@ class UnreadableRows(Exception):
 
 
 class Dumper:
-    """``sleep(seconds)`` lets time pass: real or virtual."""
+    """Reads tables and their indexes. ``sleep`` uses real or virtual time."""
 
     def __init__(self, calls: NodeCalls, roles: Mapping[str, str], sleep: Callable[[float], object]) -> None:
         self._calls = calls
@@ -112,7 +112,7 @@ class Dumper:
         return _dump(entry, [_item(image) for _, image in rows], local=False)
 
     def _drain(self, table: Any) -> int:
-        """Wait until no partition of a table holds index changes back; how many there are in the end."""
+        """Wait for a table's pending index changes to be applied; return how many remain."""
         left, waited = 1, 0.0
         while left and waited < DRAIN_S:
             left = sum(len(self._rows(group, *bounds(OUTBOX))) for group in _groups(table))
@@ -122,8 +122,8 @@ class Dumper:
         return left
 
     def _rows(self, group: str, start: bytes, end: bytes) -> list[Row]:
-        """All rows of a group in a range of keys, from whoever leads it."""
-        why = "nobody leads it"
+        """All rows of a group in a range of keys, from its leader."""
+        why = "it has no leader"
         for _ in range(TRIES):
             for node in self._storage:
                 try:
@@ -159,8 +159,8 @@ def _groups(table: Any) -> list[str]:
 
 
 def _indexes(description: Mapping[str, Any]) -> list[tuple[dict[str, Any], bool]]:
-    """Entries of a description's indexes, and whether they are local; those come first, in the order of their numbers.
-    An index that is being deleted promises nothing."""
+    """A table's indexes as (entry, is local), local ones first and in number order. Omits indexes that are being
+    deleted, which have no guarantees."""
     found = [(entry, True) for entry in description.get("LocalSecondaryIndexes") or ()]
     entries = description.get("GlobalSecondaryIndexes") or ()
     return found + [(entry, False) for entry in entries if entry["IndexStatus"] != "DELETING"]

@@ -19,7 +19,7 @@ SCRUB_TIMEOUT_S = 30.0
 
 
 class Inspector(Protocol):
-    """Looks at what no client can see."""
+    """Reads the database's internal state."""
 
     def call(self, node: str, method: str, params: Any = None, timeout_s: float = 2.0) -> Any:
         """Ask a node directly."""
@@ -31,11 +31,11 @@ class Inspector(Protocol):
         ...
 
     def follow(self) -> None:
-        """Let the corruption ledger learn what the nodes have found and mended so far."""
+        """Feed the nodes' detection and repair events to the corruption ledger."""
         ...
 
     def read_back(self, entry: DamageEntry) -> bytes | None:
-        """What stands at the place of a damage now; None where the file is gone."""
+        """The current bytes of a damaged range; None if the file is gone."""
         ...
 
 
@@ -61,7 +61,7 @@ class Inspection(NamedTuple):
 
 
 def look_for_damage(inspector: Inspector, ledger: CorruptionLedger, clock: Clock) -> None:
-    """Give the database time to find and mend all damage; then read back the places of damage that was never found."""
+    """Wait for the database to detect and repair all damage, then read back any undetected damage."""
     inspector.follow()
     if ledger.wants_archive():
         inspector.scrub(ledger.telling(), heal=True)
@@ -73,7 +73,7 @@ def look_for_damage(inspector: Inspector, ledger: CorruptionLedger, clock: Clock
 
 
 def scrub_disks(control: NodeCalls, nodes: Iterable[str], check: Callable[[], None]) -> str:
-    """Have every node read all of its disk now; what came of it, in a sentence."""
+    """Have every node scrub its disk now; return a one-line summary."""
     read, bad, silent = 0, 0, []
     for node in nodes:
         check()
@@ -81,7 +81,7 @@ def scrub_disks(control: NodeCalls, nodes: Iterable[str], check: Callable[[], No
             answer = control.call(node, "scrub-disk", {}, SCRUB_TIMEOUT_S)
             read, bad = read + int(answer["bytes"]), bad + int(answer["bad"])
         except Exception as error:
-            # What this node has on its disk stays unread: an entry in it will show as not found.
+            # This disk stays unread, so damage on it is reported as not found.
             silent.append(f"{node} ({error})")
     said = f"disks read through: {read} bytes past the caches, {bad} bad places"
     return said + (f"; no answer from {', '.join(silent)}" if silent else "")

@@ -37,21 +37,21 @@ class NodeEvents:
             self._tails.append(Tail(events))
 
     def look(self) -> None:
-        """Read what the nodes have said since the last look."""
+        """Feed new node events to the ledger."""
         whole = self._whole()
         with self._lock:
             told: list[dict[str, Any]] = []
             for tail in self._tails:
                 while lines := tail.lines():
                     told += [msgspec.json.decode(line) for line in lines if any(name in line for name in TELLING_BYTES)]
-            # One node may tell of damage that another one mended: a find comes before its mending.
+            # Detection and repair may be logged by different nodes, and must be applied in order.
             for event in sorted(told, key=lambda event: float(event.get("boot", 0.0))):
                 self._ledger.take(event)
             if whole:
                 self._ledger.whole()
 
     def close(self) -> None:
-        """Stop, after one more look."""
+        """Stop after a final read."""
         if self._closing.is_set():
             return
         self._closing.set()

@@ -1,8 +1,8 @@
-"""The scrub from outside: every replica of every partition at one barrier, held against each other and the archive.
+"""The controller's scrub: compares each partition's replicas with each other and the archive, at one barrier.
 
-What is done to one group is :func:`cluster.node.storage.scrub_group.scrub_group`, the same as nodes do in the
-background; here are the ways to call it (a real cluster from threads, a simulated one on its own time) and its records.
-The copy that is built from the archived log is built here, by the controller: what is judged has no part in it.
+Each group is scrubbed by :func:`cluster.node.storage.scrub_group.scrub_group`, which nodes also run in the background.
+This module calls it (from threads, or on virtual time) and records the results. The controller builds the reference
+copy from the archived log itself, independently of the nodes under test.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ TRIES = 5
 RETRY_S = 0.5
 OVERTAKEN_TRIES = 3
 OVERTAKEN = "the archive began anew with an image beyond"
-"""A problem that another barrier cures."""
+"""Prefix of a problem that a later barrier resolves."""
 AT_ONCE = 4
 
 DAMAGE_TOLD = (
@@ -51,7 +51,7 @@ DAMAGE_TOLD = (
     "archive-disagrees",
     "archive-refused",
 )
-"""What nodes tell of rows and archive by themselves; damaged pages and logs are in the ledger's care."""
+"""Node events about damaged rows and archives. The ledger tracks damaged pages and logs."""
 
 Tell = Callable[..., object]
 """``tell(event, **fields)``: an event for the timeline."""
@@ -67,7 +67,7 @@ class ArchiveReader(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ScrubTarget:
-    """What is to be scrubbed: a cluster's groups, and its archive where it has one."""
+    """The target of a scrub: a cluster's groups, and its archive if it has one."""
 
     cluster: str
     roles: Mapping[str, str]
@@ -79,7 +79,7 @@ class ScrubTarget:
 
 @dataclass(frozen=True, slots=True)
 class PlacedGroup:
-    """A group as the placement has it."""
+    """A group's entry in the placement."""
 
     group: str
     table: str
@@ -87,7 +87,7 @@ class PlacedGroup:
     start: bytes
     end: bytes
     cluster: str = ""
-    """Under which its region archives, where there are several."""
+    """Its region's name in the archive, if there are several regions."""
 
 
 UNLISTED = PlacedGroup("(unlisted)", "", 0, b"", b"")
@@ -111,8 +111,8 @@ class ControlCalls:
 
 
 def reader_of(cluster: Cluster) -> Objects | None:
-    """The cluster's archive, as the controller on the host reaches it; None where it reaches none. The nodes of an
-    embedded cluster have imagined addresses, and whoever has them in truth is not to be asked."""
+    """A client for the cluster's archive; None if the host cannot reach one. An embedded cluster's addresses are
+    fictitious and may belong to unrelated hosts, so they must not be contacted."""
     if isinstance(cluster, EmbeddedCluster):
         return None
     where = archive_of(cluster.state, from_here=True)
@@ -123,7 +123,7 @@ def reader_of(cluster: Cluster) -> Objects | None:
 
 
 def scrub_reader_of(cluster: Cluster) -> ArchiveReader | None:
-    """What a scrub reads the cluster's archive with, on any runtime; None where there is none."""
+    """A reader for the cluster's archive, on any runtime; None if it has no archive."""
     if isinstance(cluster, EmbeddedCluster) and any(node.role == "archive" for node in cluster.nodes.values()):
         return EmbeddedReader(cluster)
     return reader_of(cluster)
@@ -173,7 +173,7 @@ def through_splits(
     scrub_all: Callable[[list[PlacedGroup]], Iterable[ScrubGroup]],
     listed: Callable[[], list[PlacedGroup]],
 ) -> list[ScrubGroup]:
-    """Scrub partitions. For one that was split before its turn came, those that are ``listed`` in its place stand."""
+    """Scrub partitions. One that was split before its turn is replaced by its children from ``listed``."""
     found = []
     for part, result in zip(parts, list(scrub_all(parts)), strict=True):
         keys = lineage.Range(part.group, part.start, part.end)
@@ -183,7 +183,7 @@ def through_splits(
 
 
 def damage_told(cluster: Cluster) -> list[dict[str, Any]]:
-    """What the nodes' own records tell of replicas that differed and archives that disagreed, oldest first."""
+    """The nodes' events about replica and archive mismatches, oldest first."""
     told: list[dict[str, Any]] = []
     for node in cluster.nodes.values():
         try:
@@ -199,7 +199,7 @@ def damage_told(cluster: Cluster) -> list[dict[str, Any]]:
 
 
 def partitions(placed: Mapping[str, Any], known: Sequence[str] = ()) -> list[PlacedGroup]:
-    """Every group of every table in order of name, also those that are only known to be there."""
+    """Every group of every table by name, including ``known`` groups that the placement omits."""
     found = {
         str(part["group"]): PlacedGroup(
             str(part["group"]),
@@ -269,7 +269,7 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
 
 
 async def find_members(calls: ScrubCalls, group: str, roles: Mapping[str, str]) -> dict[str, Mapping[str, Any]]:
-    """Node to what it says of its replica of the group."""
+    """The status of the group's replicas, by node."""
     found: dict[str, Mapping[str, Any]] = {}
     for node in sorted(name for name, role in roles.items() if role == "storage"):
         try:
@@ -283,7 +283,7 @@ async def find_members(calls: ScrubCalls, group: str, roles: Mapping[str, str]) 
 
 
 async def rebuild_at(calls: ScrubCalls, reader: ArchiveReader, place: ChainOwner, slot: int) -> Reference:
-    """The group's rows at ``slot`` from its closest snapshot and archived log, once that has come so far."""
+    """The group's rows at ``slot`` from its closest snapshot and archived log, once the archive reaches it."""
     deadline = calls.now() + ARCHIVED_WAIT_S
     known: dict[str, bytes | None] = {}
     while True:
@@ -309,12 +309,12 @@ async def rebuild_at(calls: ScrubCalls, reader: ArchiveReader, place: ChainOwner
 async def tell_archive(
     calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup, members: Sequence[str], name: str
 ) -> None:
-    """An archived object is damaged: on record, and, where healing is wanted, stored again by whoever has that log."""
+    """Record a damaged archive object and, with ``heal``, have a member that has the log repair it."""
     target.tell("archive-damage", by="archive compare", object=name, group=part.group)
     group = name.split("/")[-2]
     of: str | ChainOwner
     method, of, how = "archive-mend", group, "rewritten"
-    if name.rpartition(".")[2].startswith(archive.SNAPSHOT):  # the log has all that it had
+    if name.rpartition(".")[2].startswith(archive.SNAPSHOT):  # the log has all of the snapshot's data
         method, of, how = "snapshot-withdraw", ChainOwner(target.cluster, part.table, group, b"", b""), "withdrawn"
     for node in members if target.heal else ():
         try:

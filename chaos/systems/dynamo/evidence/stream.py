@@ -38,7 +38,7 @@ def calls_to(cluster: Cluster, region: str) -> Call:
 
 
 class StreamReading:
-    """Reads from the moment it is made."""
+    """Consumes the stream from construction on."""
 
     def __init__(self, cluster: Cluster, run: RunDir) -> None:
         self._run = run

@@ -1,7 +1,7 @@
-"""API faults: routers answer chosen requests as DynamoDB does on a bad day.
+"""API faults: routers answer selected requests with DynamoDB's failure modes.
 
-The routers carry it out and know its end (:mod:`cluster.node.router.api_faults`), so that it is over in time whatever
-becomes of whoever asked for it. The proof is what they counted: a request that was to be hit and was not is a mismatch.
+The routers apply and expire the fault (:mod:`cluster.node.router.api_faults`), so it ends on time even if the
+controller dies. Their counters verify it: a request that was selected but not hit is a mismatch.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ if TYPE_CHECKING:
 
 CALL_TIMEOUT_S = 2.0
 LOOK_S = 3.0
-"""How long requests are waited for that the fault is about."""
+"""How long to wait for matching requests."""
 POLL_S = 0.2
 CHANCE = 1e-6
-"""Where it is less likely than this that no request fell into the fault's share, it was ignored."""
+"""If zero hits are less probable than this, the routers ignored the fault."""
 
 
 LAG_S = 2.0
@@ -52,7 +52,7 @@ def as_text(value: Any) -> Any:
 
 
 class ApiFaultOptions(Strict):
-    """Which requests are hit, and what their clients meet."""
+    """Which requests are affected, and how."""
 
     what: What = Field(description="what the client gets, see 'Faults of the API'")
     tables: list[str] = Field(default=[], description="only requests to these tables")
@@ -60,16 +60,16 @@ class ApiFaultOptions(Strict):
     keys: list[Annotated[str, BeforeValidator(as_text)]] = Field(
         default=[], description="only items with these values of the partition key"
     )
-    share: float = Field(default=1.0, gt=0, le=1, description="of the calls that all this fits")
+    share: float = Field(default=1.0, gt=0, le=1, description="fraction of the matching calls")
     every: int = Field(default=1, ge=1, description="only every n-th of those calls, at each router")
     attempts: int = Field(
         default=0,
         ge=0,
-        description="only the first so many attempts of a call, as SDKs make several; 0: all",
+        description="only the first n attempts of a call, as SDKs retry; 0: all",
     )
-    times: int = Field(default=0, ge=0, description="at most so many calls, at each router; 0: no limit")
+    times: int = Field(default=0, ge=0, description="at most n calls, at each router; 0: no limit")
     lag: Duration | None = Field(
-        default=None, description="slow: how much later answers come; stale: how old reads are; 2s where absent"
+        default=None, description="slow: the response delay; stale: the age of reads; 2s by default"
     )
 
     @model_validator(mode="after")
@@ -77,7 +77,7 @@ class ApiFaultOptions(Strict):
         if self.lag is not None and self.what not in ("slow", "stale"):
             raise ValueError(f"'lag' belongs to slow and stale, not to {self.what}")
         if self.lag is not None and not 0 < self.lag <= SECONDS_MAX:
-            raise ValueError(f"'lag' is more than 0s and at most {SECONDS_MAX:g}s")
+            raise ValueError(f"'lag' must be more than 0s and at most {SECONDS_MAX:g}s")
         if problem := ApiRule("", self.what, operations=tuple(self.operations), seconds=LAG_S).problem():
             raise ValueError(problem)
         return self
@@ -101,8 +101,7 @@ class BadRouters:
         self._pause = pause
 
     def begin(self, for_s: float) -> str:
-        """Bring the fault in for so long from now, or let it go on. A router that is away gets it when it is back, and
-        the fault is renewed."""
+        """Inject or renew the fault for ``for_s`` seconds. An unreachable router gets it at a later renewal."""
         order = {"fault": self._fault, "for_s": for_s}
         reached = [name for name in self._routers if self._ask(name, "api-fault", order) is not None]
         if not reached:
@@ -110,12 +109,12 @@ class BadRouters:
         return f"{', '.join(reached)} answer '{self._fault['what']}'"
 
     def known(self) -> None:
-        """Raise :class:`InputError` where a router knows no such faults."""
+        """Raise :class:`InputError` if a router does not support API faults."""
         for name in self._routers:
             self._ask(name, "api-faults", {})
 
     def look(self, until: Sequence[str] = ("confirmed",), wait_s: float = LOOK_S) -> Effect:
-        """What the routers have counted: in one of the states ``until``, or after ``wait_s`` in any."""
+        """Poll the routers' counters until the effect's state is in ``until``, for at most ``wait_s``."""
         waited_s = 0.0
         while True:
             told = [each for name in self._routers for each in self._ask(name, "api-faults", {}) or ()]
@@ -126,14 +125,14 @@ class BadRouters:
             waited_s += POLL_S
 
     def end(self) -> Effect | None:
-        """Let the routers answer as they should; what they counted in all, if anything."""
+        """Revert the fault. Returns the effect by the final counters; None if inconclusive."""
         effect = self.look(("confirmed", "not-confirmed"))  # a request that is to be hit may be under way
         for name in self._routers:
             self._ask(name, "api-fault-lift", [self._fault["id"]])
         return effect if effect.state != "not-confirmed" else None
 
     def _ask(self, router: str, method: str, params: Any) -> Any:
-        """A router's answer; None from one that is away, whose faults end by themselves."""
+        """Call a router. None if it is unreachable; its faults then expire by themselves."""
         try:
             return self._call(router, method, params, CALL_TIMEOUT_S)
         except Exception as error:
@@ -149,10 +148,10 @@ def judge(told: Sequence[Mapping[str, Any]], share: float) -> Effect:
     """Whether a fault did what it should, by the routers' counts."""
     matched, chosen, hit = (sum(each[count] for each in told) for count in ("matched", "chosen", "hit"))
     if hit:
-        return Effect("confirmed", f"hit {hit} of {counted(matched, 'request')} that it was about")
+        return Effect("confirmed", f"hit {hit} of {counted(matched, 'matching request')}")
     if chosen or (1 - share) ** matched < CHANCE:
-        return Effect("mismatch", f"hit none of {counted(matched, 'request')} that it was about")
-    seen = counted(matched, "request that it is about", "requests that it is about") if matched else "no such request"
+        return Effect("mismatch", f"hit none of {counted(matched, 'matching request')}")
+    seen = counted(matched, "matching request") if matched else "no such request"
     return Effect("not-confirmed", f"hit nothing yet: {seen} came")
 
 

@@ -42,9 +42,9 @@ def choose(
     avoid: frozenset[str],
     rng: random.Random,
 ) -> list[Damage]:
-    """What to damage on each of ``disks``. Groups in ``avoid`` already have a damaged replica and get no second one.
+    """Choose damage for each of ``disks``. Groups in ``avoid`` already have a damaged replica and are skipped.
 
-    Raises :class:`InputError` where a disk has nothing that may be damaged.
+    Raises :class:`InputError` if a disk has nothing that may be damaged.
     """
     if wanted.mode == "helix":
         return helix(entry_id, wanted, disks, groups, avoid, rng)
@@ -77,12 +77,12 @@ def candidates(
     avoid: frozenset[str],
     rng: random.Random,
 ) -> Sequence[Any]:
-    """Extents of one disk in which damage is wanted; of B-trees those of one group, chosen at random."""
+    """The extents of one disk that may be damaged; for B-trees, those of one random group."""
     sizes = files.list()
     if wanted.place == "log":
         names = sorted(name for name in sizes if name.startswith(LOG + "wal-") and name.endswith(".log"))
         if wanted.mode == "truncate":
-            # The newest segment's end takes the marks of its batches with it: nothing could tell that from a torn tail.
+            # Truncating the newest segment also removes its batch marks, which looks exactly like a torn tail.
             del names[-1:]
         # One extent after the other in time: damage to the newest batches would meet those still being marked.
         return [
@@ -104,7 +104,7 @@ def candidates(
 
 
 def means(wanted: DamageRequest, group: GroupView) -> bool:
-    """Whether an action's ``of`` means a group; the system group only where it is named."""
+    """Whether an action's ``of`` selects a group. The system group must be named explicitly."""
     return wanted.of in (group.table, group.group) if wanted.of else group.table not in ("", "system")
 
 
@@ -125,7 +125,7 @@ def helix(
     avoid: frozenset[str],
     rng: random.Random,
 ) -> list[Damage]:
-    """Every replica of one group, each in a part of its own of the tree, so that no two are hurt in the same place."""
+    """Choose damage for every replica of one group, each in a different part of the tree."""
     whole = [g for g in groups if g.group not in avoid and means(wanted, g) and set(g.voters) <= set(disks)]
     rng.shuffle(whole)
     for group in whole:

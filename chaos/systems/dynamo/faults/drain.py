@@ -1,8 +1,8 @@
 """Drain: leaders and replicas leave nodes before these are stopped, and come back afterwards.
 
-It is no fault, but maintenance that a game day holds to its promise: nobody notices. The control plane of the cluster
-does the work (:mod:`cluster.node.control.drains`); here it is asked, and watched until nothing more leaves.
-``blackstart cluster drain`` does the same by hand.
+This is maintenance, and a game day checks that clients do not notice it. The control plane does the work
+(:mod:`cluster.node.control.drains`); this module requests it and polls until nothing more moves. ``blackstart cluster
+drain`` does the same ad hoc.
 """
 
 from __future__ import annotations
@@ -23,18 +23,15 @@ if TYPE_CHECKING:
     pass
 
 HOLD_REPLICAS = ("storage", "autoadmin")
-"""Roles of nodes that something can leave; the others can be stopped at any time."""
+"""Roles of nodes that hold replicas; the others can be stopped at any time."""
 CALL_TIMEOUT_S = 2.0
 ACTING_TIMEOUT_S = 30.0
 POLL_S = 0.25
 STUCK_S = 20.0
-"""For how long nothing may change before what is left is taken to stay. A member that was not ready to lead is asked
-again after 10 s."""
+"""Stop waiting after this long without progress. A member that was not ready to lead is asked again after 10 s."""
 
 
 class DrainProgress(NamedTuple):
-    """How far drained nodes are."""
-
     nodes: Mapping[str, Mapping[str, Any]]
     needed_by: Sequence[str]
     """Groups that could not write without all of these nodes."""
@@ -45,17 +42,17 @@ class DrainProgress(NamedTuple):
 
     @property
     def is_over(self) -> bool:
-        """Whether nothing is about to leave."""
+        """Whether no leader or replica is left to move."""
         return not self.count("leads", "leaving")
 
     @property
     def can_stop(self) -> bool:
-        """Whether all these nodes can be stopped at once without anybody noticing."""
+        """Whether all these nodes can be stopped at once without clients noticing."""
         return self.is_over and not self.needed_by
 
 
 class Draining:
-    """Asks the control plane of one cluster, whichever of its nodes acts."""
+    """Sends drain requests to a cluster's control plane leader."""
 
     def __init__(self, call: Call, admins: Sequence[str], pause: Callable[[float], None]) -> None:
         self._call = call
@@ -63,7 +60,7 @@ class Draining:
         self._pause = pause
 
     def ask(self, **params: Any) -> DrainProgress:
-        """Raises :class:`InputError` where the request is refused, :class:`PlatformError` where nobody acts."""
+        """Send a request. Raises :class:`InputError` if refused, :class:`PlatformError` if there is no leader."""
         waited_s, said = 0.0, ""
         while waited_s < ACTING_TIMEOUT_S:
             for node in self._admins:
@@ -75,10 +72,10 @@ class Draining:
                     said = str(error)
             self._pause(POLL_S)
             waited_s += POLL_S
-        raise PlatformError(f"nobody acts as the control plane: {said}")
+        raise PlatformError(f"the control plane has no leader: {said}")
 
     def drain(self, nodes: Sequence[str], tell: Callable[[DrainProgress], None] = lambda now: None) -> str:
-        """Drain nodes, and return once nothing more leaves them: what left, in words."""
+        """Drain nodes, wait until nothing more moves, and return a summary."""
         before = now = self.ask(nodes=list(nodes))
         still_s = 0.0
         while not now.is_over and still_s < STUCK_S:
@@ -90,16 +87,16 @@ class Draining:
 
 
 def refuse(code: str) -> None:
-    """Raise what a refusal by the control plane means to a person; return where it is to be asked again."""
+    """Raise a user-facing error for a control plane error code; return if it is retryable."""
     if code in ("format", "no-method"):
         hint = "blackstart cluster activate lets it use the formats of this release."
-        raise InputError("the cluster's format is that of an older release, which knows no drained nodes", hint=hint)
+        raise InputError("the cluster's format is that of an older release, which cannot drain nodes", hint=hint)
     if code == "unknown-node":
         raise InputError("the cluster has no such node")
 
 
 def what_left(before: DrainProgress, now: DrainProgress) -> str:
-    """What left the nodes, what stayed, and how long writes stood still."""
+    """Summarize the moved and remaining replicas and leaders, and the write pause."""
     leaders = before.count("leads") - now.count("leads")
     replicas = before.count("leaving", "staying") - now.count("leaving", "staying")
     parts = [f"{counted(leaders, 'leader')} and {counted(replicas, 'replica')} moved away"]

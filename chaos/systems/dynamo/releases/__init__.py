@@ -1,5 +1,5 @@
-"""Deployments: a release goes to a running cluster wave by wave, and back when customers suffer [P22 §6.4].
+"""Deployments: a release is rolled out in waves, and rolled back if clients are affected [P22 §6.4].
 
-:mod:`.decide` is the pure machine that says what comes next, :mod:`.deployer` carries that out on a fleet of real
+:mod:`.decide` is the pure state machine that picks each step, :mod:`.deployer` carries that out on a fleet of real
 (:mod:`.real`) or simulated nodes, and :mod:`.ledger` keeps an older plan from overwriting a newer one.
 """

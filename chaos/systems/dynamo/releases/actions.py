@@ -17,11 +17,11 @@ from chaos.systems.dynamo.releases.ledger import Ledger
 from cluster.runtime.releases import Release
 
 TURN_S = 0.01
-"""Between two steps at least, so that a fault that is due gets its turn."""
+"""Minimum pause between steps, so that a due fault can be injected."""
 
 
 class Deployments:
-    """``directory`` takes the ledger. A planted bug that is one of deployments has ``install_deployer(deployer)``."""
+    """Runs ``deploy`` actions, with the ledger in ``directory``. A seeded bug may define ``install_deployer``."""
 
     def __init__(
         self,
@@ -42,7 +42,7 @@ class Deployments:
         self._over: set[str] = set()
 
     def prepare(self, action: Planned) -> None:
-        """Build the release before the load begins. Raises ``InputError`` where the cluster could not take it."""
+        """Build the release before the load begins. Raises ``InputError`` if it cannot be deployed."""
         options = self._options[action.number]
         release = self._built[action.number] = self._fleet.build(options.release, options.label, options.flaw)
         plan(self._fleet, 0, release, action.targets, options)
@@ -71,7 +71,7 @@ class Deployments:
             with turn:
                 wait_s = deployer.step()
             yield max(wait_s, TURN_S)
-        self._as_fault(action, "confirmed", it.says())  # whether that is so is for the check of deployments to say
+        self._as_fault(action, "confirmed", it.says())  # the ``deployments`` check verifies this
         self._as_fault(action, "healed")
         self._over.add(action.name)
 

@@ -1,4 +1,4 @@
-"""From what a person names to a release that nodes can run: a wheel, a git reference, an image, or this installation.
+"""Builds a runnable release from a wheel, a git reference, an image, or this installation.
 
 Code is kept in the cache under the hash of its content, so a release never changes under a running node.
 """
@@ -64,7 +64,7 @@ def _is_of_nodes(name: str) -> bool:
 
 
 def _git(*arguments: str) -> bytes:
-    """What git prints in our own clone, or else in the current directory; nothing where it fails."""
+    """Run git in Blackstart's clone, or else the current directory. Returns stdout; empty on failure."""
     clone = ROOT if (ROOT / ".git").exists() else Path.cwd()
     try:
         return subprocess.run(["git", *arguments], cwd=clone, capture_output=True, check=True, timeout=TOOL_S).stdout
@@ -78,7 +78,7 @@ def _unzipped(file: Path | IO[bytes], source: str) -> Files:
             named = {one.filename.removeprefix(IN_WHEEL): one for one in archive.infolist() if not one.is_dir()}
             wanted = {name: one for name, one in named.items() if _is_of_nodes(name)}
             if PROCESS not in wanted:
-                raise InputError(f"{source} is no release of Blackstart: it has no {PROCESS}", hint=HINT)
+                raise InputError(f"{source} is not a release of Blackstart: it has no {PROCESS}", hint=HINT)
             if sum(one.file_size for one in wanted.values()) > CODE_BYTES_MAX:
                 raise InputError(f"{source} has more than {CODE_BYTES_MAX >> 20} MiB of code")
             return {name: archive.read(one) for name, one in wanted.items()}
@@ -101,7 +101,7 @@ def of_code(files: Files, name: str = "", flaw: str | None = None) -> Release:
 
 
 def _put(files: Files, home: Path) -> None:
-    """Aside first, so that nobody ever finds half a release."""
+    """Write a release atomically, via a temporary directory."""
     home.parent.mkdir(parents=True, exist_ok=True)
     aside = Path(tempfile.mkdtemp(dir=home.parent, prefix=".making-"))
     try:
@@ -110,14 +110,14 @@ def _put(files: Files, home: Path) -> None:
             (aside / name).write_bytes(content)
         compileall.compile_dir(aside, quiet=2)  # containers cannot write there, and would compile at every start
         aside.chmod(0o755)
-        with contextlib.suppress(OSError):  # another one was first
+        with contextlib.suppress(OSError):  # a concurrent build finished first
             aside.rename(home)
     finally:
         shutil.rmtree(aside, ignore_errors=True)
 
 
 def of_image(engine: Any, image: str, name: str = "") -> Release:
-    """A release of a node image, which is asked what it reads. It gets a tag of its own: the user's may move on."""
+    """A release from a node image, which is run to get its format version. Retagged, as the user's tag may move."""
     import docker.errors
 
     try:
@@ -131,7 +131,7 @@ def of_image(engine: Any, image: str, name: str = "") -> Release:
         reads = int(engine.logs(container, stderr=False))
     except (OSError, ValueError) as error:
         hint = "Build one with: docker build -f cluster/runtime/recipe/Dockerfile --target node ."
-        raise InputError(f"{image} is no image of a node", hint=hint) from error
+        raise InputError(f"{image} is not a node image", hint=hint) from error
     finally:
         engine.remove_container(container, force=True)
     tag = identity.rpartition(":")[2][:12]

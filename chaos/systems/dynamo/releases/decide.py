@@ -1,7 +1,7 @@
-"""What a deployment does next. Pure: it is told what was seen, updates its record, and names one step.
+"""The deployment state machine. Pure: it takes an observation, updates the record, and returns one step.
 
-Forward it goes only while the whole cluster is well, and only such time counts as baking. Back it goes as fast as
-quorums allow, the last batch first; neither a pause nor good news stops that.
+A rollout advances and bakes only while the entire cluster is healthy. A rollback runs as fast as quorums allow, last
+batch first; neither a pause nor a recovery stops it.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from chaos.systems.dynamo.releases.plan import Deployment, Order, RollbackCause
 
 
 class Observation(NamedTuple):
-    """One look at the cluster, ``elapsed_s`` after the one before."""
+    """The cluster's state, ``elapsed_s`` after the previous observation."""
 
     elapsed_s: float
     health: Health
@@ -22,11 +22,11 @@ class Observation(NamedTuple):
     alarms: Sequence[str] = ()
     breach: RollbackCause | None = None
     under_fault: Collection[str] = ()
-    """Nodes that somebody broke on purpose. They are not touched before that is over."""
+    """Nodes with an active fault. They are not changed until it ends."""
 
 
 def decide(it: Deployment, seen: Observation) -> list[str]:
-    """The nodes to change now, in the direction that ``it.state`` says afterwards; none where it waits or has ended."""
+    """The nodes to upgrade or roll back now, according to the updated ``it.state``; empty if waiting or finished."""
     if it.state in ("rolling", "paused"):
         if (cause := _cause(it, seen)) is None:
             return _forward(it, seen)
@@ -35,7 +35,7 @@ def decide(it: Deployment, seen: Observation) -> list[str]:
 
 
 def take_over(it: Deployment, before: Deployment) -> None:
-    """Replace an unfinished deployment, whose release is nothing to go back to, and which may have left nodes off."""
+    """Replace an unfinished deployment, inheriting its rollback releases and any nodes that it left stopped."""
     it.previous = {node: before.previous.get(node, release) for node, release in it.previous.items()}
     pending = before.changed if before.cause is not None else before.changed + before.inherited
     it.inherited = [node for node in it.previous if node in pending]
@@ -48,13 +48,13 @@ def turn_back(it: Deployment, cause: RollbackCause) -> None:
 
 
 def begin(it: Deployment, batch: list[str]) -> None:
-    """These nodes are about to be stopped."""
+    """Record that a batch is about to be stopped."""
     it.in_hand, it.doing = batch, f"restarting {', '.join(batch)}"
     it.changed = [*it.changed, *(node for node in batch if node not in it.changed)]
 
 
 def finish(it: Deployment) -> None:
-    """The batch runs what it should."""
+    """Record that the batch was restarted."""
     if it.state == "rolling-back":
         it.changed = [node for node in it.changed if node not in it.in_hand]
     it.in_hand, it.waited_s, it.doing = [], 0.0, ""
@@ -66,7 +66,7 @@ def _cause(it: Deployment, seen: Observation) -> RollbackCause | None:
     if it.waited_s > it.patience_s:
         return RollbackCause("stalled", f"it spent {it.patience_s:g} s {it.doing}")
     if not it.changed:
-        return None  # what is wrong now is not the release's doing
+        return None  # the release cannot be the cause yet
     if seen.alarms:
         return RollbackCause("alarm", f"the alarm {seen.alarms[0]} fired")
     for node in seen.health.ended:
@@ -107,7 +107,7 @@ def _back(it: Deployment, seen: Observation) -> list[str]:
     if it.waited_s > it.patience_s:
         it.state = "stuck"
         return []
-    # What is down already comes first: it costs nothing, and the others may need it for their quorums.
+    # Nodes that are down come first: that costs nothing, and the others may need them for their quorums.
     free = [node for node in it.changed if node not in seen.under_fault]
     for batch in (seen.health.ended, *reversed(it.batches)):
         if left := [node for node in batch if node in free]:
@@ -116,14 +116,14 @@ def _back(it: Deployment, seen: Observation) -> list[str]:
 
 
 def _if_spared(it: Deployment, seen: Observation, batch: list[str]) -> list[str]:
-    """As many of the batch as the cluster can do without."""
+    """The nodes of the batch that can be stopped safely."""
     health, spared = seen.health.without(seen.under_fault), list[str]()
     for node in batch:
         if node not in seen.under_fault and not health.needs([*spared, node]):
             spared.append(node)
     if spared == batch or (spared and not it.in_hand):
         return spared
-    return _wait(it, seen, health.needs(batch) or "a fault is in")
+    return _wait(it, seen, health.needs(batch) or "a fault is active")
 
 
 def _wait(it: Deployment, seen: Observation, why: str) -> list[str]:

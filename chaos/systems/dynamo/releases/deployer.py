@@ -1,4 +1,4 @@
-"""Carries a deployment out: look, decide, write it down, restart. The same for real and simulated clusters."""
+"""Runs a deployment on a real or simulated cluster: observe, decide, record, restart."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ TELLS_LATENCY: Final = 4
 
 
 class Surroundings(NamedTuple):
-    """Who tells a deployment of alarms and faults, and who is told the fields of each ``deployment`` event."""
+    """A deployment's callbacks: firing alarms, nodes under fault, and the sink for ``deployment`` events."""
 
     alarms: Callable[[], Sequence[str]]
     under_fault: Callable[[], Collection[str]]
@@ -36,7 +36,7 @@ class Surroundings(NamedTuple):
 def plan(
     fleet: DeployableFleet, number: int, release: Release, nodes: Collection[str], pace: RolloutPace
 ) -> Deployment:
-    """A deployment that has not begun. Raises :class:`InputError` where the cluster cannot take it."""
+    """Plan a deployment. Raises :class:`InputError` if the cluster cannot run it."""
     if len({node.az for node in fleet.nodes if node.az}) < ZONES_MIN:
         raise InputError(
             f"with fewer than {ZONES_MIN} zones no node can be stopped without an outage",
@@ -63,7 +63,7 @@ def plan(
 
 
 class Deployer:
-    """Drives one deployment, from its beginning or from where its record says."""
+    """Drives one deployment, from the start or resumed from its record."""
 
     def __init__(self, deployment: Deployment, fleet: DeployableFleet, ledger: Ledger, around: Surroundings) -> None:
         self.deployment = deployment
@@ -76,7 +76,7 @@ class Deployer:
         self._said = ""
 
     def step(self) -> float:
-        """Do what is due; the seconds until the next step. No node is left stopped in between."""
+        """Run one step and return the seconds until the next. No node is left stopped in between."""
         it = self.deployment
         try:
             with self.ledger.turn(it.number):

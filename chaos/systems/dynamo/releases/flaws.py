@@ -1,4 +1,4 @@
-"""What is wrong with a bad release. This file is copied into such a build; no other release has it."""
+"""Seeded bugs for bad releases. This file is copied into such a build; no other release has it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def errors(node: Any) -> None:
 
 
 def slow_leader(node: Any) -> None:
-    """Storage nodes are slow with what they lead, and as quick as ever with what they follow."""
+    """Storage nodes are slow as leaders, but not as followers."""
 
     def slow_down(replica: Any) -> None:
         execute, world = replica.execute, node.world

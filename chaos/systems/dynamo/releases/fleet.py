@@ -1,4 +1,4 @@
-"""What a deployment needs of a cluster, real or simulated."""
+"""A deployment's interface to a real or simulated cluster."""
 
 from __future__ import annotations
 
@@ -25,25 +25,25 @@ class DeployableFleet(Protocol):
         ...
 
     def assigned(self, node: str) -> Release:
-        """What the node was last told to run."""
+        """The release last assigned to the node."""
         ...
 
     def running(self) -> dict[str, str]:
-        """By node that has a process: the name of the release that this very process was started with."""
+        """The name of the release that each running node's process was started with."""
         ...
 
     def look(self) -> Health: ...
 
     def ask(self, node: str, method: str, params: Any, timeout_s: float) -> Any:
-        """A node's answer; None where it refuses or is silent."""
+        """Call a node; None on an error or timeout."""
         ...
 
     def divert(self, routers: Mapping[str, str]) -> None:
-        """From now on clients of these routers reach those instead, and clients of all others their own."""
+        """Redirect the clients of each key's router to its value, replacing all earlier redirections."""
         ...
 
     def stop(self, nodes: Sequence[str]) -> None:
-        """End the nodes in an orderly way."""
+        """Stop the nodes gracefully."""
         ...
 
     def start(self, releases: Mapping[str, Release]) -> None:

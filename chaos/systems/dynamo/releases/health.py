@@ -1,4 +1,4 @@
-"""What a round of ``status`` answers means to a deployment. Pure, and it reads the answers of every release."""
+"""Cluster health for deployments, from one poll of ``status``. Pure; accepts the responses of every release."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ BEHIND_SLOTS: Final = 64
 
 
 class Health(NamedTuple):
-    """``said``: by node, its answer; None where it gave none. ``ended``: nodes that have no process. ``warm_s``: how
+    """``said``: each node's status; None if it did not reply. ``ended``: nodes that have no process. ``warm_s``: how
     long after its start a node takes part in elections again."""
 
     said: Mapping[str, Status | None]
@@ -21,7 +21,7 @@ class Health(NamedTuple):
     warm_s: float = 0.0
 
     def without(self, nodes: Collection[str]) -> Health:
-        """The same, not counting on these."""
+        """A copy with these nodes unreachable."""
         return self._replace(said={node: None if node in nodes else said for node, said in self.said.items()})
 
     def replicas(self) -> Iterator[tuple[str, Status]]:
@@ -29,7 +29,7 @@ class Health(NamedTuple):
             yield from ((node, replica) for replica in (said or {}).get("replicas", ()))
 
     def leaders(self) -> dict[str, tuple[str, Status]]:
-        """By group: the node that leads it, and what that says of it."""
+        """By group: the leader and its replica's status."""
         return {replica["group"]: (node, replica) for node, replica in self.replicas() if replica["leader"]}
 
     def routers(self) -> list[str]:
@@ -47,7 +47,7 @@ class Health(NamedTuple):
         return not said.get("replicas") or bool(said["uptime_s"] >= self.warm_s)
 
     def unwell(self) -> str:
-        """What keeps the cluster from being whole; empty where it is."""
+        """Why the cluster is unhealthy; empty if it is healthy."""
         for node, said in self.said.items():
             if not self.is_warm(node):
                 return f"{node} does not answer" if said is None else f"{node} is not ready"
@@ -61,7 +61,7 @@ class Health(NamedTuple):
         return ""
 
     def needs(self, nodes: Sequence[str]) -> str:
-        """Why these nodes cannot be stopped together now; empty where they can. Log replicas are not counted on."""
+        """Why these nodes cannot be stopped together now; empty if they can. Log replicas are not counted on."""
         running = [node for node in nodes if self.said.get(node) is not None]
         routers = self.routers()
         if routers and all(router in running for router in routers):

@@ -36,7 +36,7 @@ class Ledger:
         self._folder = directory / FOLDER
 
     def draw_number(self) -> int:
-        """The number of a plan that is made now."""
+        """Allocate the next plan number."""
         path = self._folder / "number"
         with self._locked("number"):
             number = int(path.read_bytes()) + 1 if path.exists() else 1
@@ -55,7 +55,7 @@ class Ledger:
 
     @contextlib.contextmanager
     def turn(self, number: int) -> Iterator[None]:
-        """Within this no other plan acts or writes. Raises :class:`Superseded`."""
+        """Lock out all other plans. Raises :class:`Superseded`."""
         with self._locked("turn"):
             self.fence(number)
             yield
@@ -65,23 +65,23 @@ class Ledger:
             raise Superseded(newest)
 
     def write(self, deployment: Deployment) -> None:
-        """Only within its :meth:`turn`."""
+        """Call only within :meth:`turn`."""
         write_private(self._folder / "record.json", msgspec.json.encode(deployment))
 
     def order(self, number: int) -> Order:
-        """What a person last asked of a deployment."""
+        """The user's latest command to a deployment."""
         path = self._folder / f"order-{number}"
         return cast(Order, path.read_text()) if path.exists() else "go"
 
     def give(self, number: int, order: Order) -> None:
-        """Ask something of a deployment. An abort is final."""
+        """Send a command to a deployment. An abort is final."""
         with self._locked("order"):
             if self.order(number) != "abort":
                 write_private(self._folder / f"order-{number}", order.encode())
 
     @contextlib.contextmanager
     def driving(self, number: int) -> Iterator[bool]:
-        """Whether this is the one process that drives a deployment; the kernel lets go when it dies."""
+        """Try to lock a deployment for this process; yields whether it did. Released if the process dies."""
         with contextlib.ExitStack() as held:
             try:
                 held.enter_context(self._locked(f"driver-{number}", fcntl.LOCK_NB))

@@ -17,7 +17,7 @@ Batch = Literal["node", "rack", "zone"]
 
 
 class RollbackLimits(msgspec.Struct, frozen=True):
-    """What customers may suffer: a share of server errors at any router, and the 95th percentile of latency."""
+    """Rollback thresholds: the share of server errors at any router, and the 95th percentile of latency."""
 
     error_rate: float
     latency_s: float
@@ -32,7 +32,7 @@ class Wave(msgspec.Struct, frozen=True):
 
 
 class RollbackCause(msgspec.Struct, frozen=True):
-    """Why a release is taken back. ``kind`` is alarm, errors, latency, unreadable, node, stalled or abort."""
+    """Why a release is rolled back. ``kind`` is alarm, errors, latency, unreadable, node, stalled or abort."""
 
     kind: str
     text: str
@@ -44,7 +44,7 @@ class Deployment(msgspec.Struct, kw_only=True):
     number: int
     release: Release
     previous: dict[str, Release]
-    """By node: what it goes back to."""
+    """Each node's rollback release."""
     waves: list[Wave]
     limits: RollbackLimits
     patience_s: float
@@ -55,9 +55,9 @@ class Deployment(msgspec.Struct, kw_only=True):
     changed: list[str] = []
     """Nodes that may have the release. Entered before they are touched, so that no rollback can miss one."""
     inherited: list[str] = []
-    """Nodes that an unfinished deployment before this one had changed: they go back with its own."""
+    """Nodes changed by an earlier, unfinished deployment. A rollback includes them."""
     in_hand: list[str] = []
-    """The batch that is being changed. Whoever takes over from a deployer that died changes it again."""
+    """The batch that is being changed. It is redone if the deployer dies and another resumes."""
     doing: str = ""
     cause: RollbackCause | None = None
     longest_pause_s: float = 0.0
@@ -68,7 +68,7 @@ class Deployment(msgspec.Struct, kw_only=True):
 
     @property
     def unfinished(self) -> bool:
-        """Whether nodes may still have to go back."""
+        """Whether nodes may still need a rollback."""
         return self.under_way or self.state == "stuck"
 
     @property
@@ -76,7 +76,7 @@ class Deployment(msgspec.Struct, kw_only=True):
         return [batch for wave in self.waves for batch in wave.batches]
 
     def says(self) -> str:
-        """One line for people."""
+        """A one-line status."""
         nodes = f"on {len(self.changed)} of {len(self.previous)} nodes" if self.changed else ""
         why = f"because {self.cause.text}" if self.cause is not None else ""
         parts = [" ".join(filter(None, (self.state.replace("-", " "), why))), nodes, self.doing]
@@ -86,9 +86,9 @@ class Deployment(msgspec.Struct, kw_only=True):
 def waves_of(
     nodes: Sequence[NodeRef], leads: Mapping[str, int], batch: Batch, node_bake_s: float, bake_s: float
 ) -> list[Wave]:
-    """One node, the rest of its zone, each other zone, and last what is in no zone.
+    """Plan the waves: one node, the rest of its zone, each other zone, then nodes without a zone.
 
-    It begins in a zone where a partition is led, with the node that leads most: a release shows its worst as a leader.
+    Starts in a zone with a partition leader, on the node that leads most groups: bugs show most on leaders.
     """
     leading = {node.az for node in nodes if node.role == "storage" and leads.get(node.name)}
     ordered = sorted(nodes, key=lambda node: (not node.az, node.az not in leading, node.az, node.rack, node.name))

@@ -24,14 +24,13 @@ WORKERS: Final = 8
 
 
 def running_on(cluster: Cluster) -> dict[str, str]:
-    """By node that is on: the release of its process."""
+    """The release name of each running node."""
     found = {node: cluster.environment(node) for node in cluster.nodes}
     return {node: there.get(releases.VARIABLE, ORIGINAL) for node, there in found.items() if there}
 
 
 class RealFleet:
-    """Implements :class:`DeployableFleet`. ``original`` is what nodes run that were never deployed
-    to; without it, that is found out."""
+    """Implements :class:`DeployableFleet`. ``original`` is the nodes' initial release; detected if omitted."""
 
     def __init__(self, cluster: Cluster, control: Control, original: Release | None = None) -> None:
         self.original = original
@@ -58,10 +57,10 @@ class RealFleet:
         return self.original
 
     def _found_on(self, node: str) -> Release:
-        """Keep what a node runs, to go back to."""
+        """Save a node's current release for rollback."""
         status = self.ask(node, "status", {}, STATUS_S)
         if status is None:
-            raise InputError(f"{node} does not answer", hint="A deployment begins on a cluster that is whole.")
+            raise InputError(f"{node} does not answer", hint="A deployment needs a healthy cluster.")
         if image := self._cluster.state.images.get("node"):
             return Release(ORIGINAL, status.get("reads_format", OLDEST), image=image)
         root, started = Path(self._cluster.environment(node)["PYTHONPATH"]), time.time() - status["uptime_s"]

@@ -15,9 +15,9 @@ from cluster.core.paxos import causes
 from cluster.runtime.releases import Release
 
 SETTLE_S: Final = 0.35
-"""For clients to see that they are diverted, routers who leads now, and both to get the answers they wait for."""
+"""Time for clients to see the redirection, routers to learn the new leaders, and requests in flight to finish."""
 ROUNDS: Final = 3
-"""A leader that has found no successor by then says goodbye as it stops, and the others elect one."""
+"""Hand-over attempts. After that a leader resigns as it stops, and the others elect a new one."""
 HAND_OVER_S: Final = 3.5
 TELL_S: Final = 0.5
 AVOID_S: Final = 60.0
@@ -25,7 +25,7 @@ AVOID_S: Final = 60.0
 
 
 class Restarts:
-    """``look`` returns the cluster as it is now."""
+    """Restarts batches of nodes. ``look`` returns the cluster's health."""
 
     def __init__(self, fleet: DeployableFleet, look: Callable[[], Health]) -> None:
         self.fleet = fleet
@@ -55,7 +55,7 @@ class Restarts:
         self.fleet.divert({})
 
     def hand_over(self, nodes: Sequence[str], health: Health) -> None:
-        """Move the lead of every group off these nodes, to whoever leads least."""
+        """Transfer all leadership from these nodes to the voters that lead least."""
         leads = Counter(leader for leader, _ in health.leaders().values())
         for group, (leader, led) in health.leaders().items():
             if leader in nodes:
@@ -67,13 +67,13 @@ class Restarts:
                         break
 
     def hand_back(self, health: Health) -> bool:
-        """Let a restarted node lead one more of the groups that it led: a release has to bake as a leader, too. Whether
-        there was any."""
+        """Return one group's leadership to its restarted node, since a release must also bake as a leader. False if
+        none was pending."""
         if not self._owed:
             return False
         group, node = self._owed.popitem()
         leader = health.leaders().get(group, (node,))[0]
-        # The first release, which does not say what it reads, cannot hand over to a member of our choice.
+        # The first release, which does not report its format, cannot hand over to a member of our choice.
         if leader != node and "reads_format" in (health.said[leader] or {}):
             self._move(health, group, node)
         return True

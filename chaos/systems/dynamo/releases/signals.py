@@ -1,4 +1,4 @@
-"""Whether customers suffer beyond a plan's limits, by what the nodes count. Pure.
+"""Checks the nodes' counters against a plan's rollback limits. Pure.
 
 Each router is judged by itself: a release that fails 2 % of the requests in one zone of three would hide in the sum.
 """
@@ -15,27 +15,27 @@ from chaos.systems.dynamo.releases.plan import RollbackCause, RollbackLimits
 WINDOW_S: Final = 10.0
 SLOW_SHARE: Final = 0.05
 AT_LEAST: Final = {"failed": 3, "slow": 10}
-"""Fewer bad answers within a window are no rate, however few requests there were."""
+"""Minimum bad responses in a window for a breach, however few requests there were."""
 SLOW_LOOKS: Final = 4
-"""Slow answers have to show in so many looks. One stall of the machine makes dozens at once, whatever the release."""
+"""Minimum polls with slow responses. One stall of the machine causes dozens at once, whatever the release."""
 
 
 class Signals:
-    """Takes in the nodes' counters, look after look."""
+    """Accumulates the nodes' counters across polls."""
 
     def __init__(self, limits: RollbackLimits) -> None:
         self.total: Counter[str] = Counter()
-        """``answered`` and ``failed`` at all routers since the first look."""
+        """``answered`` and ``failed`` at all routers since the first poll."""
         self._limits = limits
         self._last: dict[str, dict[str, int]] = {}
         self._window: dict[str, deque[tuple[float, Counter[str]]]] = defaultdict(deque)
 
     def restarted(self, nodes: Iterable[str]) -> None:
-        """Their counters begin at zero again."""
+        """Reset these nodes' counters to zero."""
         self._last.update({node: dict.fromkeys(self._last.get(node, ()), 0) for node in nodes})
 
     def take(self, now: float, said: Mapping[str, Status | None], *, restarting: bool = False) -> None:
-        """``restarting``: nodes were restarted since the last look. What that cost is not held against the release."""
+        """Add one poll. With ``restarting``, errors and latency since the last poll are not blamed on the release."""
         for node, status in said.items():
             if status:
                 counts, last = self._counts(status), self._last.setdefault(node, {})

@@ -1,4 +1,4 @@
-"""The canaries that watch a cluster outside a game day: a deployment heeds their alarms, and tells their live page."""
+"""Connects a deployment to standalone canaries: it reads their alarms and reports to their live page."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from reports.rundir.tail import Tail
 FOLDER: Final = "watched-by"
 READ_BYTES: Final = 4 << 20
 STOPPED: Final = "canaries-stopped"
-"""The alarm of canaries that have ended: their silence says nothing about the release."""
+"""Alarm raised when the canaries have stopped, since a bad release would go undetected."""
 
 
 def announce(state_dir: Path, run: Path) -> None:
     """Let deployments find the directory of canaries."""
-    with contextlib.suppress(OSError):  # they were started again, or what they watch is no cluster of this user
+    with contextlib.suppress(OSError):  # already linked, or their target is not a cluster of this user
         (state_dir / FOLDER).mkdir(exist_ok=True)
         (state_dir / FOLDER / run.name).symlink_to(run.resolve())
 
@@ -36,7 +36,7 @@ def _is_running(run: Path) -> bool:
 
 
 class Watchers:
-    """Those that run when this is made."""
+    """The canaries running at construction."""
 
     def __init__(self, state_dir: Path) -> None:
         self.runs = [RunDir.open(link.resolve()) for link in sorted(state_dir.glob(f"{FOLDER}/*")) if _is_running(link)]

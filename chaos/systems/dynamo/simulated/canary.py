@@ -28,7 +28,7 @@ Spawn = Callable[[Coroutine[Any, Any, Any]], asyncio.Task[Any]]
 
 
 class SimCanaries:
-    """One canary a zone and the board of their alarms. ``routers`` is the router of every zone."""
+    """One canary per zone, and their alarm board. ``routers`` maps each zone to its router."""
 
     def __init__(
         self,
@@ -64,7 +64,7 @@ class SimCanaries:
             plant.install_canary(self)
 
     def judge(self, current: Round, operation: PlannedOperation, outcome: RecordedOutcome) -> Judged:
-        """What an answer is worth, by what the canary knows of the key."""
+        """Classify a response against the key's expected state."""
         return current.key.judge(operation, outcome)
 
     def start(self) -> None:
@@ -94,7 +94,6 @@ class SimCanaries:
         return [] if self._board is None else self._board.firing()
 
     def died(self) -> str | None:
-        """No canary of a simulation dies by itself."""
         return None
 
     def stop(self) -> list[str]:
@@ -107,7 +106,7 @@ class SimCanaries:
         return []
 
     def close(self) -> None:
-        """Close the records."""
+        """Close the probe logs."""
         self.stop()
         for log in self._logs.values():
             log.close()

@@ -1,4 +1,4 @@
-"""Time in a simulated game day, and its event log: nothing of the machine that it runs on gets into either."""
+"""The clock and event log of a simulated game day, both independent of the host machine."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ if TYPE_CHECKING:
     from chaos.engine.system import RunLog, Work
 
 START_BOOT_S: Final = 1000.0
-"""What the boot clock of the simulated host shows when the run begins; reports subtract it."""
+"""The simulated host's boot clock at the start of the run; reports subtract it."""
 SLICE_S: Final = 0.25
-"""Between looks at whether the run is to end."""
+"""Interval between checks for a stop request."""
 LOOK_S: Final = 0.5
-"""Between looks at the steady state while actions are carried out."""
+"""Interval between steady-state checks while actions run."""
 
 _encode = msgspec.json.Encoder(enc_hook=str).encode
 
@@ -84,11 +84,11 @@ class VirtualTime:
         try:
             self._sim.run_for(seconds)
         except NodeBug:
-            self._stop.hurry.set()  # a cluster whose code broke off is not verified: what it answers proves nothing
+            self._stop.hurry.set()  # skip verification: after a crash in node code, responses prove nothing
             raise
 
     def carry_out(self, works: Sequence[Work]) -> None:
-        """All works take turns in this one thread; of two that go on at the same moment, the one that asked first."""
+        """Run all tasks cooperatively in this thread. Ties resume in the order in which they were scheduled."""
         due = [(next(work), number, work) for number, work in enumerate(works)]
         heapq.heapify(due)
         asked = len(due)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class SimulatedDay(GameDay):
-    """One run. Nobody is asked anything: a person's answer would be no part of the seed."""
+    """A simulated run. Prompts are skipped, because answers would break determinism."""
 
     explains = False
 

@@ -1,4 +1,4 @@
-"""Game days on a cluster in this process, on the real clock: anybody's application can take part through loopback."""
+"""Game days on a cluster in this process, on the real clock: any application can connect through loopback."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ POLL_S: Final = 0.05
 
 
 class SimulatedFleet:
-    """Implements :class:`DeployableFleet`. Whoever starts a node calls :meth:`equip` with it."""
+    """Implements :class:`DeployableFleet`. Call :meth:`equip` on each node before it starts."""
 
     def __init__(self, sim: Simulation, nodes: Sequence[NodeRef], warm_s: float, first: str | None = None) -> None:
         self.nodes = [node for node in nodes if node.role != CLIENT]
@@ -37,7 +37,7 @@ class SimulatedFleet:
         self._runs: dict[str, str] = {}
 
     def equip(self, node: Node) -> None:
-        """Make a node that is about to start one of its release."""
+        """Apply a node's assigned release before it starts."""
         name = node.config.name
         if all(known.name != name for known in self.nodes):  # the cluster has grown
             self.nodes.append(NodeRef(name, node.config.role, node.config.az, node.config.rack, ""))

@@ -1,4 +1,4 @@
-"""The scrub of a simulated cluster: on its own time, and with an archive that is looked into without disturbing it."""
+"""The scrub of a simulated cluster: on virtual time, reading the archive without side effects."""
 
 from __future__ import annotations
 

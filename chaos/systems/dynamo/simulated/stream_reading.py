@@ -30,7 +30,7 @@ def calls_by(clients: Iterable[SimClient]) -> Call:
 
 
 class SimStreamReading:
-    """Reads from the moment it is made."""
+    """Consumes the stream from construction on."""
 
     def __init__(self, traffic: SimTraffic, call: Call, run: RunDir) -> None:
         self._sim = traffic.sim

@@ -204,7 +204,7 @@ class SimulatedSystem(DynamoSystem):
         self.sim.close()
 
     def live_checks(self) -> list[rundir.CheckResult]:
-        """The invariants, which looked on at every step."""
+        """The result of the invariants, checked at every step."""
         broken, looked_at = self.watch.violation, len(self.sim.events)
         if broken is not None:
             return [CheckResult(name="invariants", result="failed", looked_at=looked_at, why=str(broken))]

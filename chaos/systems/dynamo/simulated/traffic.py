@@ -1,7 +1,7 @@
 """The load of a simulated game day: the pure plans and arrivals of :mod:`loadgen`, over simulated HTTP to the routers.
 
-It does what a load driver does in a client container (:mod:`loadgen.session`): so many users a zone take arrivals of an
-open schedule, each sends one operation at a time, records it before it is sent, and never retries inside it.
+It mirrors a load driver (:mod:`loadgen.session`): each zone's users take arrivals from an open-loop schedule. A user
+sends one operation at a time, records it before sending, and retries only with ``load.retries``.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from reports.rundir import HistoryWriter, RunDir
 
 ANSWER_S: Final = 3.0
 GATHER_BYTES: Final = 64 * 1024
-"""Of a history, written at once."""
+"""Write buffer size of a history."""
 PATIENCE_S: Final = 0.5
 RETRY_S: Final = 0.1
 SWEEP_USERS: Final = 16
@@ -110,7 +110,7 @@ class ZoneLoad:
 
 
 class SimTraffic:
-    """Everything the clients of a simulated run do. ``lines`` are its statistics by zone, a line a second."""
+    """The load of a simulated run. ``lines`` are its statistics by zone, one line per second."""
 
     def __init__(
         self,
@@ -126,7 +126,7 @@ class SimTraffic:
         self.spec = spec
         self.seed = seed
         self.rate, self.surges = spec.rate / len(routers), divided(surges, len(routers))
-        """Of each zone."""
+        """Per zone."""
         self.lines: dict[str, list[Line]] = {az: [] for az in routers}
         self.started = False
         self._run = run
@@ -142,7 +142,7 @@ class SimTraffic:
         """Users whose arrival is not due yet."""
 
     def spawn(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
-        """Start a coroutine that belongs to no node; what escapes it ends the simulation."""
+        """Start a coroutine that belongs to no node; an uncaught exception ends the simulation."""
         task: asyncio.Task[Any] = asyncio.ensure_future(work, loop=self.sim.loop)
         task.add_done_callback(self._ended)
         return task
@@ -194,7 +194,7 @@ class SimTraffic:
         self.spawn(self._add_index())
 
     async def _add_index(self) -> None:
-        """Some profiles want an index that is made while the load runs."""
+        """Add an index during the load, if the profile calls for one."""
         body = later_body(profile_named(self.spec.profile), TABLE)
         az, routers = next(iter(self._routers.items()))
         client = SimClient(self.sim, f"client-{az}", routers[0])
@@ -224,7 +224,7 @@ class SimTraffic:
             teach(plan, operation, await zone.perform(operation, round((began + due) * 1e9)))
 
     async def _seconds(self, zone: ZoneLoad, arrivals: Arrivals, offered: Offered, began: float) -> None:
-        """The statistics of each second, to the file, the timeline and the probes."""
+        """Publish per-second statistics to the file, the timeline and the probes."""
         second, skipped = 0, 0
         path = self._run.load / f"{zone.az}.jsonl"
         with path.open("wb") as file:
@@ -246,7 +246,7 @@ class SimTraffic:
         return self._stopping
 
     async def _until(self, boot_s: float) -> None:
-        """Wait until the clock shows that, or the load is stopped."""
+        """Wait until ``boot_s``, or until the load is stopped."""
         loop = self.sim.loop
         while (ahead := boot_s - self._clock.boot_s()) > 0 and not self._stopping:
             waiter: asyncio.Future[None] = loop.create_future()
@@ -271,7 +271,6 @@ class SimTraffic:
         return within(self.lines, self._clock.boot_s(), seconds)
 
     def died(self) -> str | None:
-        """No driver of a simulation dies by itself."""
         return None
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
@@ -305,6 +304,6 @@ class SimTraffic:
         return wanted, answered
 
     def close(self) -> None:
-        """Close the histories; what is unanswered stays open for ever."""
+        """Close the histories; unanswered operations stay incomplete."""
         for zone in self._zones:
             zone.history.close()

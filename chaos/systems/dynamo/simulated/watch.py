@@ -1,5 +1,4 @@
-"""The controller's eye on a simulated cluster: the views of :mod:`chaos.systems.dynamo.watch`, polled on virtual
-time."""
+"""The observer of a simulated cluster: :mod:`chaos.systems.dynamo.watch`, polled on virtual time."""
 
 from __future__ import annotations
 
@@ -31,11 +30,11 @@ class SimulatedWatch:
         self._memory = Memory(min(3, max(1, zones)))
         self._polls = 0
         self._read = 0
-        """Events of the nodes that the ledger has learned from."""
+        """Number of node events already fed to the ledger."""
 
     @property
     def redundancy(self) -> float:
-        """The share of groups that are full in the newest view: no other work makes anybody late here."""
+        """The share of full groups in the newest view. Host load causes no lag here, so none is tolerated."""
         return self.view.redundancy
 
     def include(self, node: NodeRef) -> None:
@@ -47,14 +46,14 @@ class SimulatedWatch:
         """Let time pass until a fresh view satisfies ``what``; False on the limit."""
         asked = self._polls
         try:
-            # A view that was being made when we asked may be older than what it is asked about.
+            # A poll that was already in progress may return a stale view.
             self._sim.run_until(lambda: self._polls > asked + 1 and what(self.view), limit_s)
         except ConditionNotMet:
             return False
         return True
 
     async def poll_forever(self) -> None:
-        """Ask every node with replicas for its status, all at once, and tell what changed."""
+        """Ask every node with replicas for its status, all at once, and emit the changes."""
         asked: dict[str, asyncio.Future[Any]] = {}
         while True:
             began = self._sim.now
@@ -80,7 +79,7 @@ class SimulatedWatch:
             self._memory.learn(answer, self._emit)
 
     def follow(self) -> None:
-        """Let the ledger learn what the nodes have said since the last time, at true times."""
+        """Feed new node events to the ledger, with true (unskewed) timestamps."""
         events, self._read = self._sim.events[self._read :], len(self._sim.events)
         for event in events:
             self._ledger.take({**event, "boot": START_BOOT_S + event["t"]})
@@ -88,14 +87,14 @@ class SimulatedWatch:
             self._ledger.whole()
 
     def take_events(self) -> list[dict[str, Any]]:
-        """Everything that the simulation has on record, which forgets it; the ledger has learned from it by then."""
+        """Remove and return the simulation's events, after feeding them to the ledger."""
         self.follow()
         self._read = 0
         return self._sim.take_events()
 
 
 async def _answered(call: asyncio.Future[Any]) -> Any:
-    """What a call is answered, None where it is not."""
+    """The call's result, or None on an RPC error."""
     try:
         return await call
     except RpcError:

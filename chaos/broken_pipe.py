@@ -1,8 +1,7 @@
-"""What is said while nobody may be listening any more.
+"""Output streams that survive a broken pipe or a closed terminal.
 
-A game day heals and tears down, too, when its terminal is closed or its reader ends (``2>&1 | head``): ``rich`` would
-end the process with the first line that has nowhere to go. And its exit code is its verdict's, whoever reads the JSON
-(``--json | head -1``), where ``click`` would make it 1.
+A game day must still revert faults and tear down (``2>&1 | head``), but ``rich`` exits on the first failed write. The
+exit code must remain the verdict's (``--json | head -1``), but ``click`` would make it 1.
 """
 
 from __future__ import annotations
@@ -17,11 +16,11 @@ from contextlib import contextmanager
 from typing import Any, TextIO
 
 READER_GONE = (errno.EPIPE, errno.EIO)
-"""What a pipe without a reader says, and a terminal that was closed."""
+"""The errors of a broken pipe and of a closed terminal."""
 
 
 def _spelled(error: UnicodeError) -> tuple[str, int]:
-    """What a terminal's character set lacks, as JSON spells it: objects on stdout stay what they were."""
+    """Replace unencodable characters with JSON escapes, so that JSON on stdout keeps its value."""
     assert isinstance(error, UnicodeEncodeError)
     return json.dumps(error.object[error.start : error.end])[1:-1], error.end
 
@@ -31,8 +30,8 @@ codecs.register_error(SPELLED, _spelled)
 
 
 class WhileHeard:
-    """A text stream on a file descriptor, which leads nowhere once its reader is gone. Other failures, a full disk
-    say, do the same to what is only ``progress``; results must not be cut short in silence, and raise them."""
+    """A text stream that discards output once its reader is gone. Other errors, such as a full disk, are ignored only
+    on a ``progress`` stream: results must not be truncated silently."""
 
     def __init__(self, stream: TextIO, *, progress: bool) -> None:
         self._stream = stream
@@ -54,7 +53,7 @@ class WhileHeard:
             self._give_up(error)
 
     def _give_up(self, error: OSError) -> None:
-        """What the stream still holds goes the same way, and what others write to this descriptor, too."""
+        """Redirect the descriptor to /dev/null, which also covers buffered output and other writers."""
         if not self._progress and error.errno not in READER_GONE:
             raise error
         nowhere = os.open(os.devnull, os.O_WRONLY)
@@ -67,13 +66,13 @@ class WhileHeard:
 
 @contextmanager
 def hangup_interrupts() -> Iterator[None]:
-    """A closed terminal, or a service manager, ends what is done here as Ctrl-C does: nothing is left half done.
+    """Treat SIGHUP and SIGTERM like Ctrl-C, so that cleanup runs.
 
-    Whoever started the command under ``nohup`` wants it to go on, and it does.
+    A signal that is already ignored, as under ``nohup``, stays ignored.
     """
 
     def interrupt(number: int, frame: Any) -> None:
-        # The shell and the kernel both send one: the second must not cut short what the first began.
+        # The shell and the kernel both send one: the second must not interrupt the cleanup.
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
         raise KeyboardInterrupt
 

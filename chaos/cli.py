@@ -96,7 +96,7 @@ class LazyGroup(TyperGroup):
         super().format_help(ctx, formatter)
 
     def invoke(self, ctx: Any) -> Any:
-        """Ctrl-C is told and has its exit code here, whatever this release of typer makes of it."""
+        """Convert Ctrl-C to :class:`Interrupted`, however this release of typer handles it."""
         try:
             return super().invoke(ctx)
         except KeyboardInterrupt as interrupt:
@@ -114,7 +114,7 @@ def with_bare_switches(command: Any, ctx: Any) -> Any:
 
 
 def load_command(name: str) -> Any:
-    """Import the command ``name`` and return its click command. Raises :class:`PlatformError` where it cannot be."""
+    """Import the command ``name`` and return its click command. Raises :class:`PlatformError` on failure."""
     registered = COMMANDS[name]
     try:
         module = importlib.import_module(registered.module)

@@ -1,4 +1,4 @@
-"""How a command ends: what is printed of an error, and the exit code.
+"""Error messages and exit codes of commands.
 
 Exit codes are :class:`blackstart.errors.ExitCode`. An exception with an integer ``exit_code`` is printed as one
 error; anything else is a defect of ours: exit code 4, and the traceback with ``BLACKSTART_DEBUG=1``.
@@ -18,7 +18,7 @@ from blackstart.errors import ExitCode
 from chaos.broken_pipe import WhileHeard
 
 NO_ROOM = (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
-"""What the machine says where it is no defect of ours that a file cannot be written."""
+"""Write errors caused by the machine, not by a bug in Blackstart."""
 
 
 def print_error(message: str) -> None:
@@ -35,7 +35,7 @@ def explain(error: BaseException) -> int:
         format_message = getattr(error, "format_message", None)
         text = format_message() if callable(format_message) else str(error)
         usage = getattr(error, "ctx", None)
-        # Without a text: a group that was called without a command, and its help was the answer.
+        # No text: a group was called without a command and has already printed its help.
         if usage is not None and text:
             print(usage.get_usage(), file=sys.stderr)
         if text:
@@ -55,7 +55,7 @@ def explain(error: BaseException) -> int:
 
 
 def exit_code_of(command: Callable[[], object]) -> int:
-    """Run a command to its end, whatever that is."""
+    """Run a command, print any error, and return the exit code."""
     results = cast(TextIO, WhileHeard(sys.stdout, progress=False))
     people = cast(TextIO, WhileHeard(sys.stderr, progress=True))
     with contextlib.redirect_stdout(results), contextlib.redirect_stderr(people):

@@ -1,8 +1,7 @@
-"""The catalogue of planted bugs: ``tests/plants/plants.json``, and a module for each beside it.
+"""The catalogue of seeded bugs: ``tests/plants/plants.json``, and a module for each beside it.
 
-Plants prove that a game day is able to fail. They live outside the packages that nodes run and never get into a node's
-image: what is not there cannot be switched on. A plant's module has ``install(node)``, which the node calls once before
-it starts.
+Seeded bugs prove that a game day can fail. They are kept out of the nodes' packages and image, so that they cannot be
+enabled there. Each module has ``install(node)``, which the node calls once before it starts.
 """
 
 from __future__ import annotations
@@ -19,13 +18,13 @@ from blackstart.errors import InputError, PlatformError
 
 DIRECTORY = Path(__file__).resolve().parents[1] / "tests" / "plants"
 EXPLORED = "explored"
-"""The folder in it of those that no playbook shows; they have a catalogue of their own."""
+"""Subdirectory of the bugs that no playbook detects; they have their own catalogue."""
 CATALOGUE = "plants.json"
 FIELDS = ("name", "breaks", "caught_by", "playbook", "seed")
 
 
 class Plant(NamedTuple):
-    """A planted bug: what it breaks, which check catches it, and in which playbook with which seed."""
+    """A seeded bug: what it breaks, which check catches it, and in which playbook with which seed."""
 
     name: str
     breaks: str
@@ -33,7 +32,7 @@ class Plant(NamedTuple):
     playbook: str
     seed: int
     path: Path
-    """The directory that nodes find the plant's module in."""
+    """The directory from which nodes load the module."""
 
     def to_json(self) -> dict[str, Any]:
         """As ``blackstart plants --json`` prints it."""
@@ -41,7 +40,7 @@ class Plant(NamedTuple):
 
 
 def catalogue(directory: Path = DIRECTORY) -> list[Plant]:
-    """All plants by name. Raises :class:`PlatformError`."""
+    """Seeded bugs, sorted by name. Raises :class:`PlatformError`."""
     path = directory / CATALOGUE
     try:
         entries = json.loads(path.read_text())["plants"]
@@ -52,41 +51,40 @@ def catalogue(directory: Path = DIRECTORY) -> list[Plant]:
 
 
 def find_plant(name: str, directory: Path = DIRECTORY) -> Plant:
-    """The plant of that name. Raises :class:`InputError` that names those there are."""
+    """Look up a seeded bug. Raises :class:`InputError` with suggestions if it is unknown."""
     plants = {plant.name: plant for plant in catalogue(directory)}
     if name not in plants:
         near = difflib.get_close_matches(name, plants, n=1)
         hint = f"Did you mean '{near[0]}'?" if near else f"There are {', '.join(plants)}."
-        raise InputError(f"there is no planted bug '{name}'", hint=hint)
+        raise InputError(f"there is no seeded bug '{name}'", hint=hint)
     return plants[name]
 
 
 class Planted(NamedTuple):
-    """A planted bug, loaded: its module has ``install(node)``, and ``install_client(dispatch)`` where routers are
-    what is broken."""
+    """A loaded seeded bug. Its module has ``install(node)``, and ``install_client(dispatch)`` if it affects routers."""
 
     name: str
     module: ModuleType
 
 
 def load_plant(name: str, directory: Path) -> Planted:
-    """Load a planted bug for nodes that live in this process. Raises :class:`InputError`."""
+    """Load a seeded bug for nodes that run in this process. Raises :class:`InputError`."""
     return Planted(name, module_of(name, directory))
 
 
 def file_of(name: str) -> str:
-    """The file of a planted bug's module."""
+    """The file of a seeded bug's module."""
     return name.replace("-", "_") + ".py"
 
 
 def module_of(name: str, directory: Path) -> ModuleType:
-    """Load a planted bug into this process, for what it does to the controller. Raises :class:`InputError`."""
+    """Import a seeded bug's module, which may also affect the controller. Raises :class:`InputError`."""
     path = directory / file_of(name)
     if not path.exists():
         path = min(directory.glob(f"*/{file_of(name)}"), default=path)
     spec = importlib.util.spec_from_file_location(f"plant_{path.stem}", path)
     if spec is None or spec.loader is None or not path.exists():
-        raise InputError(f"the planted bug '{name}' has no module {path}")
+        raise InputError(f"the seeded bug '{name}' has no module {path}")
     if str(directory) not in sys.path:
         sys.path.insert(0, str(directory))  # as a node does: plants may share code
     module = importlib.util.module_from_spec(spec)

@@ -34,7 +34,7 @@ Key = Annotated[str, typer.Argument(help="The table's KMSMasterKeyId, or the key
 
 
 def ask(cluster: Cluster, region: str | None, request: dict[str, str]) -> dict[str, Any]:
-    """Have the acting control plane carry a request out; it may be repeated."""
+    """Send a request to the control plane's leader, with retries."""
     from cluster.runtime.control import Control, ControlError, RemoteError
 
     regions = cluster.topology.zones_by_region
@@ -57,13 +57,13 @@ def ask(cluster: Cluster, region: str | None, request: dict[str, str]) -> dict[s
                 except ControlError:
                     continue
             time.sleep(RETRY_S)
-    raise PlatformError("nobody acts as the control plane", hint=f"See: blackstart cluster status {cluster.id}")
+    raise PlatformError("the control plane has no leader", hint=f"See: blackstart cluster status {cluster.id}")
 
 
 def change(
     cluster: str | None, region: str | None, force: bool, as_json: bool, done: str, **request: str
 ) -> dict[str, Any]:
-    """Make a change, and say what came of it. ``done`` follows the name of the user or the key."""
+    """Make a change and print the result: the name of the user or key, followed by ``done``."""
     from chaos.commands.show import console
 
     if "/" in request.get("user", ""):
@@ -162,7 +162,7 @@ def put_policy(
     try:
         json.loads(text)
     except json.JSONDecodeError as error:
-        raise InputError(f"{file}, line {error.lineno}, column {error.colno}: no JSON: {error.msg}") from error
+        raise InputError(f"{file}, line {error.lineno}, column {error.colno}: invalid JSON: {error.msg}") from error
     except RecursionError:
         raise InputError(f"{file} is nested too deeply for a policy") from None
     name = name or file.stem
@@ -182,7 +182,7 @@ def put_policy(
 
 
 def warn_of_unknown_actions(policy: str) -> None:
-    """IAM takes them, too. But a misspelt action in a Deny forbids nothing."""
+    """Only warn, as IAM accepts them too. A misspelt action in a Deny forbids nothing."""
     from chaos.commands.show import console
     from cluster.api import OPERATIONS, STREAM_OPERATIONS
     from cluster.api.access.permissions import OTHER_ACTIONS
@@ -196,7 +196,7 @@ def warn_of_unknown_actions(policy: str) -> None:
 
 
 def warn_of_other_regions(policy: str, region: str) -> None:
-    """A policy that was copied from AWS names a region of AWS, and then neither allows nor forbids anything here."""
+    """Warn of resource ARNs in other regions, as in a policy copied from AWS: they match nothing here."""
     from chaos.commands.show import console
 
     for arn in dict.fromkeys(arn for statement in read_policy(policy) for arn in statement.resources):

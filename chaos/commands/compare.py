@@ -25,18 +25,18 @@ app = typer.Typer(add_completion=False)
 
 
 class ComparedRuns(NamedTuple):
-    """Two runs held against each other."""
+    """The comparison of two runs."""
 
     a: RunDir
     b: RunDir
     verdicts: tuple[Verdict, Verdict]
     rows: Sequence[ComparedFigure]
     said: str
-    """What got worse, in a sentence."""
+    """A summary of the regressions."""
     different: list[str]
-    """In what the two were not the same experiment."""
+    """Differences in the setup of the two runs."""
     like: int
-    """So many runs like the first one were counted, too."""
+    """The number of runs similar to the first in the baseline."""
 
 
 @app.command()
@@ -67,14 +67,14 @@ def compare(
 
 
 def hold_against(before: str, after: str, *, beside_json: bool, everything: bool = False) -> ComparedRuns:
-    """Compare two runs, and show people how they differ. ``everything``: in all that a verdict has a number for."""
+    """Compare two runs and print the differences. ``everything`` includes every metric of the verdicts."""
     a, b = game_day(before), game_day(after)
     one, two = stored_verdict(a), stored_verdict(b)
     different, faults = regressions.differences(a.read_plan(), b.read_plan()), regressions.other_faults(one, two)
     like = list(regressions.like(a, one, b.path))
     rows = regressions.compare(one, two, like)
     worse = regressions.worse(rows)
-    said = f"Worse: {worse}." if worse else "Nothing got worse beyond what runs of one playbook differ by."
+    said = f"Worse: {worse}." if worse else "Nothing got worse beyond normal variation between runs."
     if everything:
         rows = regressions.compare(one, two, like, all_figures(one, two))
 
@@ -97,6 +97,6 @@ def hold_against(before: str, after: str, *, beside_json: bool, everything: bool
 
 
 def _plain(value: FigureValue) -> dict[str, Any]:
-    """A figure for machines. What never came has no number, but a text."""
+    """A metric as JSON. A missing or infinite value has only a text."""
     number = None if value.number is None or math.isinf(value.number) else value.number
     return {"number": number, "text": value.text}

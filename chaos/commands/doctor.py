@@ -1,5 +1,4 @@
-"""``blackstart doctor``: what works on this machine, what nodes with machines of their own lack, and the one line that
-installs it."""
+"""``blackstart doctor``: check the prerequisites of the docker and local runtimes, and show how to install them."""
 
 from __future__ import annotations
 
@@ -35,7 +34,7 @@ TOOLS = {
 """Program to Debian package."""
 
 LOAD = ("locust", "gevent")
-"""What drives load. Containers bring their own."""
+"""Load driver packages. Containers bring their own."""
 FREE_BYTES_MIN = 4 << 30
 MEMORY_BYTES_MIN = 2 << 30
 RECORDS = "records of clusters"
@@ -44,7 +43,7 @@ FORWARDING = Path("/proc/sys/net/bridge/bridge-nf-call-iptables")
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
-    """One thing looked at. ``needed`` is False for what only some runs want; ``fix`` is a line to type."""
+    """The result of one check. ``needed`` is False for optional prerequisites; ``fix`` is a command."""
 
     what: str
     good: bool
@@ -68,13 +67,13 @@ def python() -> Iterator[Diagnosis]:
 
 
 def elsewhere() -> Iterator[Diagnosis]:
-    """All that there is to say where there is no Linux."""
+    """The diagnosis on systems other than Linux."""
     yield Diagnosis("operating system", False, f"{sys.platform}: {NEEDS_LINUX}")
 
 
 def runtimes() -> Iterator[Diagnosis]:
-    """The runtimes of real nodes, of which one is enough; and with neither, that. Each is asked what it lacks, and then
-    tried. What it answers says what to do about it."""
+    """Check the prerequisites of the docker and local runtimes, then try each. One usable runtime is enough. Their
+    error messages include the remedy."""
     from cluster.runtime import ON_MACHINES, runtime_of_kind, trial
 
     usable = []
@@ -89,27 +88,27 @@ def runtimes() -> Iterator[Diagnosis]:
 
 
 ANYWHERE = """
-Nodes cannot have machines of their own here yet. All in one process they run as things are:
+The docker and local runtimes do not work here yet. The embedded runtime needs no setup:
   blackstart run az-power-off --runtime embedded
   blackstart cluster up --runtime embedded"""
 SIMULATED = """
-No cluster can run here yet. Simulated game days run as things are:
+No cluster can run here yet. Simulated game days need no setup:
   blackstart run az-power-off --runtime simulated"""
 
 
 def as_root(line: str) -> str:
-    """The line as this user has to type it."""
+    """Prefix sudo unless the user is root."""
     return line if os.geteuid() == 0 else f"sudo {line}"
 
 
 def note(what: str, done: int, total: int) -> None:
-    """Say what takes long: an image, where one has to be built first."""
+    """Announce a slow step, such as building an image."""
     if done == 0:
         print(f"{what} ...", file=sys.stderr)
 
 
 def tools() -> Iterator[Diagnosis]:
-    """Programs that root needs; in the docker group, the helper container brings its own where an image can be had."""
+    """Check the programs that root needs. For the docker group, the agent's image supplies them, if available."""
     needed = os.geteuid() == 0
     for tool, package in TOOLS.items():
         path = which(tool)
@@ -142,8 +141,7 @@ def available_memory() -> int:
 
 
 def clusters() -> Iterator[Diagnosis]:
-    """Whether clusters can be remembered, and those that are still here: perhaps meant, perhaps left behind by a run
-    that was killed."""
+    """Check that the state directory is usable, and list existing clusters, which a killed run may have left."""
     try:
         with state.lock():
             yield Diagnosis(RECORDS, True, str(state.home()))
@@ -155,7 +153,7 @@ def clusters() -> Iterator[Diagnosis]:
 
 
 def examine() -> list[Diagnosis]:
-    """Everything, in the order in which a person would want it."""
+    """Run all checks, in display order."""
     parts = (python, runtimes, tools, machine, clusters) if sys.platform == "linux" else (python, elsewhere)
     return [finding for part in parts for finding in part()]
 

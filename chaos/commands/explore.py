@@ -62,7 +62,7 @@ def explore(
     if unknown := [name for name in wanted if name not in FEATURES]:
         raise InputError(f"there is no feature '{unknown[0]}'", hint=f"There are {', '.join(FEATURES)}.")
     if plant is not None:
-        for_exploring(plant)  # a misspelt name is said now, not by every worker
+        for_exploring(plant)  # a misspelt name is reported now, not by every worker
     people = console()
     if plants:
         raise typer.Exit(_survey(seeds, jobs, as_json=as_json))
@@ -96,7 +96,7 @@ def _swarm(
                     _say_failure(outcome, _options(plant, wanted), people)
                 advance(outcome, len(failing))
         except KeyboardInterrupt:
-            people.print("[yellow]stopped by a person[/yellow]")
+            people.print("[yellow]interrupted[/yellow]")
     failing.sort(key=lambda outcome: outcome.seed)
     wall = time.monotonic() - began
     summary = _summary(seeds, plant, wanted, outcomes, failing, coverage, wall)
@@ -109,13 +109,13 @@ def _swarm(
 
 
 def _survey(seeds: int | None, jobs: int, *, as_json: bool) -> int:
-    """Rows on stdout, as they are found; progress is for people."""
+    """Search for each seeded bug, printing rows on stdout as they come."""
     from chaos.explore import workers
     from chaos.explore.survey import SEEDS as ENOUGH
     from chaos.explore.survey import survey
 
     found = []
-    out = sys.stdout  # which a status at the terminal would take for itself
+    out = sys.stdout  # saved first, because the status line redirects it
     with working("exploring with seeded bugs"):
         for one in survey(seeds or ENOUGH, jobs or workers.cores()):
             found.append(one)
@@ -129,7 +129,7 @@ def _survey(seeds: int | None, jobs: int, *, as_json: bool) -> int:
 
 @contextmanager
 def _progress(people: Console, total: int) -> Iterator[Callable[[ScenarioOutcome, int], None]]:
-    """Tells how far it is, seed by seed: a bar, or lines where none can be drawn."""
+    """Report progress per seed: a bar on a terminal, otherwise plain lines."""
     played, virtual_s = 0, 0.0
 
     def told(outcome: ScenarioOutcome, failed: int) -> str:
@@ -149,12 +149,12 @@ def _progress(people: Console, total: int) -> Iterator[Callable[[ScenarioOutcome
 
 
 def _options(plant: str | None, wanted: list[str]) -> str:
-    """What a command needs besides a seed, so that the seed means the same again."""
+    """The command-line options needed to reproduce a seed."""
     return (f" --plant {plant}" if plant else "") + "".join(f" --with {name}" for name in wanted)
 
 
 def replay_command(seed: int, options: str) -> str:
-    """What plays one seed again."""
+    """The command that replays a seed."""
     return f"blackstart explore --start {seed} --seeds 1 --jobs 1{options}"
 
 
@@ -202,7 +202,7 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
     people.print(
         f"[{style}]{summary['played']} seeds, {len(summary['failures'])} failed[/{style}]: {summary['virtual_s']:,.0f} "
         f"virtual seconds, {summary['operations']:,} operations, {summary['seeds_per_minute']} seeds a minute, "
-        f"{summary['virtual_s_per_cpu_s']} virtual seconds for one of a core; fingerprint {summary['fingerprint']}",
+        f"{summary['virtual_s_per_cpu_s']} virtual seconds per CPU second; fingerprint {summary['fingerprint']}",
         highlight=False,
     )  # fmt: skip
     for failure in summary["failures"]:

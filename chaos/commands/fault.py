@@ -1,4 +1,4 @@
-"""``blackstart fault``: break one thing on a running cluster by hand, see what is broken, undo it."""
+"""``blackstart fault``: inject, list and revert ad hoc faults on a running cluster."""
 
 from __future__ import annotations
 
@@ -32,9 +32,9 @@ from cluster.runtime.base import Cluster, NoSuchCluster
 from cluster.runtime.embedded import EmbeddedCluster, ServerRefused
 from reports.rundir.clock import boot_s
 
-app = typer.Typer(add_completion=False, no_args_is_help=False, help="List, inject and heal faults by hand.")
+app = typer.Typer(add_completion=False, no_args_is_help=False, help="List, inject and heal ad hoc faults.")
 JsonOption = Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")]
-OR_UNSAFE = "Active faults count too (blackstart fault list). Choose fewer targets, or say --unsafe."
+OR_UNSAFE = "Active faults count too (blackstart fault list). Choose fewer targets, or use --unsafe."
 
 
 @app.callback()
@@ -43,7 +43,7 @@ def group() -> None:
 
 
 class ListedFault(NamedTuple):
-    """A fault that is in, as ``fault list`` tells it."""
+    """An active fault, as shown by ``fault list``."""
 
     id: str
     cluster: str
@@ -76,7 +76,7 @@ def list_faults(cluster: ClusterOption = None, as_json: JsonOption = False) -> N
             entries += in_force(one)
         except NoSuchCluster:
             if cluster is not None:
-                raise  # else it is one that goes, or comes, at this moment
+                raise  # otherwise it is just being created or removed
     machines = machine_types()
     available: dict[str, dict[str, Any]] = {
         kind: {
@@ -101,9 +101,9 @@ def list_faults(cluster: ClusterOption = None, as_json: JsonOption = False) -> N
     out.print()
     for e in entries:
         left = max(0.0, e.expires_in_s)
-        out.print(f"{e.cluster}  {e.id}  {e.kind}  {', '.join(e.targets)}  lifts itself in {left:.0f}s", markup=False)
+        out.print(f"{e.cluster}  {e.id}  {e.kind}  {', '.join(e.targets)}  expires in {left:.0f}s", markup=False)
     if not entries:
-        out.print("no fault is in")
+        out.print("no fault is active")
 
 
 @app.command()
@@ -133,13 +133,13 @@ def heal(
             out.print(f"{one.id} {one.kind} '{one.name}': {one.error or 'undone'}", markup=False)
         if not done:
             others = "; blackstart fault list shows those of other files" if what == "targets" else ""
-            out.print(f"{what} {name}: no fault is in{others}", markup=False)
+            out.print(f"{what} {name}: no fault is active{others}", markup=False)
     if stuck:
         raise PlatformError(f"{len(stuck)} faults could not be undone; run it again{otherwise}")
 
 
 class Undone(NamedTuple):
-    """A fault that was to be undone, and why it was not."""
+    """The result of reverting a fault."""
 
     id: str
     kind: str
@@ -148,7 +148,7 @@ class Undone(NamedTuple):
 
 
 def heal_everything(it: Cluster) -> list[Undone]:
-    """Undo every fault that is in a cluster."""
+    """Revert all active faults of a cluster."""
     if isinstance(it, EmbeddedCluster):
         return [Undone(fault["id"], fault["action"], "by hand", None) for fault in it.ask("DELETE", "/faults")]
     machine = machine_of(it)
@@ -163,19 +163,19 @@ def inject(
     kind: Annotated[str, typer.Argument(help="power-off, partition, api-fault or another of 'fault list'.")],
     select: Annotated[
         list[str] | None,
-        typer.Option(help="Who: az=b, rack=b1, role=storage, node=storage-a1. Repeatable. For api-fault: all routers."),
+        typer.Option(help="Targets: az=b, rack=b1, role=storage, node=storage-a1. Repeatable. api-fault: all routers."),
     ] = None,
     mode: Annotated[str, typer.Option(help="all, one, count(2), random(2), leader-of(TABLE).")] = "all",
-    lasting: Annotated[str, typer.Option("--for", help="How long, such as 30s; then it lifts itself.")] = "30s",
+    lasting: Annotated[str, typer.Option("--for", help="How long, such as 30s; then it is reverted.")] = "30s",
     options: Annotated[str, typer.Option("--with", help="The fault's options as YAML, such as '{how: reset}'.")] = "{}",
     seed: Annotated[int, typer.Option(min=0, help="For random choices.")] = 1,
-    unsafe: Annotated[bool, typer.Option("--unsafe", help="Beyond one zone, or beyond a lost quorum.")] = False,
+    unsafe: Annotated[bool, typer.Option("--unsafe", help="Allow several zones, or loss of quorum.")] = False,
     cluster: ClusterOption = None,
     targets: TargetsOption = None,
     force: ForceOption = False,
     as_json: JsonOption = False,
 ) -> None:
-    """Inject one fault; the reaper lifts it when its time is over, whether or not anybody watches.
+    """Inject one fault; the reaper reverts it when it expires, even after this command has exited.
 
     Exits with 3 if its effect is not confirmed. The fault is left active then, too.
     """
@@ -198,9 +198,9 @@ def inject(
             raise
         raise InputError(error.reason, hint=OR_UNSAFE) from None  # its own hint is for requests over HTTP
     after = format_duration(playbook.safety.lease)
-    ending = f"It lifts itself after {after}; sooner: blackstart fault heal --{what} {name}"
+    ending = f"It expires after {after}; sooner: blackstart fault heal --{what} {name}"
     if kind == "bit-rot":
-        ending = "It is never undone: the database has to find and mend it."
+        ending = "It is never undone: the database has to find and repair it."
     seen = f"{effect['state']}: {effect['detail']}"
     if as_json:
         print(json.dumps({"schema": 1, what: name, **effect}))
@@ -213,7 +213,7 @@ def inject(
 
 
 def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, Any]:
-    """Resolve, guard, journal, inject and verify one fault whose lease is its whole length."""
+    """Resolve, guard, journal, inject and verify one fault whose lease is its full duration."""
     if isinstance(it, Path):
         from chaos.systems.external.ad_hoc import inject_on_targets
 
@@ -229,7 +229,7 @@ def selftest(
     runtime: Annotated[str | None, typer.Option(help="docker or local; by default the first that works.")] = None,
     as_json: JsonOption = False,
 ) -> None:
-    """On a cluster of its own: inject each kind, SIGKILL the controller, and prove nodes and host unchanged."""
+    """On a temporary cluster: inject each fault, SIGKILL the controller, and prove nodes and host unchanged."""
     for kind in kinds or ():
         if kind not in test.testable():
             raise InputError(f"the self-test has no fault '{kind}'{suggest(kind, test.testable())}")

@@ -1,7 +1,7 @@
-"""Live progress on the terminal: where the run is, what the clients see, what is broken, what happened last.
+"""Live progress of a run: its phase, client results, active faults and recent events.
 
-On a terminal it is one picture that redraws itself; where nothing can be redrawn, one plain line for everything that
-matters. It only ever reads events: the run does not know whether anybody watches.
+A terminal gets a panel that is redrawn; other output gets one line per significant event. The display only reads events
+and does not affect the run.
 """
 
 from __future__ import annotations
@@ -32,17 +32,16 @@ PHASES = (
     "rollback", "quiesce", "verify", "tear-down", "leftovers", "report",
 )  # fmt: skip
 SILENT_S = 10.0
-"""Real seconds without a line after which plain output tells how far a simulation is."""
+"""Wall-clock seconds of silence after which plain output reports a simulation's progress."""
 BARS = "▁▂▃▄▅▆▇█"
 WIDTH = 48
 ECHO = 4
-"""Columns that stay free for what a terminal writes itself when somebody types Ctrl-C, perhaps twice: a line that it
-wrapped would not be erased."""
+"""Columns reserved for the terminal's echo of Ctrl-C, twice: a wrapped line would not be erased."""
 STYLE = {"confirmed": "green", "healed": "green", "mismatch": "red", "failed": "red", "ended": "green"}
 
 
 class ScreenState:
-    """What the events have said so far."""
+    """Display state built from events."""
 
     def __init__(self) -> None:
         self.t = 0.0
@@ -53,11 +52,11 @@ class ScreenState:
         self.faults: dict[str, tuple[str, list[str], str]] = {}
         self.redundancy: dict[str, Any] = {}
         self.alarms: list[str] = []
-        """Those that are on."""
+        """The firing alarms."""
         self.last: deque[str] = deque(maxlen=6)
 
     def take(self, event: dict[str, Any]) -> str | None:
-        """Learn from an event; the line that a person should read about it, if any."""
+        """Apply an event; return the line to display for it, if any."""
         self.t = max(self.t, float(event.get("t", 0.0)))
         kind = event["event"]
         if kind == "load":
@@ -129,7 +128,7 @@ class Display:
             self._live = None
 
     def take(self, event: dict[str, Any]) -> None:
-        """One event of the run."""
+        """Display one event."""
         with self._lock:
             line = self.state.take(event)
         if line is not None and self._live is None and not quiet(event):
@@ -145,18 +144,18 @@ class Display:
                 self._say(self.simulated(), f"still simulating: {self.state.phase}")
 
     def progress(self, what: str, done: int, total: int) -> None:
-        """How far the deployment is."""
+        """Update the deployment's progress."""
         with self._lock:
             self.state.deploy = f"{what} {done}/{total}"
 
     def ask(self, prompt: str, timeout_s: float) -> str | None:
-        """Ask the person at the terminal; None where there is no terminal or no answer in time."""
+        """Prompt the user; None without a terminal or on timeout."""
         if not (sys.stdin.isatty() and self.console.is_terminal):
             return None
         return ask_terminal(self.console, self._live, prompt, timeout_s)
 
     def picture(self) -> RenderableType:
-        """The whole display as it is now."""
+        """Render the current state."""
         with self._lock:
             state = self.state
             parts: list[RenderableType] = [self._phases(), self._zones(), self._faults()]
@@ -229,6 +228,6 @@ def ask_terminal(console: Console, live: Live | None, prompt: str, timeout_s: fl
 
 
 def quiet(event: dict[str, Any]) -> bool:
-    """Whether an event is too much for plain lines: leaders and nodes come and go by the dozen when a zone does."""
+    """Whether plain output omits an event: a zone outage causes dozens of leader and node events."""
     kind, state = str(event["event"]), str(event.get("state", ""))
     return kind == "leader" or (kind == "node" and state != "ended")

@@ -41,7 +41,7 @@ def load(
     seconds: Annotated[float | None, typer.Option(min=0.1, help="How long; by default until Ctrl-C.")] = None,
     keys: Annotated[int | None, typer.Option(min=1, help="Keys in use; by default the profile's.")] = None,
     item_bytes: Annotated[int | None, typer.Option(help="Item size; by default the profile's.")] = None,
-    table: Annotated[str, typer.Option(help="Table to use; created where missing.")] = "blackstart-load",
+    table: Annotated[str, typer.Option(help="Table to use; created if missing.")] = "blackstart-load",
     workers: Annotated[int, typer.Option(min=0, help="Locust worker processes per zone.")] = 0,
     seed: Annotated[int, typer.Option(help="The same seed gives the same operations and arrivals.")] = 1,
     out: Annotated[Path, typer.Option(help="Where histories and statistics go.")] = Path("runs"),
@@ -83,7 +83,7 @@ def load(
 
 
 def _check(shared: dict[str, Any]) -> None:
-    """Let the driver's own rules refuse wrong numbers before anything is started."""
+    """Validate the options with the driver's rules before anything is started."""
     try:
         LoadConfig(
             az="a",
@@ -106,14 +106,14 @@ def _list_profiles() -> None:
 
 
 class LoadTarget(NamedTuple):
-    """What the load is driven at."""
+    """The cluster or endpoints under load."""
 
     zones: list[Zone]
     credentials: Credentials
     launcher: Launcher
-    """Who starts drivers."""
+    """Starts the drivers."""
     reach: list[str]
-    """Endpoints by which this process itself gets there."""
+    """Endpoints that are reachable from this process."""
     cluster: Cluster | None = None
 
 
@@ -130,7 +130,7 @@ def _target(cluster: str | None, endpoints: list[str] | None, *, force: bool) ->
 
 
 def _credentials_for(endpoints: list[str]) -> Credentials:
-    """As AWS's own tools find them. Raises :class:`InputError` where nobody named any."""
+    """Find credentials as AWS's tools do. Raises :class:`InputError` if there are none."""
     try:
         hosts = [Address.parse(url).host for url in endpoints]
         keys = KeyChain(on_aws=any(map(on_aws, hosts)))
@@ -159,7 +159,7 @@ def _use_of(cluster: Cluster | None) -> AbstractContextManager[Use | None]:
 def _drive(
     fleet: LoadFleet, launcher: Launcher, admin: Admin, seconds: float | None, use: Use | None
 ) -> tuple[dict[str, dict[str, Any]], bool]:
-    """Make the table, start the drivers, watch, stop. Last lines by zone, and whether it ended before its time."""
+    """Create the table and run the drivers. Returns each zone's final statistics, and whether it was interrupted."""
     interrupted = False
     try:
         fleet.launch(launcher)
@@ -183,7 +183,7 @@ def _drive(
 
 def _watch(fleet: LoadFleet, use: Use | None) -> None:
     """One line a second on stderr, all zones added up, until the drivers have ended. Raises ``FleetFailed`` when
-    somebody takes the cluster away: drivers on this machine would outlive it."""
+    the cluster is removed: drivers on this machine would outlive it."""
     console = notes()
     console.print(f"load: {fleet.load['rate']:g} operations/s from zone {', '.join(zone.az for zone in fleet.zones)}")
     pending: dict[int, list[dict[str, Any]]] = {}
@@ -225,5 +225,5 @@ def _summary(run: Path, finished: dict[str, dict[str, Any]], as_json: bool) -> N
     totals["failed"] -= totals["unmet"]
     print(", ".join(f"{name} {totals[name]}" for name in names))
     if totals["unmet"]:
-        print("unmet: refused rightly, as a condition did not hold or a transaction was in the way")
+        print("unmet: correctly rejected because of a failed condition or a transaction conflict")
     print(f"histories and statistics: {run}")

@@ -1,7 +1,7 @@
-"""Whose cluster a command may change.
+"""Ownership checks for commands that change a cluster.
 
-Without an id, a command works on the one cluster that this user started by hand. One that a game day or another user
-has to do with must be named, and even then somebody has to say yes: at the terminal, or with ``--force``.
+The default is the one cluster that this user started manually. A cluster that a game day or another user owns or uses
+must be named, and the change confirmed at the terminal or with ``--force``.
 """
 
 from __future__ import annotations
@@ -28,30 +28,30 @@ ForceOption = Annotated[
     bool, typer.Option("--force", help="Do not prompt, even if a game day or another user owns the cluster.")
 ]
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")]
-UNKNOWN = "nothing here says whose it is"
+UNKNOWN = "owner unknown"
 
 
 class ClusterFacts(NamedTuple):
-    """What is known of a cluster before anything is done to it."""
+    """A cluster's runtime, owner and users."""
 
     id: str
     kind: str
     owner: Claim | None
-    """None where there is no record: another installation may have made it."""
+    """None if there is no record: another installation may have made it."""
     users: tuple[Claim, ...] = ()
-    """Who works with it, besides a game day that owns it."""
+    """Its users, other than a game day that owns it."""
     elsewhere: str = ""
-    """Without a record: what its containers or processes tell."""
+    """Without a record: details from its containers or processes."""
 
     def by_hand(self) -> bool:
-        """Whether this user started it to work with it."""
+        """Whether this user started it manually."""
         from cluster.runtime.claims import BY_HAND, SERVED, current_user
 
         return self.owner is not None and self.owner.what in (BY_HAND, SERVED) and self.owner.user == current_user()
 
     def objections(self, *, alone: bool, stays: bool = False) -> list[str]:
-        """Who would mind a change. With ``alone``, this user's own programs count, too. This user's ``serve`` minds
-        nothing as long as the cluster ``stays``."""
+        """The reasons why a change needs confirmation. With ``alone``, this user's own programs count too. This user's
+        ``serve`` does not count if the cluster ``stays``."""
         from cluster.runtime.claims import SERVED, current_user
 
         if self.owner is None:
@@ -63,11 +63,11 @@ class ClusterFacts(NamedTuple):
         return owner + [f"{claim} uses it" for claim in self.users if alone or claim.user != me]
 
     def says(self) -> str:
-        """Whose it is, and who works with it."""
+        """Describe the owner and the users."""
         return "; ".join([self.owned(), *(f"used by {claim}" for claim in self.users)])
 
     def owned(self) -> str:
-        """Whom to ask about it. A program that still runs is known best by its command line."""
+        """Describe the owner, with its command line if it is a running program."""
         from cluster.runtime.claims import BY_HAND, GAME_DAY, SERVED
         from cluster.runtime.processes import command_line
 
@@ -108,7 +108,7 @@ def standing(cluster_id: str, kind: str) -> ClusterFacts:
 
 
 def trace_of(cluster_id: str, kind: str) -> str:
-    """What is known here of a cluster without a record; empty for nothing."""
+    """Describe a cluster that has no record; empty if nothing is known."""
     from cluster.runtime import KINDS, RuntimeFailed, runtime_of_kind
 
     try:
@@ -125,19 +125,19 @@ def all_standing() -> list[ClusterFacts]:
 
 
 def chosen(named: str | None) -> ClusterFacts:
-    """The cluster named, or the one that this user started by hand. Raises :class:`InputError`."""
+    """The cluster named, or the one that this user started manually. Raises :class:`InputError`."""
     return existing(named) if named is not None else own(all_standing())
 
 
 def one_name(argument: str | None, option: str | None) -> str | None:
-    """The cluster's id, which commands take in two ways. Raises :class:`InputError` where these differ."""
+    """The cluster id from the argument or the option. Raises :class:`InputError` if they differ."""
     if argument is not None and option is not None and argument != option:
         raise InputError(f"which cluster, {argument} or {option}?", hint="Name one, with or without --cluster.")
     return argument if option is None else option
 
 
 def existing(named: str) -> ClusterFacts:
-    """The cluster of that id. Raises :class:`InputError` where there is none."""
+    """The cluster of that id. Raises :class:`InputError` if there is none."""
     from cluster.runtime import list_clusters
 
     known = list_clusters()
@@ -147,13 +147,13 @@ def existing(named: str) -> ClusterFacts:
 
 
 def own(known: list[ClusterFacts]) -> ClusterFacts:
-    """The only one that this user started by hand. Raises :class:`InputError` where that is none, or one of several."""
+    """The cluster that this user started manually. Raises :class:`InputError` unless there is exactly one."""
     mine = [one for one in known if one.by_hand()]
     if len(mine) == 1:
         return mine[0]
     if not known:
         raise InputError("there is no cluster here", hint="blackstart cluster up starts one.")
-    what = f"you started {len(mine)} clusters" if mine else "you started no cluster by hand; there is"
+    what = f"you started {len(mine)} clusters" if mine else "you started no cluster yourself; there is"
     lines = [f"{one.id}: {one.says()}" for one in mine or known]
     raise InputError(
         "\n  ".join([f"which cluster? {what}:", *lines]),
@@ -162,24 +162,24 @@ def own(known: list[ClusterFacts]) -> ClusterFacts:
 
 
 def allow(asked: ClusterFacts, *, force: bool, alone: bool = False, stays: bool = False) -> None:
-    """Return where the cluster may be changed: nobody minds, or a person says yes. Raises :class:`InputError`."""
+    """Require confirmation or ``force`` if others own or use the cluster. Raises :class:`InputError`."""
     objections = asked.objections(alone=alone, stays=stays)
     if not objections or force:
         return
     text = f"cluster {asked.id}: {'; '.join(objections)}"
     if not at_terminal():
-        raise InputError(text, hint="Nothing was done to it. --force does it all the same.")
-    if not typer.confirm(f"{text}\nGo on all the same?", err=True):
+        raise InputError(text, hint="Nothing was done to it. Use --force to proceed.")
+    if not typer.confirm(f"{text}\nContinue anyway?", err=True):
         raise InputError(f"cluster {asked.id} was left alone")
 
 
 def at_terminal() -> bool:
-    """Whether there is somebody to ask."""
+    """Whether the user can be prompted."""
     return sys.stdin.isatty() and sys.stderr.isatty()
 
 
 def attach_to_change(named: str | None, *, force: bool) -> Cluster:
-    """Attach to the cluster that a command is about to change. Raises :class:`InputError` where it may not."""
+    """Attach to the cluster that a command is about to change. Raises :class:`InputError` if not allowed."""
     from cluster.runtime import attach
 
     asked = chosen(named)
@@ -188,18 +188,18 @@ def attach_to_change(named: str | None, *, force: bool) -> Cluster:
 
 
 def refuse_engines(cluster: Cluster, what: str) -> None:
-    """Raise :class:`InputError` where zones are on several engines, for a command that makes new nodes."""
+    """Raise :class:`InputError` if zones are on several engines, for a command that makes new nodes."""
     if cluster.state.on_engines:
         raise InputError(
-            f"cluster {cluster.id} is on several engines, and {what} knows only clusters on one machine",
+            f"cluster {cluster.id} is on several engines, and {what} supports only clusters on one machine",
             hint="Start a new cluster from a topology that has what you need.",
         )
 
 
 def refuse_regions(cluster: Cluster, what: str) -> None:
-    """Raise :class:`InputError` where there are several control planes, for a command that speaks to one."""
+    """Raise :class:`InputError` if there are several control planes, for a command that speaks to one."""
     if cluster.topology.regions:
         raise InputError(
-            f"cluster {cluster.id} has several regions, and {what} knows only clusters of one",
+            f"cluster {cluster.id} has several regions, and {what} supports only clusters of one",
             hint="Nothing was done. blackstart cluster up --topology small starts a cluster of one region.",
         )

@@ -1,4 +1,4 @@
-"""``blackstart plants``: the planted bugs, and which check catches each."""
+"""``blackstart plants``: the seeded bugs, and which check catches each."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def plants(as_json: Annotated[bool, typer.Option("--json", help="Print one JSON 
 
 
 def table_of(found: Sequence[Plant | ExploredPlant]) -> Table:
-    """Names of plants are for copying: they never fold."""
+    """A table of seeded bugs. Names never wrap, so they can be copied."""
     table = Table(box=None, pad_edge=False, padding=(0, 2), header_style="bold")
     table.add_column("plant", no_wrap=True)
     table.add_column("breaks", overflow="fold")
@@ -49,7 +49,7 @@ def table_of(found: Sequence[Plant | ExploredPlant]) -> Table:
 
 
 def only_explored() -> list[ExploredPlant]:
-    """The planted bugs that no playbook shows."""
+    """The seeded bugs that no playbook detects."""
     from chaos.explore.plants import catalogue as explored
 
     known = {plant.name for plant in catalogue()}
@@ -57,7 +57,7 @@ def only_explored() -> list[ExploredPlant]:
 
 
 def for_game_days(name: str) -> Plant:
-    """The planted bug of that name. Raises :class:`InputError`, also for one that only exploring finds."""
+    """The seeded bug of that name. Raises :class:`InputError`, also for one that only exploring finds."""
     try:
         return find_plant(name)
     except InputError:
@@ -68,7 +68,7 @@ def for_game_days(name: str) -> Plant:
 
 
 def for_exploring(name: str) -> Planted:
-    """The planted bug of that name, loaded. Raises :class:`InputError`, also for one that only a game day shows."""
+    """The seeded bug of that name, loaded. Raises :class:`InputError`, also for one that only a game day shows."""
     from chaos.explore.plants import planted
 
     try:

@@ -1,4 +1,4 @@
-"""What goes on while a command works: one line that changes or, where none can be redrawn, a line for each step."""
+"""Progress of a command: a status line on a terminal, otherwise one line per step."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from rich.status import Status
 
 COUNT_EVERY_S = 10.0
-"""Between two plain lines that differ in their figures only."""
+"""Minimum interval between lines that differ only in numbers."""
 
 
 def redraws(out: Console) -> bool:
@@ -24,7 +24,7 @@ def redraws(out: Console) -> bool:
 
 
 class Working:
-    """The line. ``status`` draws it where it can be drawn again."""
+    """A progress line. ``status`` is None if the output cannot be redrawn."""
 
     def __init__(self, out: Console, status: Status | None) -> None:
         self._out = out
@@ -33,7 +33,7 @@ class Working:
         self._said_at = 0.0
 
     def update(self, text: str) -> None:
-        """Say what goes on from now on; ``text`` may have markup."""
+        """Show the current step; ``text`` may have markup."""
         if self._status is not None:
             self._status.update(text)
             return
@@ -45,7 +45,7 @@ class Working:
 
 @contextmanager
 def working(text: str) -> Iterator[Working]:
-    """Tell people that this goes on, and what :meth:`Working.update` says after it."""
+    """Show ``text`` as progress until :meth:`Working.update` replaces it."""
     out = console()
     if redraws(out):
         with out.status(text) as status:

@@ -24,7 +24,7 @@ app = typer.Typer(add_completion=False)
 recheck_app = typer.Typer(add_completion=False)
 
 ABOUT = ("playbook", "runtime", "seed", "commit", "plant")
-"""In what `report compare` tells machines that two runs differ."""
+"""The fields that `report compare --json` checks for differences."""
 
 
 @app.command()
@@ -76,7 +76,7 @@ def recheck(
 
 
 def show_verdict(verdict: Verdict, *, beside_json: bool = False) -> None:
-    """Print a verdict for a person."""
+    """Print a verdict as text."""
     out = results(beside_json=beside_json)
     colour = COLOURS.get(verdict.verdict, "yellow")
     out.print(f"[bold {colour}]{verdict.verdict.upper()}[/]  {escape(verdict.why[0] if verdict.why else '')}")
@@ -110,7 +110,7 @@ def _draw(path: str, as_json: bool) -> None:
 
 
 def _compare(before: str, after: str, as_json: bool) -> None:
-    """As `blackstart compare` judges, over everything there is, and with exit code 0 whatever got worse."""
+    """Like `blackstart compare`, but for all metrics, and with exit code 0 despite regressions."""
     found = hold_against(before, after, beside_json=as_json, everything=True)
     if as_json:
         one, two = found.verdicts
@@ -129,5 +129,5 @@ def _compare(before: str, after: str, as_json: bool) -> None:
 
 
 def dashed(text: str) -> str:
-    """What a run did not record is a dash."""
+    """Replace an unrecorded value with a dash."""
     return "–" if text == NOT_RECORDED else text

@@ -87,7 +87,7 @@ def run(
     if dry:
         return
     if out.exists() and not out.is_dir():
-        raise InputError(f"--out {out} is a file", hint="Give a directory; it is made where it does not exist.")
+        raise InputError(f"--out {out} is a file", hint="Give a directory; it is created if it does not exist.")
     environment.allow(force=force)
     options = RunOptions(runtime=runtime, cluster=cluster, out=out, keep=keep)
     if planted is not None:
@@ -96,7 +96,7 @@ def run(
 
 
 def audience_of(notify: str | None, prepared: Prepared, out: Console, *, silence: bool) -> Receivers | None:
-    """Whom ``--notify`` names. Raises :class:`InputError`."""
+    """The ``--notify`` receivers. Raises :class:`InputError`."""
     if notify is None:
         if silence:
             raise InputError("--silence needs an Alertmanager: name a file of receivers with --notify")
@@ -107,7 +107,7 @@ def audience_of(notify: str | None, prepared: Prepared, out: Console, *, silence
 def play(
     prepared: Prepared, options: RunOptions, people: Console, audience: Receivers | None, *, no_human: bool
 ) -> tuple[GameDay, Verdict]:
-    """Play the game day before whoever looks on."""
+    """Run the game day with live display and notifications."""
 
     def tell(event: dict[str, Any]) -> None:
         try:
@@ -153,7 +153,7 @@ def game_on(prepared: Prepared, options: RunOptions, stop: StopRequest, display:
 
 
 def only_embedded() -> bool:
-    """Whether nodes cannot have machines of their own here; says why not."""
+    """Whether only the embedded runtime works here; if so, prints why."""
     if choose().kind != "embedded":
         return False
     note = f"note: all nodes share one process (embedded). The other runtimes would need more. {why_embedded()}"
@@ -162,7 +162,7 @@ def only_embedded() -> bool:
 
 
 def scenario_of(name: str) -> tuple[Path, Scenario] | None:
-    """The scenario of ``blackstart explore`` in a file of this name; None where it is a playbook, or nothing yet."""
+    """Load a scenario saved by ``blackstart explore``; None if ``name`` is a playbook or not a file."""
     path = Path(name)
     if not path.is_file() or "\nexplore:" not in f"\n{(text := read_text(path))}":
         return None
@@ -182,7 +182,7 @@ def run_scenario(
     dry: bool,
     as_json: bool,
 ) -> int:
-    """Play a scenario that exploring found, which only the simulator can; its exit code."""
+    """Run a scenario from ``explore`` in the simulator; return the exit code."""
     from chaos.explore.recorded import play_recorded, with_options
 
     path, scenario = found
@@ -207,7 +207,7 @@ def run_scenario(
 
 
 def finish(game: GameDay, verdict: Verdict, *, as_json: bool) -> None:
-    """Say what came out of it, and leave with its exit code."""
+    """Print the verdict and exit with its code."""
     show_verdict(verdict, game.run.report, results(beside_json=as_json))
     if as_json:
         print(game.run.verdict.read_text().rstrip())

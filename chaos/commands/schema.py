@@ -1,4 +1,4 @@
-"""``blackstart schema``: how the files are written that people write."""
+"""``blackstart schema``: the formats of user-written files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``blackstart scrub``: read every disk, hold every replica against its peers and the archive, mend what differs."""
+"""``blackstart scrub``: read every disk, compare each replica with its peers and the archive, repair differences."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ if TYPE_CHECKING:
 app = typer.Typer(add_completion=False)
 
 ON_DISK = ("log-damage", "tree-damage")
-"""What a node tells of damage that it found in its own files."""
+"""Events with which a node reports damage to its files."""
 TOLD = "scrubbed.json"
-"""In the cluster's state directory: how far each node's record was read by the last scrub."""
+"""In the cluster's state directory: how far each node's event log was read by the last scrub."""
 
 
 @app.command()
@@ -85,7 +85,7 @@ def scrub(
 
 
 def judge(done: Scrub) -> list[CheckResult]:
-    """The two checks of a run that a scrub is evidence for; both are idle where there is no table yet."""
+    """Run the replica and archive checks on a scrub; none if there is no table yet."""
     from reports.checkers.dynamo import archive_agrees, replicas_agree
 
     if not done.groups:
@@ -94,8 +94,8 @@ def judge(done: Scrub) -> list[CheckResult]:
 
 
 def damage_since_last(it: Cluster) -> list[dict[str, Any]]:
-    """What the nodes have told of damaged files since the last scrub. They read their disks all the time, and may have
-    found and mended a damage before anybody asked."""
+    """The damage events that nodes logged since the last scrub. Nodes scan their disks continuously, so the damage may
+    already be repaired."""
     path = it.state_dir / TOLD
     marks: dict[str, int] = json.loads(path.read_bytes()) if path.exists() else {}
     found = []
@@ -121,7 +121,7 @@ def in_words(damage: dict[str, Any]) -> str:
 
 
 def state_of(group: ScrubGroup, damaged: Sequence[str]) -> str:
-    """What came of one partition. Equal rows above a damaged disk are not simply equal."""
+    """Describe a partition's result. Disk damage is reported even if the rows are equal."""
     if group.error:
         return group.error
     said = {replica.digest for replica in group.replicas if replica.digest is not None}
@@ -137,7 +137,7 @@ def state_of(group: ScrubGroup, damaged: Sequence[str]) -> str:
 
 
 def damaged_below(group: ScrubGroup, done: Scrub, found: Sequence[dict[str, Any]]) -> list[str]:
-    """The group's nodes whose disk has a bad place that may concern it."""
+    """The group's nodes with disk damage that may affect it."""
     elsewhere = {one["node"] for one in found if one.get("group", group.group) != group.group}
     here = {one["node"] for one in found if one.get("group", group.group) == group.group}
     bad = {disk.node for disk in done.disks if disk.bad} - (elsewhere - here)
@@ -145,8 +145,8 @@ def damaged_below(group: ScrubGroup, done: Scrub, found: Sequence[dict[str, Any]
 
 
 def disks_in_words(disks: Sequence[ScrubDisk], found: Sequence[dict[str, Any]]) -> str:
-    """What was read, and how much damage is known of: what this scrub met, and what nodes had ``found`` before it. A
-    node tells of each place that it finds, whether or not it could also answer."""
+    """Summarise the bytes read and the damage, including any that nodes ``found`` earlier. A node logs all damage that
+    it finds, even if it could not answer the scrub."""
     told = Counter(damage["node"] for damage in found)
     bad = {node: most for node, most in ((told | Counter({d.node: d.bad for d in disks})).items()) if most}
     read, seconds = sum(disk.bytes for disk in disks), sum(disk.seconds for disk in disks)
@@ -164,7 +164,7 @@ def show(
     found: Sequence[dict[str, Any]] = (),
     region_of: Callable[[str], str] | None = None,
 ) -> None:
-    """A line for each partition, then what was read and what was found. ``region_of``: a zone's, among several."""
+    """Print each partition, then the disk and check results. ``region_of`` maps zones to regions, if several."""
     for group in [group for group in done.groups if group.table]:
         region = f" in {region_of(group.replicas[0].az)}" if region_of and group.replicas else ""
         copy = group.reference

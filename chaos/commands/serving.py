@@ -1,7 +1,7 @@
-"""What ``blackstart serve`` does.
+"""The implementation of ``blackstart serve``.
 
-It starts with every session of somebody's tests, so a plainly written command line is served without typer, which
-loads pydantic. Help, and anything that needs an explanation, are left to :mod:`chaos.commands.serve`.
+It starts with every test session, so simple command lines are parsed without typer, which loads pydantic. Help and
+usage errors are left to :mod:`chaos.commands.serve`.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class ServeOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def plainly(arguments: Sequence[str]) -> ServeOptions | None:
-    """The options, where each is a known flag with a good value behind it, if it takes one."""
+    """Parse the options without typer; None if a flag is unknown or a value is invalid."""
     switches = [field.encode_name for field in msgspec.structs.fields(ServeOptions) if field.type is bool]
     given: dict[str, object] = {}
     words = iter(arguments)
@@ -69,7 +69,7 @@ def plainly(arguments: Sequence[str]) -> ServeOptions | None:
 
 @rare_collections()  # or a tenth of the start goes into looking for garbage among modules
 def serve(options: ServeOptions) -> None:
-    """Serve a whole cluster from this process until it is told to end."""
+    """Serve a whole cluster from this process until it is stopped."""
     from chaos.embedded.kept import Kept
     from chaos.embedded.program import serve as serve_record
     from chaos.embedded.service import Wishes
@@ -87,7 +87,7 @@ def serve(options: ServeOptions) -> None:
     ways = endpoints(chosen, options.listen, options.port)
     refuse_more(options.listen, ways, options.region_port, options.control_port or 0)
     settled = {**({} if known is None else known.keys), **given_keys(), "endpoints": ways}
-    labels = {FOR: BY_HAND if options.with_parent else SERVED}  # a parent, such as pytest, would mind a change
+    labels = {FOR: BY_HAND if options.with_parent else SERVED}  # a parent, such as pytest, needs it unchanged
     record = embedded.create(chosen, cluster_id=None if known is None else known.id, labels=labels, settled=settled)
     try:
         if kept is not None:
@@ -121,21 +121,21 @@ def choose(topology: str | None, kept: Kept | None, anybody: bool) -> Topology:
 
 
 def only_here(address: str) -> bool:
-    """Whether an address can be reached from this machine alone. Raises :class:`InputError` for one that is none."""
+    """Whether an address is a loopback address. Raises :class:`InputError` if it is invalid."""
     try:
         return ip_address(address).is_loopback
     except ValueError:
-        raise InputError(f"--listen {address}: this is no address", hint=SOME_ADDRESSES) from None
+        raise InputError(f"--listen {address}: not an IP address", hint=SOME_ADDRESSES) from None
 
 
 def given_keys() -> dict[str, str]:
-    """The access key that the environment names, for clients that cannot be told of another."""
+    """Credentials from environment variables, for clients whose keys are fixed."""
     names = {"access_key": "BLACKSTART_ACCESS_KEY", "secret_key": "BLACKSTART_SECRET_KEY"}
     return {field: os.environ[name] for field, name in names.items() if os.environ.get(name)}
 
 
 def endpoints(topology: Topology, address: str, first: int) -> dict[str, str]:
-    """The zones' endpoints on consecutive ports. Raises :class:`InputError` where one is taken."""
+    """The zones' endpoints on consecutive ports. Raises :class:`InputError` if one is taken."""
     zones = sorted({node.az for node in topology.nodes() if node.role == "router"})
     ports = {az: first + at if first else 0 for at, az in enumerate(zones)}
     for port in ports.values():
@@ -144,7 +144,7 @@ def endpoints(topology: Topology, address: str, first: int) -> dict[str, str]:
 
 
 def refuse_more(address: str, zones: dict[str, str], region_port: int, control_port: int) -> None:
-    """Raises :class:`InputError` for a port that somebody has, or another endpoint of ours will."""
+    """Raise :class:`InputError` if the region or control port is in use or assigned twice."""
     ours = {int(url.rpartition(":")[2]): f"zone {az}" for az, url in zones.items()}
     for option, port in (("--region-port", region_port), ("--control-port", control_port)):
         hint = f"Choose another with {option}, or {option} 0 for any that is free."
@@ -155,7 +155,7 @@ def refuse_more(address: str, zones: dict[str, str], region_port: int, control_p
 
 
 def refuse_taken(address: str, port: int, hint: str) -> None:
-    """Raises :class:`InputError` for a port that somebody has. 0 is any that is free."""
+    """Raise :class:`InputError` if a port cannot be bound. 0 means any free port."""
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
@@ -165,18 +165,18 @@ def refuse_taken(address: str, port: int, hint: str) -> None:
 
 
 def described(made: EmbeddedCluster) -> dict[str, object]:
-    """What ``cluster up --json`` prints, the region's endpoint, and where faults are asked for."""
+    """What ``cluster up --json`` prints, the region's endpoint, and the fault API's URL and token."""
     assert made.ways is not None
     control = {"control": f"http://127.0.0.1:{made.ways.desk}", "token": made.ways.token}
     return {**reach.described(made), "endpoint": made.ways.endpoint, **control}
 
 
 def show(made: EmbeddedCluster, given_token: str | None) -> None:
-    """Print how it is reached. ``given_token`` is None where nobody asked for a control port, and empty where the
-    token was made up: that one is printed, too."""
+    """Print the connection details. ``given_token`` is None without a control port, and empty if the token was
+    generated, in which case it is printed too."""
     reach.show_reach(made)
     told = described(made)
-    lines = [f"region: {told['endpoint']} leads to any zone that lives", f"cluster: {made.id}"]
+    lines = [f"region: {told['endpoint']} routes to any zone that is up", f"cluster: {made.id}"]
     if given_token is not None:
         token = "$BLACKSTART_TOKEN" if given_token else told["token"]
         lines.append(f'faults: curl -H "Authorization: Bearer {token}" {told["control"]}/faults')
@@ -184,6 +184,6 @@ def show(made: EmbeddedCluster, given_token: str | None) -> None:
 
 
 def stdin_closed() -> bool:
-    """Whether whoever held the other end of stdin has gone. What it writes is of no interest."""
+    """Whether the other end of stdin is closed. Input is discarded."""
     ready, _, _ = select.select([sys.stdin], [], [], 0)
     return bool(ready) and not os.read(sys.stdin.fileno(), 4096)

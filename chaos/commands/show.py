@@ -1,4 +1,4 @@
-"""What a person reads on the terminal: results on stdout, notes on stderr."""
+"""Terminal output: results on stdout, notes on stderr."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 NO_EDGE = 10_000
-"""Columns of output that is no terminal: whoever reads it cuts and folds for himself."""
+"""The width of non-terminal output, large enough that nothing wraps."""
 
 NARROW = 100
 
@@ -39,12 +39,12 @@ COLOURS = {
 
 
 def console() -> Console:
-    """The console for notes: progress, warnings, what a person may do next."""
+    """The console for notes: progress, warnings, hints."""
     return _console(stderr=True)
 
 
 def results(*, beside_json: bool = False) -> Console:
-    """The console for what a command was asked for: stdout, unless that has a JSON object to itself."""
+    """The console for results: stdout, or stderr if stdout is reserved for JSON."""
     return _console(stderr=beside_json)
 
 
@@ -57,7 +57,7 @@ def _console(*, stderr: bool) -> Console:
 
 
 class Unpadded:
-    """A file whose lines end with their last word: tables fill each line up to the longest, which may be very long."""
+    """A file wrapper that strips trailing spaces: tables pad every line to the longest, which may be very long."""
 
     def __init__(self, file: IO[str]) -> None:
         self._file = file
@@ -114,7 +114,7 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
     for name, text in facts:
         out.print(f"  [cyan]{name:>9}[/cyan]  {escape(text)}")
     table = Table(show_edge=False, pad_edge=False, header_style="bold", box=None, padding=(0, 2))
-    # Where there is little room, one node a line: their names are never cut.
+    # On a narrow terminal, one node per line: their names are never cut.
     room = max((len(name) + 1 for action in plan.actions for name in action.targets), default=1)
     for column in ("from", "to", "action", "targets", "undone by"):
         fixed = room if column == "targets" and out.width < NARROW else None
@@ -130,7 +130,6 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
 
 
 def load_text(prepared: Prepared) -> str:
-    """What the clients do."""
     from chaos.planning.prepare import ExternalTarget
 
     load, subject = prepared.playbook.load, prepared.subject
@@ -146,14 +145,12 @@ def load_text(prepared: Prepared) -> str:
 
 
 def stop_text(condition: StopCondition) -> str:
-    """What aborts the run."""
     what = f"the alarm {condition.alarm} is on" if condition.alarm else f"{condition.query} {condition.when}"
     what = f"the probe {condition.probe} fails" if condition.probe else what
     return f"{what} for {format_duration(condition.for_)} ({condition.name})"
 
 
 def canary_text(spec: CanarySpec, *, foreign: bool) -> str:
-    """What watches the run."""
     if not spec.enabled:
         return "none"
     who, way = ("with your client", "each node") if foreign else ("in every zone", "the routers in turn")
@@ -181,7 +178,7 @@ def action_cells(action: Planned) -> tuple[str, str, str, str, str]:
 
 
 def show_verdict(verdict: Verdict, report: Path, people: Console) -> None:
-    """What came out of a run, and where to read more."""
+    """Print the verdict and the path of the report."""
     style = {"passed": "bold green", "failed": "bold red"}.get(verdict.verdict, "bold yellow")
     people.print(f"[{style}]{verdict.verdict.upper()}[/{style}]  {escape(verdict.why[0] if verdict.why else '')}")
     for sentence in verdict.why[1:]:

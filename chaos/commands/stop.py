@@ -29,7 +29,7 @@ OTHER_USER_S = 300.0
 
 
 class Lifted(NamedTuple):
-    """One fault, whose it was, and why it is still in if it is."""
+    """The result of reverting one fault; ``error`` is set on failure."""
 
     user: str
     cluster: str
@@ -40,15 +40,15 @@ class Lifted(NamedTuple):
 
 @app.command()
 def stop(
-    reason: Annotated[str, typer.Option(help="Told to whoever is locked out.")] = "",
+    reason: Annotated[str, typer.Option(help="Shown when a fault is refused.")] = "",
     everyone: Annotated[bool, typer.Option("--everyone", help="The faults of all users here; needs root.")] = False,
     unlock: Annotated[bool, typer.Option("--unlock", help="Allow faults again.")] = False,
     no_lock: Annotated[bool, typer.Option("--no-lock", hidden=True)] = False,
     as_json: JsonOption = False,
 ) -> None:
-    """Lift all your faults, on clusters, containers and hosts; end your game days; refuse new faults until --unlock."""
+    """Revert all your faults on clusters, containers and hosts; end your game days; block new faults until --unlock."""
     if everyone and os.geteuid() != 0:
-        raise InputError("--everyone needs root", hint="Without it, your own faults are meant.")
+        raise InputError("--everyone needs root", hint="Without it, only your faults are reverted.")
     done: list[Lifted] = []
     unlocked = None
     if unlock:
@@ -57,16 +57,16 @@ def stop(
         try:
             if not no_lock:
                 lockout.lock(reason, everyone=everyone)
-        except OSError as error:  # a full disk is no reason to leave faults in
+        except OSError as error:  # a full disk is no reason to leave faults active
             unlocked = error
-        console().print("lifting faults")
+        console().print("reverting faults")
         with ThreadPoolExecutor(AT_ONCE) as pool:
             work = [pool.submit(lift, directory) for directory in own_directories()]
             work += [pool.submit(lift_as_owner, home) for home in (other_homes() if everyone else ())]
         done = [one for each in work for one in each.result()]
     tell(done, unlock=unlock, as_json=as_json)
     if stuck := sum(one.error is not None for one in done):
-        raise PlatformError(f"{stuck} of {len(done)} faults could not be lifted", hint="Run it again.")
+        raise PlatformError(f"{stuck} of {len(done)} faults could not be reverted", hint="Run it again.")
     if unlocked is not None:
         raise PlatformError(f"new faults may not be locked out: {unlocked}")
 
@@ -76,8 +76,8 @@ def tell(done: list[Lifted], *, unlock: bool, as_json: bool) -> None:
     if as_json:
         print(json.dumps({"schema": 1, "locked": bool(locked), "faults": [one._asdict() for one in done]}))
         return
-    lines = [f"{it.user}  {it.cluster}  {it.kind} {it.name!r}: {it.error or 'lifted'}" for it in done]
-    for line in [*(lines or ([] if unlock else ["no fault was in"])), locked or "faults are allowed"]:
+    lines = [f"{it.user}  {it.cluster}  {it.kind} {it.name!r}: {it.error or 'reverted'}" for it in done]
+    for line in [*(lines or ([] if unlock else ["no fault was active"])), locked or "faults are allowed"]:
         results().print(line, markup=False, highlight=False, soft_wrap=True)
 
 
@@ -86,7 +86,7 @@ def own_directories() -> list[Path]:
 
 
 def lift(directory: Path) -> list[Lifted]:
-    """Lift the faults of one cluster. Never raises: no entry and no cluster may stand in the way of another."""
+    """Revert the faults of one cluster. Never raises, so that one failure does not block the rest."""
     me, cluster, journal = claims.user_named(os.getuid()), directory.name, Journal(directory)
     done: list[Lifted] = []
     if state.kind_of(cluster) == "embedded":
@@ -120,14 +120,14 @@ def other_homes(proc: Path = Path("/proc")) -> list[Path]:
 
 
 def refuse_redirectable(home: Path, uid: int) -> None:
-    """Whoever owns a step of the path can put a journal of their own at its end. Raises ValueError."""
+    """Raise ValueError if a third user owns a path component and so could substitute a journal."""
     for step in (home, *home.parents, *home.resolve().parents):
         if step.lstat().st_uid not in (0, uid):
             raise ValueError(f"{step} is another user's: let the owner of these faults run 'blackstart stop'")
 
 
 def lift_as_owner(home: Path) -> list[Lifted]:
-    """A journal says what to run, so it is carried out with its owner's rights and keys, never with root's."""
+    """Revert another user's faults with that user's rights and keys, never root's: a journal holds commands."""
     owner = "unknown"
     try:
         user = pwd.getpwuid(home.stat().st_uid)

@@ -50,14 +50,14 @@ def tail(
     try:
         asyncio.run(_follow(call, table, "TRIM_HORIZON" if from_start else "LATEST", count or sys.maxsize, as_json))
     except KeyboardInterrupt:
-        if count is not None:  # else it is the way to end
+        if count is not None:  # otherwise Ctrl-C is the normal exit
             raise
     except CallRefused as refused:
         raise InputError(f"the stream of {table} cannot be read: {refused}") from refused
 
 
 async def _newest_stream(call: Call, table: str) -> str:
-    """A deleted table's is listed under its name for a day, also when another table has that name by now."""
+    """The ARN of the newest stream. A deleted table's stays listed for a day, even if its name is reused."""
     with suppress(CallRefused):
         if (shown := await ask(call, "DynamoDB_20120810.DescribeTable", {"TableName": table})) is None:
             raise _silent()
@@ -104,11 +104,11 @@ def _no_stream(table: str) -> InputError:
 
 
 def _silent() -> PlatformError:
-    return PlatformError("the cluster does not answer", hint="blackstart cluster status says what it lacks.")
+    return PlatformError("the cluster does not answer", hint="blackstart cluster status shows the problem.")
 
 
 def line_of(record: Json) -> str:
-    """When, what, which item, and the attributes that changed, as far as the stream's view shows them."""
+    """Format a record's time, event, key and changed attributes, as far as the stream's view shows them."""
     change = record["dynamodb"]
     when = datetime.fromtimestamp(change["ApproximateCreationDateTime"], UTC)
     old, new, keys = change.get("OldImage", {}), change.get("NewImage", {}), change["Keys"]

@@ -22,9 +22,9 @@ from reports.rundir import Verdict
 app = typer.Typer(add_completion=False)
 
 ROWS = 20
-"""Runs in the terminal unless somebody asks for another number; the page has all."""
+"""The default number of runs in the terminal; the HTML page has all."""
 WIDTH = 6
-"""Letters of the longest bar."""
+"""Width of the longest bar."""
 SHOWN = {"availability": "load\nanswered", "writes": "writes\nback", "whole": "fully\nreplicated"}
 """The figures of the table, and their titles."""
 
@@ -72,7 +72,7 @@ def played(playbook: str, out: Path, last: int | None) -> list[Point]:
 
 
 def table(points: Sequence[Point]) -> Table:
-    """A row a run, which has room in 80 columns. The longer a bar, the more of the load failed or had to wait."""
+    """One row per run, within 80 columns. The longer a bar, the more of the load failed or had to wait."""
     made = Table(box=None, padding=(0, 1, 0, 0), header_style="dim")
     made.caption, made.caption_justify = "longer bars are worse: more load unanswered, a longer wait", "left"
     for title in ("began", "runtime", "commit", "verdict"):
@@ -92,7 +92,7 @@ def table(points: Sequence[Point]) -> Table:
 
 
 def bars(costs: Sequence[float | None]) -> list[str]:
-    """A bar for each figure, the longest for the highest. What never came is as long, and open at its end."""
+    """Bars scaled to the highest value. An infinite value is a full-length arrow."""
     most = max((cost for cost in costs if cost is not None and cost != math.inf), default=0.0)
     return [
         "" if cost is None else "━" * (WIDTH - 1) + "▶" if cost == math.inf else _bar(cost / most if most else 0.0)

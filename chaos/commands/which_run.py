@@ -1,4 +1,4 @@
-"""Which stored game day is meant, wherever a command takes one: a directory, its name below :data:`RUNS`,
+"""Resolve a command's RUN argument to a stored game day: a directory, its name below :data:`RUNS`,
 :data:`LATEST` or :data:`PREVIOUS`."""
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ RUNS = Path("runs")
 LATEST = "latest"
 """The last game day that has ended."""
 PREVIOUS = "previous"
-"""The last judged one before that of the same playbook."""
+"""The same playbook's last earlier run that has a verdict."""
 HELP = "A run directory, its name below runs/, 'latest', or 'previous' for the one before of the same playbook."
 
 
 def game_day(named: str) -> RunDir:
-    """Raises errors with exit code 2 for what is no game day, and for one that has not ended."""
+    """Open a stored run. Raises errors with exit code 2 unless it is a finished game day."""
     path = Path(named)
     if not path.exists():
         if named in (LATEST, PREVIOUS):

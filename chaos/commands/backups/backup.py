@@ -1,4 +1,4 @@
-"""``blackstart backup``: backups on demand, and the switch of point-in-time recovery."""
+"""``blackstart backup``: on-demand backups and point-in-time recovery settings."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ app = typer.Typer(add_completion=False, no_args_is_help=True, help="Manage backu
 
 
 def _available(api: ApiClient, table: str, arn: str) -> Json:
-    """A backup's description, once it can be restored."""
+    """Wait until a backup is available; return its description."""
     shown = api.wait(
         f"backing up {table}",
         "DescribeBackup",

@@ -20,7 +20,7 @@ from cluster.runtime import attach
 from reports.phrases import counted
 
 FILE_BYTES_MAX = 15 << 20
-"""A file travels in one request."""
+"""A file is sent in one request."""
 
 Inside = Annotated[str, typer.Argument(metavar="BUCKET[/FOLDER]", help="The location that the application uses.")]
 AccountOption = Annotated[str, typer.Option(help="The 12-digit account id in table ARNs.")]

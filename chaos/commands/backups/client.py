@@ -1,4 +1,4 @@
-"""What these commands share: calls whose refusals are errors for people, waiting, and times."""
+"""Shared by the backup commands: the API client, progress polling, and time parsing."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ HINTS = {
 
 
 class ApiRefused(InputError):
-    """The database said no; ``kind`` is its word for why."""
+    """The API rejected a request; ``kind`` is the error type."""
 
     def __init__(self, kind: str, message: str) -> None:
         super().__init__(message or kind, hint=HINTS.get(kind))
@@ -42,7 +42,7 @@ class ApiRefused(InputError):
 
 
 class ApiClient:
-    """With the cluster's own access key."""
+    """An API client that uses the cluster's access key."""
 
     def __init__(self, cluster: Cluster, region: str | None = None) -> None:
         self.cluster = cluster
@@ -56,7 +56,7 @@ class ApiClient:
         self._admin = Admin(urls, cluster.access_key, cluster.secret_key, region)
 
     def call(self, operation: str, **body: Any) -> Json:
-        """Members that are None are left out. What changes nothing, or was not attempted, is tried again."""
+        """Call an operation, omitting None members. Read-only calls and 503s (not attempted) are retried."""
         deadline = time.monotonic() + SILENCE_S
         while True:
             try:
@@ -69,11 +69,11 @@ class ApiClient:
             if status == 400:
                 raise ApiRefused(str(answer.get("__type", "")).rpartition("#")[2], message)
             if time.monotonic() > deadline or not (status == 503 or operation.startswith(("Describe", "List"))):
-                raise PlatformError(f"{operation}: {message}", hint="blackstart cluster status says what it lacks.")
+                raise PlatformError(f"{operation}: {message}", hint="blackstart cluster status shows the problem.")
             time.sleep(LOOK_S)
 
     def wait(self, what: str, operation: str, under_way: Callable[[Json], bool], **body: Any) -> Json:
-        """Show the progress of what an operation describes; its last description."""
+        """Poll ``operation`` while ``under_way``, showing progress; return the last description."""
         try:
             with working(escape(f"{what} on cluster {self.cluster.id}")) as line:
                 while under_way(shown := next(iter(self.call(operation, **body).values()))):
@@ -109,7 +109,7 @@ def id_of(backup: Json) -> str:
 
 
 def moment(text: str | None) -> float | None:
-    """Seconds since the epoch, from what a person typed."""
+    """Parse a time option into seconds since the epoch."""
     if text is None:
         return None
     said = text.strip()
@@ -124,10 +124,10 @@ def moment(text: str | None) -> float | None:
 
 
 def when(seconds: float, precision: str = "seconds") -> str:
-    """In local time, as :func:`moment` reads it."""
+    """Format as a local time that :func:`moment` can parse."""
     return datetime.fromtimestamp(seconds).astimezone().isoformat(timespec=precision)
 
 
 def tell(api: ApiClient, as_json: bool, text: str, **members: Any) -> None:
-    """A command's result."""
+    """Print a result as text or JSON."""
     print(json.dumps({"schema": 1, "cluster": api.cluster.id, **members}) if as_json else text)

@@ -68,7 +68,7 @@ def export(
 
 
 def _begin(api: ApiClient, table: str, body: Json) -> str:
-    """The export's ARN. AWS's words for a wrong time do not say which times are right."""
+    """Start the export and return its ARN. Adds the valid range to an invalid-time error."""
     try:
         return str(api.call("ExportTableToPointInTime", **body)["ExportDescription"]["ExportArn"])
     except ApiRefused as refused:
@@ -80,7 +80,7 @@ def _begin(api: ApiClient, table: str, body: Json) -> str:
 
 
 def _move(shown: Json, bucket: ClusterBucket, place: UserFiles) -> None:
-    """The manifests come last: where the summary is, all is."""
+    """Copy the files to ``place``, manifests last: the summary marks a complete export."""
     files = [
         json.loads(line) for line in bucket.get(f"{transfers.export_folder(shown)}/manifest-files.json").splitlines()
     ]

@@ -1,4 +1,4 @@
-"""``blackstart import``: files are read and checked here, so that nothing is created of files that are wrong."""
+"""``blackstart import``: files are validated on the client, so that invalid input creates no table."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def import_(
 
 
 def define(table: str, keys: list[str]) -> Json:
-    """What CreateTable would take."""
+    """Build a valid CreateTable request."""
     typed = [(key[:-2], key[-1].upper()) if key[-2:].upper() in (":S", ":N", ":B") else (key, "S") for key in keys]
     body = {
         "TableName": table,
@@ -83,7 +83,7 @@ def define(table: str, keys: list[str]) -> Json:
 def _format(name: str | None, delimiter: str, header: str, encoding: str) -> FileFormat:
     delimiter = "\t" if delimiter in ("tab", r"\t") else delimiter
     if len(delimiter) > 1 or delimiter in ('"', "\n", "\r"):
-        raise InputError(f"{delimiter!r} is no delimiter", hint="Give one character, or 'tab'.")
+        raise InputError(f"{delimiter!r} is not a delimiter", hint="Give one character, or 'tab'.")
     try:
         "a".encode(encoding or "utf-8")
     except LookupError:
@@ -93,7 +93,7 @@ def _format(name: str | None, delimiter: str, header: str, encoding: str) -> Fil
 
 
 def _data_files(place: UserFiles, source: str) -> list[str]:
-    """Of an export, those that its manifest lists; else all but what systems and editors leave beside them."""
+    """The files listed in an export's manifest; without one, all except hidden and temporary files."""
     names = place.names()
     exports = [name for name in names if name.endswith("manifest-files.json")]
     if len(exports) > 1:
@@ -156,9 +156,7 @@ def _format_of(name: str) -> str:
     for suffix in PurePath(name.lower()).suffixes[::-1]:
         if suffix[1:] in FORMATS:
             return FORMATS[suffix[1:]]
-    raise InputError(
-        f"{name}: its name tells no format", hint="Give --format json, ion or csv; save a workbook as CSV."
-    )
+    raise InputError(f"{name}: unknown file extension", hint="Give --format json, ion or csv; save a workbook as CSV.")
 
 
 def _parts(lines: Iterable[bytes]) -> Iterator[list[bytes]]:
@@ -174,7 +172,7 @@ def _parts(lines: Iterable[bytes]) -> Iterator[list[bytes]]:
 
 
 def import_lines(api: ApiClient, table: Json, lines: Iterable[bytes]) -> Json:
-    """Hand lines of DynamoDB JSON to the cluster, and have it import them; the import's description."""
+    """Upload and import lines of DynamoDB JSON; return the import's description."""
     name, token, count = table["TableName"], str(uuid.uuid4()), 0
     try:
         api.call("DescribeTable", TableName=name)

@@ -1,4 +1,4 @@
-"""Where files of items lie: in a user's directory or bucket, and on their way, in a bucket of the cluster's archive."""
+"""Locations of import and export files: a user's directory or bucket, and a staging bucket in the archive."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ UserFiles = LocalFiles | BucketFiles
 
 @contextmanager
 def user_files(place: str) -> Iterator[UserFiles]:
-    """Trouble with them is the user's to mend."""
+    """Open a path or S3 URL; I/O errors become input errors."""
     if "://" in place and not place.startswith("s3://"):
         raise InputError(f"{place} is neither a path nor s3://bucket/prefix")
     try:
@@ -97,14 +97,14 @@ def user_files(place: str) -> Iterator[UserFiles]:
 
 
 class ClusterBucket:
-    """What the API calls a bucket, reached through any storage node."""
+    """A bucket in the archive, reached through any storage node."""
 
     def __init__(self, nodes: list[str], control: Control, name: str, account: str) -> None:
         self._control = control
         self._nodes = list(nodes)
         self._address = f"arn:aws:dynamodb::{account}:", name
         self.keys: list[str] = []
-        """What :func:`staging` removes at the end."""
+        """Keys that :func:`staging` removes on exit."""
 
     def get(self, key: str) -> bytes:
         data: bytes | None = self._ask("bucket-object", "get", *self._address, key, b"")
@@ -143,7 +143,7 @@ def cluster_bucket(api: ApiClient, name: str, account: str) -> Iterator[ClusterB
 
 @contextmanager
 def staging(api: ApiClient) -> Iterator[ClusterBucket]:
-    """The commands' own bucket."""
+    """The staging bucket; its ``keys`` are removed on exit."""
     with cluster_bucket(api, BUCKET, ACCOUNT) as made:
         try:
             yield made

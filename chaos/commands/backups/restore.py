@@ -1,4 +1,4 @@
-"""``blackstart restore``: a new table with the items that another one had."""
+"""``blackstart restore``: restore a backup or a point in time to a new table."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def restore(
 
 
 def _to_point_in_time(api: ApiClient, table: str, body: Json) -> Json:
-    """An application may have made a deleted table anew: then its items are in a backup, not in its past."""
+    """Start the restore. If the time is unavailable, suggest a backup: the table may have been re-created."""
     try:
         return api.call("RestoreTableToPointInTime", SourceTableName=table, **body)
     except ApiRefused as refused:
@@ -82,7 +82,7 @@ def _to_point_in_time(api: ApiClient, table: str, body: Json) -> Json:
 
 
 def _is_deleted(api: ApiClient, table: str) -> bool:
-    """Waits for a deletion that is under way, and so for its backup."""
+    """Whether the table is gone. Waits for a pending deletion, and so for its backup."""
     try:
         if api.call("DescribeTable", TableName=table)["Table"]["TableStatus"] == "DELETING":
             api.wait(f"deleting {table}", "DescribeTable", lambda it: it["TableStatus"] == "DELETING", TableName=table)

@@ -1,4 +1,4 @@
-"""``blackstart cluster deploy``: bring a release to a running cluster, and pause, resume or abort that."""
+"""``blackstart cluster deploy``: start, pause, resume or abort a rolling deployment."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def deploy(
         if release is None:
             it = give(made, order)
         else:
-            number = ledger.draw_number()  # before the build, which may take longer than somebody else's
+            number = ledger.draw_number()  # before the build, which may take longer than a concurrent one
             say(f"preparing {release} for {made.id}")
             fleet.original = None if previous is None else fleet.build(previous)
             it = plan(fleet, number, fleet.build(release, options.label), made.nodes, options)
@@ -80,7 +80,7 @@ def deploy(
                 it = give(made, order) if release is None else it  # its last driver may have gone on since
                 drive(made, fleet, it)
             else:
-                told = f"deployment {it.number} is told to {'resume' if order == 'go' else order}"
+                told = f"deployment {it.number} was asked to {'resume' if order == 'go' else order}"
                 say(f"{told}; 'blackstart cluster status {made.id}' shows how far it is")
     if as_json:
         print(json.dumps({"schema": 1, "cluster": made.id, **described(it)}))
@@ -89,7 +89,7 @@ def deploy(
 
 
 def checked(asked: dict[str, Any]) -> DeployOptions:
-    """The options as a playbook's fields: the same words, the same bounds."""
+    """Validate the options with the playbook's field names and bounds."""
     from pydantic import ValidationError
 
     from chaos.commands.watching.canaries import describe
@@ -102,7 +102,7 @@ def checked(asked: dict[str, Any]) -> DeployOptions:
 
 
 def give(made: Cluster, order: Order) -> Deployment:
-    """Ask something of the unfinished deployment; one that was stuck tries again."""
+    """Send an order to the unfinished deployment; a stuck one retries its rollback."""
     from chaos.systems.dynamo.releases.ledger import Ledger
 
     ledger = Ledger(made.state_dir)
@@ -118,7 +118,7 @@ def give(made: Cluster, order: Order) -> Deployment:
 
 
 def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
-    """Until it is over. Raises :class:`Interrupted`, with no node left stopped."""
+    """Run the deployment. Raises :class:`Interrupted`, with no node left stopped."""
     from chaos.systems.dynamo.releases.deployer import Deployer, Surroundings
     from chaos.systems.dynamo.releases.ledger import Ledger
     from chaos.systems.dynamo.releases.watchers import Watchers
@@ -131,7 +131,7 @@ def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
         watchers.tell(told)
 
     if not watchers.runs:
-        say(f"no canaries watch, so no alarm can take it back: blackstart canaries --cluster {made.id}")
+        say(f"no canaries run, so no alarm can roll it back: blackstart canaries --cluster {made.id}")
     around = Surroundings(watchers.firing, lambda: {node for one in journal.entries() for node in one.targets}, tell)
     deployer = Deployer(it, fleet, Ledger(made.state_dir), around)
     with Use(made.state_dir, "deploy") as use, contextlib.closing(watchers), deferred_signals() as signals:
@@ -139,7 +139,7 @@ def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
             if gone := use.told():
                 raise Interrupted(gone)
             if signals:
-                raise Interrupted(f"deployment {it.number} stands still, and nobody watches it", hint=way_on(made))
+                raise Interrupted(f"deployment {it.number} is suspended and unmonitored", hint=way_on(made))
             time.sleep(deployer.step())
     total, pause_ms = deployer.signals.total, it.longest_pause_s * 1000
     if pause_ms:
@@ -154,7 +154,7 @@ def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
 
 @contextlib.contextmanager
 def deferred_signals() -> Iterator[list[int]]:
-    """The first signal to end is only noted."""
+    """Record the first termination signal; a second one interrupts."""
     got: list[int] = []
 
     def note(number: int, frame: object) -> None:
@@ -181,7 +181,7 @@ def say(text: str) -> None:
 
 
 def described(it: Deployment) -> dict[str, Any]:
-    """A deployment for programs."""
+    """A deployment as JSON."""
     cause = None if it.cause is None else {"kind": it.cause.kind, "text": it.cause.text}
     return {
         "number": it.number, "release": it.release.name, "state": it.state, "doing": it.doing, "changed": it.changed,
@@ -190,7 +190,7 @@ def described(it: Deployment) -> dict[str, Any]:
 
 
 def in_status(made: Cluster) -> tuple[dict[str, Any], list[str]]:
-    """What ``cluster status`` says of releases: fields for programs, and lines for people."""
+    """The deployment's JSON fields and text lines for ``cluster status``."""
     from chaos.systems.dynamo.releases.ledger import Ledger
     from chaos.systems.dynamo.releases.real import running_on
 
@@ -201,7 +201,7 @@ def in_status(made: Cluster) -> tuple[dict[str, Any], list[str]]:
     runs, lines = running_on(made), [it.says()]
     with ledger.driving(it.number) as abandoned:
         if abandoned and it.unfinished:
-            lines.append(f"Nobody drives it. {way_on(made)}")
+            lines.append(f"No process is running it. {way_on(made)}")
     for release in dict.fromkeys(runs.values()):
         nodes = [node for node in runs if runs[node] == release]
         lines.append(f"{release} runs on {'all nodes' if len(nodes) == len(made.nodes) else ', '.join(nodes)}")
@@ -209,10 +209,8 @@ def in_status(made: Cluster) -> tuple[dict[str, Any], list[str]]:
 
 
 def refuse_while_unfinished(made: Cluster) -> None:
-    """For what would bar the way back."""
+    """Guard for changes that would prevent a rollback."""
     from chaos.systems.dynamo.releases.ledger import Ledger
 
     if (it := Ledger(made.state_dir).read()) is not None and it.unfinished:
-        raise InputError(
-            it.says(), hint="Nothing was changed: it could not be taken back afterwards. Let it end first."
-        )
+        raise InputError(it.says(), hint="Nothing was changed: this would prevent a rollback. Let it end first.")

@@ -53,7 +53,7 @@ def drain(
 
 
 def show(cluster: str, what: str, nodes: list[str], said: str, now: DrainProgress) -> None:
-    """Say what is true in the end: whether the nodes can be stopped now."""
+    """Print the result, and whether the nodes can be stopped now."""
     from chaos.commands.show import results
 
     out = results()
@@ -86,12 +86,11 @@ def undrain(
     if as_json:
         print(json.dumps({"schema": 1, "cluster": made.id, "undrained": nodes}))
     else:
-        results().print(f"{', '.join(nodes)}: taken back; leaders and replicas return by themselves", soft_wrap=True)
+        results().print(f"{', '.join(nodes)}: undrained; leaders and replicas return automatically", soft_wrap=True)
 
 
 def nodes_meant(made: Cluster, what: str) -> list[str]:
-    """The nodes that a name or a selector means, of those that leaders or replicas can leave. Raises
-    :class:`InputError`."""
+    """The nodes that match a name or selector and can hold replicas. Raises :class:`InputError`."""
     from chaos.faults.fields import SELECT_PATTERN, as_selectors
     from chaos.planning.targets import known, node_refs
     from chaos.systems.dynamo.faults.drain import HOLD_REPLICAS
@@ -101,7 +100,7 @@ def nodes_meant(made: Cluster, what: str) -> list[str]:
     found = select([selector], nodes) if re.fullmatch(SELECT_PATTERN, selector) else []
     if not found:
         hint = f"There are zones {known(nodes, 'az')}, racks {known(nodes, 'rack')}, and nodes {known(nodes, 'name')}."
-        raise InputError(f"'{what}' means no node of cluster {made.id}", hint=hint)
+        raise InputError(f"'{what}' matches no node of cluster {made.id}", hint=hint)
     holding = [node.name for node in found if node.role in HOLD_REPLICAS]
     if not holding:
         names = ", ".join(node.name for node in found)

@@ -1,5 +1,4 @@
-"""The format of a running cluster (:mod:`cluster.core.formats`): what ``cluster status`` says of it, and how
-``cluster activate`` raises it."""
+"""Show and upgrade the format version of a running cluster (:mod:`cluster.core.formats`)."""
 
 from __future__ import annotations
 
@@ -18,13 +17,13 @@ if TYPE_CHECKING:
     from cluster.runtime.control import Control
 
 ACTIVATE_TIMEOUT_S = 10.0
-"""The control plane waits up to 2 s for each node, for all at once."""
+"""The control plane waits up to 2 s for each node, in parallel."""
 ACTING_TIMEOUT_S = 30.0
 RETRY_S = 0.5
 
 
 class Activated(NamedTuple):
-    """What came of it. ``pending`` are nodes whose disks are raised as soon as they can be reached."""
+    """The result of an activation. ``pending`` nodes are upgraded as soon as they are reachable."""
 
     before: int
     format: int
@@ -32,16 +31,16 @@ class Activated(NamedTuple):
 
 
 def format_of(rows: Sequence[dict[str, Any]]) -> int | None:
-    """The cluster's format, by the acting control plane; None where nobody acts."""
-    # The first release does not tell.
+    """The format reported by the control plane's leader; None without a leader."""
+    # The first release does not report it.
     return next((row.get("cluster_format") or OLDEST for row in rows if row.get("acting")), None)
 
 
 def describe_format(cluster_id: str, rows: Sequence[dict[str, Any]]) -> str:
-    """A line for people: the format, and what is to be done where this release has a newer one."""
+    """A status line with the format, and the next step if this release has a newer one."""
     found = format_of(rows)
     if found is None:
-        return "format unknown: nobody acts as the control plane"
+        return "format unknown: the control plane has no leader"
     if found >= NEWEST:
         return f"format {found}"
     older = [row["name"] for row in rows if row["role"] != "archive" and (row.get("reads_format") or OLDEST) < NEWEST]
@@ -52,7 +51,7 @@ def describe_format(cluster_id: str, rows: Sequence[dict[str, Any]]) -> str:
 
 
 def raise_format(control: Control, admins: Sequence[str]) -> Activated:
-    """Have the acting control plane raise the format. Raises :class:`InputError` where nodes are not ready for it."""
+    """Ask the control plane's leader to upgrade the format. Raises :class:`InputError` if nodes are not ready."""
     from cluster.runtime.control import RemoteError, Unreachable
 
     deadline = time.monotonic() + ACTING_TIMEOUT_S
@@ -70,7 +69,7 @@ def raise_format(control: Control, admins: Sequence[str]) -> Activated:
             except Unreachable as error:  # it may have happened; asking again does no harm
                 said.append(str(error))
         if time.monotonic() > deadline:
-            raise PlatformError("\n  ".join(["nobody acts as the control plane:", *said]))
+            raise PlatformError("\n  ".join(["the control plane has no leader:", *said]))
         time.sleep(RETRY_S)
 
 

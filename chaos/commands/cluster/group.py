@@ -16,7 +16,7 @@ app = typer.Typer(add_completion=False, no_args_is_help=True, help="Start, inspe
 
 
 def list_all(as_json: AsJson = False) -> None:
-    """List the clusters on this machine: whose they are, what for, since when, and who works with them."""
+    """List the clusters on this machine: owner, purpose, start time and users."""
     from chaos.commands.show import console, results
 
     found = ownership.all_standing()
@@ -62,7 +62,7 @@ def down(
 
 
 def take_down(one: ownership.ClusterFacts) -> None:
-    """Remove a cluster, and say so to whoever works with it."""
+    """Remove a cluster and notify its users."""
     from chaos.commands.show import console
     from chaos.keeper.process import end_keeper
     from cluster import runtime as runtimes

@@ -64,7 +64,7 @@ def grow(
             said = f"{name} was added to {made.id} in rack {made.nodes[name].rack}"
             results().print(f"{said}, and has {counted(held[name], 'replica')}", soft_wrap=True)
         if not filled:
-            results().print("more follow by themselves; a group that lacks a member waits for it", soft_wrap=True)
+            results().print("more follow automatically; a group with a missing member waits for it", soft_wrap=True)
     if not filled:
         raise typer.Exit(1)
 
@@ -93,7 +93,7 @@ def parse(text: str) -> tuple[int, str]:
 def wait_until_filled(
     made: Cluster, control: Control, names: Sequence[str], tell: Callable[[str], object]
 ) -> tuple[dict[str, int], bool]:
-    """The replicas of each new node, and whether that is its share."""
+    """Wait for rebalancing; return each new node's replica count, and whether it finished."""
     from chaos.systems.dynamo.actions.growth import POLL_S, acting_status
     from cluster.runtime.control import ControlError
 
@@ -107,5 +107,5 @@ def wait_until_filled(
         progress_at = progress_at if held == before else time.monotonic()
         if filled or time.monotonic() - progress_at > STALLED_S:
             return held, filled
-        tell(f"replicas that have come so far: {sum(held.values())} (Ctrl-C: they go on coming)")
+        tell(f"replicas moved so far: {sum(held.values())} (Ctrl-C: rebalancing continues)")
         time.sleep(POLL_S)

@@ -1,4 +1,4 @@
-"""How a cluster is reached, told to people and to programs."""
+"""A cluster's connection details, as text and as JSON."""
 
 from __future__ import annotations
 

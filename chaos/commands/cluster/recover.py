@@ -1,7 +1,7 @@
-"""``blackstart cluster recover``: what lives, what the archive holds, and the way from there to a cluster that serves.
+"""``blackstart cluster recover``: restore a cluster from its archive after the loss of its disks.
 
-All is looked at before anything is changed: nodes that are off are started, since a disk without power is not lost;
-every archived object is read. Then new disks, the archived catalog, and the control plane does the rest
+Inspection comes first: stopped nodes are started, since their disks may be intact, and every archived object is read.
+Then the disks are replaced, the archived catalog is loaded, and the control plane does the rest
 (:mod:`cluster.node.control.restoration`).
 """
 
@@ -43,7 +43,7 @@ MAJORITY = 2
 BEGIN_TIMEOUT_S = 30.0
 ASK_TIMEOUT_S = 5.0
 STALLED_S = 60.0
-"""A restore that gets no further for so long has failed."""
+"""A restore without progress for this long has failed."""
 POLL_S = 0.5
 
 Tell = Callable[[str, int, int], None]
@@ -51,18 +51,18 @@ Answers = Mapping[str, Mapping[str, Any]]
 
 
 class Survivors(NamedTuple):
-    """What is left of a cluster. Groups are by table."""
+    """The surviving and the lost groups, by table."""
 
     control: bool
     """Whether the control plane has a majority."""
     living: dict[str, list[str]]
     lost: dict[str, list[str]]
     silent: Mapping[str, str] = MappingProxyType({})
-    """Nodes that run and do not answer, and their roles: what they hold may well live."""
+    """The roles of running but unresponsive nodes, whose data may be intact."""
 
     @property
     def roles(self) -> tuple[str, ...]:
-        """Whose disks are to be begun anew: the control plane's alone where all storage lives."""
+        """The roles that get new disks: only the control plane if no partition is lost."""
         return (STORAGE, CONTROL) if self.lost else (CONTROL,)
 
     @property
@@ -71,16 +71,17 @@ class Survivors(NamedTuple):
         return self.control and bool(self.living)
 
     def given_up(self) -> Survivors:
-        """The same for who does not want to keep what lives."""
+        """A copy in which everything counts as lost."""
         tables = {**self.living, **self.lost}
         return Survivors(False, {}, {t: [*self.living.get(t, []), *self.lost.get(t, [])] for t in tables})
 
 
 def judge(answers: Answers, known: Mapping[str, str], silent: Mapping[str, str]) -> Survivors:
-    """What lives, by what the nodes with replicas say. ``known`` are the catalog's groups, and the table of each.
+    """Classify groups as surviving or lost from node statuses. ``known`` maps the catalog's groups to tables.
 
-    A group lives if most of its voters are there, whether or not it has a leader at this moment. The archive may know
-    it by its name in an earlier generation, or not yet at all."""
+    A group survives if a majority of its voters respond, with or without a leader. The archive may have it under its
+    name from an earlier generation, or not yet at all.
+    """
     tables = {of_generation(group, 1): (table, group) for group, table in known.items()}
     voters: dict[str, int] = {}
     control = 0
@@ -104,7 +105,7 @@ def judge(answers: Answers, known: Mapping[str, str], silent: Mapping[str, str])
 
 
 def check(cluster: str, standing: Survivors, found: Inventory, *, gaps: str) -> None:
-    """Refuse what would lose more than it brings back. Raises :class:`InputError`; nothing was changed."""
+    """Raise :class:`InputError` if recovery could discard live data or meets gaps. Changes nothing."""
     living = sum(len(groups) for groups in standing.living.values())
     if standing.control and not standing.lost:
         raise InputError(
@@ -115,7 +116,7 @@ def check(cluster: str, standing: Survivors, found: Inventory, *, gaps: str) -> 
     if silent:
         raise InputError(
             f"nodes of cluster {cluster} run, but do not answer: {', '.join(silent)}",
-            hint="Nothing was changed. What they hold may not be lost: end the faults that hold them up, or wait until "
+            hint="Nothing was changed. Their data may be intact: revert the faults that block them, or wait until "
             "they are less busy. --despite-living goes back to what is archived.",
         )
     if standing.lost and living:
@@ -130,17 +131,17 @@ def check(cluster: str, standing: Survivors, found: Inventory, *, gaps: str) -> 
         raise InputError(
             "\n  ".join(["the archive has holes:", *map(in_words, holes)]),
             hint="Nothing was changed. --gaps stop brings back each partition as it was before its first hole. "
-            "--gaps skip also applies what comes behind: items last written in a hole are then old or missing.",
+            "--gaps skip also applies later writes: items last written in a hole are then old or missing.",
         )
 
 
 def moment(wall_ms: int) -> str | None:
-    """A second that a log tells of; None where it tells none."""
+    """A log timestamp in ISO format; None if it is unset."""
     return datetime.fromtimestamp(wall_ms / 1000, UTC).isoformat(timespec="seconds") if wall_ms else None
 
 
 def ends(found: Inventory, *, past_gaps: bool) -> list[dict[str, Any]]:
-    """For each partition, up to when it comes back."""
+    """The recovery point of each partition."""
     rows = []
     for one in found.found:
         taken = one.taken(past_gaps=past_gaps)
@@ -150,12 +151,12 @@ def ends(found: Inventory, *, past_gaps: bool) -> list[dict[str, Any]]:
 
 
 def lost_writes(found: Inventory, standing: Survivors, *, past_gaps: bool) -> list[dict[str, Any]]:
-    """What holes in the archive cost: positions of a partition's log, and the seconds between which they were written.
-    Nobody knows which items these were. A table without a name is the catalog of tables."""
+    """The log positions and time ranges lost to gaps in the archive. The affected items are unknown. An empty table
+    name means the catalog."""
     from cluster.core.remains import Lost
 
     archived = {one.table for one in found.found}
-    too_new = Lost(1, 0, "the archive does not know its table yet; of one that lives it will within seconds", 0, 0)
+    too_new = Lost(1, 0, "the archive does not know its table yet; a live table is archived within seconds", 0, 0)
     unarchived = [
         (table, group, too_new) for table, groups in standing.lost.items() if table not in archived for group in groups
     ]
@@ -168,7 +169,7 @@ def lost_writes(found: Inventory, standing: Survivors, *, past_gaps: bool) -> li
 
 
 def in_words(lost: Mapping[str, Any]) -> str:
-    """One of :func:`lost_writes` as a person reads it."""
+    """Format one entry of :func:`lost_writes`."""
     upto = f"to {lost['last']}" if lost["last"] else "on"
     when = " and ".join(f"{side} {lost[side]}" for side in ("after", "before") if lost[side])
     positions = f"{lost['table'] or 'the catalog'} {lost['group']} from position {lost['first']} {upto}"
@@ -176,7 +177,7 @@ def in_words(lost: Mapping[str, Any]) -> str:
 
 
 def doubts(found: Inventory) -> list[str]:
-    """What may not fit together afterwards, a sentence each."""
+    """Warnings about possible inconsistencies after recovery."""
     said = [
         f"transaction {torn.id} was carried out, but the archive ends before it wrote "
         + " and ".join(f"{len(part.keys)} items of {part.table}" for part in torn.missing)
@@ -190,9 +191,9 @@ def doubts(found: Inventory) -> list[str]:
 
 
 def show(out: Console, found: Inventory, standing: Survivors, lost: list[str], *, past_gaps: bool) -> None:
-    """What is lost, what comes back up to when, and what may not fit together."""
+    """Print the losses, recovery points and possible inconsistencies."""
     if lost:
-        out.print(f"cannot be started, their disks are taken for lost: {', '.join(lost)}", soft_wrap=True)
+        out.print(f"cannot be started, their disks are presumed lost: {', '.join(lost)}", soft_wrap=True)
     for writes in lost_writes(found, standing, past_gaps=past_gaps):
         out.print(f"[yellow]lost: {escape(in_words(writes))}[/]", soft_wrap=True, highlight=False)
     if not standing.lost:
@@ -208,11 +209,11 @@ def show(out: Console, found: Inventory, standing: Survivors, lost: list[str], *
         out.print(f"[yellow]{escape(doubt)}[/]", soft_wrap=True)
 
 
-# --- looking ---
+# --- inspection ---
 
 
 def start_all(made: Cluster, tell: Tell) -> list[str]:
-    """Start every node that is off; those that cannot be: their disks are lost."""
+    """Start every stopped node; return those that fail, whose disks count as lost."""
     from cluster.runtime import RuntimeFailed
     from cluster.runtime.host import HostError
 
@@ -224,7 +225,7 @@ def start_all(made: Cluster, tell: Tell) -> list[str]:
         made.boot(off)
         return []
     except (RuntimeFailed, HostError):
-        made.kill(off)  # one that cannot start may have kept others from it, which may still be ending
+        made.kill(off)  # one failure may have aborted other nodes, which may still be exiting
     lost = []
     for at, name in enumerate(off):
         tell("starting one by one", at, len(off))
@@ -236,7 +237,7 @@ def start_all(made: Cluster, tell: Tell) -> list[str]:
 
 
 def statuses(made: Cluster, control: Control) -> tuple[Answers, dict[str, str]]:
-    """What the nodes with replicas say, and the roles of those that run and say nothing."""
+    """The statuses of nodes with replicas, and the roles of unresponsive ones."""
     from cluster.runtime.control import ControlError
 
     found, silent = {}, {}
@@ -250,7 +251,7 @@ def statuses(made: Cluster, control: Control) -> tuple[Answers, dict[str, str]]:
 
 
 def look(made: Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
-    """Read the archive. Raises :class:`InputError` where it has no catalog, and :class:`PlatformError`."""
+    """Read the archive. Raises :class:`InputError` if it has no catalog, and :class:`PlatformError`."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.node.inventory import NothingArchived, take_inventory
 
@@ -268,11 +269,11 @@ def look(made: Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
         raise PlatformError(f"the archive cannot be read: {error}", hint="Nothing was changed.") from error
 
 
-# --- doing ---
+# --- recovery ---
 
 
 def carry_out(made: Cluster, standing: Survivors, found: Inventory, *, past_gaps: bool, tell: Tell) -> None:
-    """Begin anew, and return once every table serves. Raises :class:`PlatformError`."""
+    """Replace the disks and restore until every table serves. Raises :class:`PlatformError`."""
     from cluster.node.control.catalog import Catalog
     from cluster.runtime.control import Control
 
@@ -329,7 +330,7 @@ def ask(control: Control, admins: Sequence[str], method: str, params: Any = None
 
 
 def follow(control: Control, admins: Sequence[str], tell: Tell) -> None:
-    """Wait until all tables serve. Raises :class:`PlatformError` where it gets no further."""
+    """Wait until all tables serve. Raises :class:`PlatformError` if the restore stalls."""
     before, moved_at = None, time.monotonic()
     while True:
         told = ask(control, admins, "recovery")
@@ -358,7 +359,7 @@ def recover(
     cluster: Annotated[str | None, typer.Argument(help="The cluster's id, which must be given.")] = None,
     option: Annotated[str | None, typer.Option("--cluster", help="Same as the argument.")] = None,
     gaps: Annotated[
-        str, typer.Option(help="Where log is missing in the archive: refuse, stop before it, or skip it.")
+        str, typer.Option(help="On a gap in the archived log: refuse, stop before it, or skip it.")
     ] = REFUSE,
     despite_living: Annotated[
         bool, typer.Option("--despite-living", help="Also overwrite live partitions; unarchived data is lost.")

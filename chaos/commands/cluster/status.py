@@ -1,4 +1,4 @@
-"""``blackstart cluster status``: every node, what it says of itself, and who leads what."""
+"""``blackstart cluster status``: the state of each node and the leader of each group."""
 
 from __future__ import annotations
 
@@ -46,11 +46,11 @@ FIGURES = (
     "disk_bytes",
     "usage",
 )
-"""What ``cluster status --json`` takes over from what a node says of itself."""
+"""The fields of a node's status that ``cluster status --json`` includes."""
 
 COLUMNS = ("zone", "rack", "node", "address", "state", "up", "memory", "groups", "leads", "usage")
 LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage")
-"""What a narrow terminal does without, in this order: names are never cut."""
+"""Columns dropped on a narrow terminal, in order; names are never truncated."""
 
 
 def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as_json: AsJson = False) -> None:
@@ -112,7 +112,7 @@ def node_rows(made: Cluster, control: Control) -> Iterator[dict[str, Any]]:
                 return ask_archive(made, name)
             answer: dict[str, Any] = control.call(name, "status", {}, timeout_s=CALL_TIMEOUT_S)
             return answer
-        except (ControlError, HostError, RuntimeFailed) as error:  # the last two: its engine is away
+        except (ControlError, HostError, RuntimeFailed) as error:  # the last two: its engine is unreachable
             return str(error)
 
     with ThreadPoolExecutor(WORKERS) as pool:
@@ -130,7 +130,7 @@ def node_rows(made: Cluster, control: Control) -> Iterator[dict[str, Any]]:
 
 
 def ask_archive(made: Cluster, name: str) -> dict[str, Any] | str:
-    """The archive is no node of ours: it is asked what it is for, and the kernel for the rest."""
+    """The archive has no status call: probe it with a listing, and read its resource usage from the kernel."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.world import ObjectFailed
 
@@ -138,7 +138,7 @@ def ask_archive(made: Cluster, name: str) -> dict[str, Any] | str:
     if process is None:
         return "off"
     try:
-        if reader is not None:  # an embedded cluster's has no way in from outside
+        if reader is not None:  # an embedded cluster's is not reachable from outside
             reader.list_now(made.id)
         return made.figures(name, process)
     except (ObjectFailed, OSError) as error:
@@ -146,7 +146,7 @@ def ask_archive(made: Cluster, name: str) -> dict[str, Any] | str:
 
 
 def show_status(out: Console, made: Cluster, rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()) -> None:
-    """The table for people, with as many columns as there is room for."""
+    """Print the node table, with as many columns as there is room for."""
     absent = [] if any(row.get("usage") is not None for row in rows) else ["usage"]
     absent += ["address", "memory"] if made.kind == "embedded" else []  # its nodes have none of their own
     columns = [column for column in COLUMNS if column not in absent]
@@ -168,11 +168,11 @@ def show_status(out: Console, made: Cluster, rows: list[dict[str, Any]], parts: 
         out.print(f"the control plane has lost its disks: blackstart cluster recover {made.id}", soft_wrap=True)
     for row in rows:
         if row.get("disk_trouble"):
-            out.print(f"{row['name']} stands aside until its disk works: {row['disk_trouble']}", markup=False)
+            out.print(f"{row['name']} is out of service until its disk works: {row['disk_trouble']}", markup=False)
 
 
 def width_of(out: Console, table: Table) -> int:
-    """How wide the table is where nothing is cut."""
+    """The table's width without truncation."""
     from chaos.commands.show import NO_EDGE
 
     return Measurement.get(out, out.options.update(width=NO_EDGE), table).maximum
@@ -215,7 +215,7 @@ def partition_rows(placed: Mapping[str, Any]) -> list[dict[str, Any]]:
 
 
 def partition_sizes(control: Control, rows: list[dict[str, Any]]) -> dict[str, int]:
-    """By group: the bytes of its largest B-tree. Older releases do not tell."""
+    """The size in bytes of each group's largest B-tree. Older releases report none."""
     from cluster.runtime.control import ControlError
 
     sizes: dict[str, int] = {}
@@ -227,14 +227,14 @@ def partition_sizes(control: Control, rows: list[dict[str, Any]]) -> dict[str, i
 
 
 def range_of(start: str, end: str) -> str:
-    """Of two keys in hex. Splits inside an item collection leave ranges that begin and end at one hash."""
+    """Describe a range of hex keys. After a split inside an item collection, both ends can have the same hash."""
     if start and start[: 2 * HASH_BYTES] == end[: 2 * HASH_BYTES]:
         return f"part of the item collection at {start[:4]}"
     return f"hashes {start[:4] or '0000'}-{end[:4] or 'ffff'}"
 
 
 def heat_of(part: Mapping[str, Any]) -> str:
-    """A partition's range and size, and below them what is asked of it and done about it, as far as nodes tell."""
+    """Describe a partition's range and size, and any reported load, throttling and action in progress."""
     said = []
     if part.get("reads") or part.get("writes"):
         said.append(
@@ -249,7 +249,7 @@ def heat_of(part: Mapping[str, Any]) -> str:
 
 
 def who_leads(rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()) -> str:
-    """Each replication group, by table and keys: which it is, which node leads it, and how hot it is."""
+    """Describe each replication group's leader and load, ordered by table and key range."""
     leaders = {r["group"]: row["name"] for row in rows for r in row["replicas"] if r.get("leader")}
     tables = {r["group"]: str(r.get("table") or "") for row in rows for r in row["replicas"]}
     standing = {r["group"]: r.get("log_replicas") for row in rows for r in row["replicas"] if r.get("leader")}

@@ -84,7 +84,7 @@ def up(
             if observe:
                 status.update("starting canaries, Prometheus and Alertmanager")
                 observers.start(made)
-            elif made.kind != "embedded":  # which starts its nodes again by itself
+            elif made.kind != "embedded":  # an embedded cluster restarts its own nodes
                 start_keeper(made.id, {}, {})
         except KeyboardInterrupt as interrupt:
             if made is not None:
@@ -104,7 +104,7 @@ def up(
 
 
 def choose(runtime: str | None, topology: str | None) -> tuple[Runtime, Topology]:
-    """What was asked for, or what suits this machine. Raises :class:`InputError`."""
+    """The requested runtime and topology, or this machine's defaults. Raises :class:`InputError`."""
     from cluster import runtime as runtimes
     from cluster import serving
     from cluster.topology import load
@@ -149,14 +149,14 @@ def show_observers(cluster_id: str) -> None:
 
 
 def directory_of_plant(name: str | None) -> Path | None:
-    """Where the planted bug of that name lives. Raises :class:`InputError` for one that does not exist."""
+    """The directory of a seeded bug. Raises :class:`InputError` if it is unknown."""
     if name is None:
         return None
     return for_game_days(name).path
 
 
 def wait_serving(made: Cluster, timeout_s: float = SERVING_TIMEOUT_S) -> None:
-    """Until every zone's router answers ListTables, which takes the whole control plane. Raises on a timeout."""
+    """Wait until every zone's router answers ListTables, which needs the control plane. Raises on a timeout."""
     deadline = time.monotonic() + timeout_s
     for az, url in sorted(made.endpoints.items()):
         while (problem := refused(made, url)) is not None:
@@ -164,13 +164,13 @@ def wait_serving(made: Cluster, timeout_s: float = SERVING_TIMEOUT_S) -> None:
                 raise PlatformError(
                     f"zone {az} at {url} does not serve after {timeout_s:g} s: {problem}",
                     hint=f"It is still up, for you to look: blackstart cluster status {made.id}; "
-                    f"the nodes' own words are in {made.state_dir}/events; blackstart cluster down {made.id}.",
+                    f"the nodes' logs are in {made.state_dir}/events; blackstart cluster down {made.id}.",
                 )
             time.sleep(0.1)
 
 
 def refused(made: Cluster, url: str) -> str | None:
-    """Why ListTables is not answered there, or None where it is."""
+    """The error of a ListTables call to ``url``, or None."""
     host = urlsplit(url).netloc
     headers = {
         "host": host,

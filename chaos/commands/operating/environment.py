@@ -1,4 +1,4 @@
-"""Where a playbook is played: on a new cluster, on one that is running, or on what a target file names."""
+"""The environment of a run: a new cluster, a running cluster, or the system in a target file."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ RunningOption = Annotated[
 
 
 class Environment(NamedTuple):
-    """At most one of the three."""
+    """Where a playbook runs; at most one field is set."""
 
     runtime: str | None = None
     cluster: str | None = None
@@ -40,7 +40,7 @@ class Environment(NamedTuple):
         flags = {"targets": self.targets, "cluster": self.cluster, "runtime": self.runtime, **of_new_clusters}
         given = [f"--{name}" for name, value in flags.items() if value]
         if (self.cluster or self.targets) and len(given) > 1:
-            raise InputError(f"{given[0]} takes a system as it runs, so {given[1]} cannot go with it")
+            raise InputError(f"{given[0]} uses a running system, so {given[1]} cannot go with it")
 
     def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
         """Plan a playbook, and refuse what cannot be played here. Nothing is touched."""
@@ -71,6 +71,6 @@ class Environment(NamedTuple):
             free_overlay(prepared.topology)
 
     def allow(self, *, force: bool) -> None:
-        """Return where nobody minds a game day here. Raises :class:`InputError`."""
+        """Check that the user may run a game day here. Raises :class:`InputError`."""
         if self.cluster is not None:
             allow(existing(self.cluster), force=force)

@@ -54,7 +54,7 @@ def experiment(
 
 
 def run(file: Path, values: dict[str, str], rollbacks: str | None, *, dry: bool) -> dict[str, Any] | None:
-    """The journal; None where it was only validated. Settings are those of Chaos Toolkit's own command."""
+    """Run an experiment with Chaos Toolkit's own settings; return its journal, or None if ``dry``."""
     from chaoslib.control import load_global_controls
     from chaoslib.exceptions import ChaosException
     from chaoslib.experiment import ensure_experiment_is_valid, run_experiment
@@ -73,8 +73,8 @@ def run(file: Path, values: dict[str, str], rollbacks: str | None, *, dry: bool)
         schedule = Schedule(hypothesis.get("frequency", 1.0), hypothesis.get("fail_fast", False))
         if rollbacks := rollbacks or runtime.get("rollbacks", {}).get("strategy"):
             own.setdefault("runtime", {})["rollbacks"] = {"strategy": str(rollbacks)}
-    except (ChaosException, ValueError, AttributeError, TypeError) as error:  # the last two: not shaped like one
-        raise InputError(f"{file} is no valid experiment: {error}") from None
+    except (ChaosException, ValueError, AttributeError, TypeError) as error:  # the last two: a malformed file
+        raise InputError(f"{file} is not a valid experiment: {error}") from None
     return None if dry else dict(run_experiment(loaded, own, (values, {}), strategy, schedule))
 
 

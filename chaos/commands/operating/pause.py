@@ -35,13 +35,13 @@ def resume(run: Where = RUNS) -> None:
 
 
 def being_played(below: Path) -> Path:
-    """The one run there that has not come to its rollback. Raises :class:`InputError`."""
+    """The only active run in ``below`` that has not reached rollback. Raises :class:`InputError`."""
     from reports.rundir.playing import ABORT, is_abortable
 
     marks = [mark for depth in ("", "*/", "*/*/") for mark in sorted(below.glob(depth + ABORT))]
     runs = [mark.parent for mark in marks if is_abortable(mark.parent)]
     if not runs:
-        raise InputError(f"no game day is being played in {below}", hint="Give its directory.")
+        raise InputError(f"no game day is running in {below}", hint="Give its directory.")
     if len(runs) > 1:
         raise InputError("\n  ".join(["which game day? Give one of:", *map(str, runs)]))
     return runs[0]

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 app = typer.Typer(add_completion=False)
 AROUND_S = 120.0
-"""What working hours must leave beside a playbook's own times, for deploying and warming up."""
+"""Time for deployment and warm-up, added to a playbook's duration to fit it into working hours."""
 NAP_S = 30.0
 
 
@@ -97,7 +97,7 @@ def suite(
 
 
 def listed(names: Sequence[str]) -> list[Path]:
-    """The playbooks meant; those of a directory in the order of their names."""
+    """Resolve names to playbooks; a directory's are sorted by name."""
     found: list[Path] = []
     for name in names:
         if not Path(name).is_dir():
@@ -111,7 +111,7 @@ def listed(names: Sequence[str]) -> list[Path]:
 
 
 def may_be_playbook(path: Path) -> bool:
-    """Target files, topologies and Compose files may lie beside playbooks. A broken file is not passed over."""
+    """Tell playbooks from target, topology and Compose files. Invalid YAML counts, so that it is reported."""
     try:
         root = yaml.compose(read_text(path), yaml.SafeLoader)
     except yaml.YAMLError:
@@ -121,7 +121,7 @@ def may_be_playbook(path: Path) -> bool:
 
 @dataclass(frozen=True)
 class Suite:
-    """What is played in each round."""
+    """The playbooks and options of a round."""
 
     paths: Sequence[Path]
     environment: Environment
@@ -131,7 +131,7 @@ class Suite:
     keep_going: bool
 
     def check(self) -> list[Prepared]:
-        """The plans of all playbooks. Raises what is wrong with any of them."""
+        """Plan all playbooks; raises if any is invalid."""
         plans = [self.environment.prepare(str(path), self.seed, self.values, shared=True) for path in self.paths]
         for name in settings(self.values):
             if not any(name in prepared.variables for prepared in plans):
@@ -146,19 +146,19 @@ class Suite:
             if self._deploys(prepared) and prepared.topology != plans[0].topology:
                 raise InputError(
                     f"{plans[0].name} and {prepared.name} have different topologies, and a suite has one deployment",
-                    hint="Play them apart, or start a cluster for all and name it with --cluster.",
+                    hint="Run them separately, or start a cluster for all and name it with --cluster.",
                 )
         return plans
 
     def _deploys(self, prepared: Prepared) -> bool:
-        """Clusters in one process cost nothing, and each playbook gets its own."""
+        """Whether to deploy a shared cluster. In-process ones are cheap, so each playbook gets its own."""
         environment = self.environment
         if environment.cluster or environment.targets:
             return False
         return (environment.runtime or choose(None, prepared.topology).kind) not in ONE_PROCESS
 
     def round(self, first: Prepared, out: Path) -> tuple[Path, list[Played]]:
-        """Play all once. The report is written after each, so that it is there however the round ends."""
+        """Run each playbook once. The report is updated after each, in case the round ends early."""
         out.mkdir(parents=True, exist_ok=True)
         directory = Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%dT%H%M%SZ-suite-", time.gmtime()), dir=out))
         directory.chmod(out.stat().st_mode)
@@ -173,7 +173,7 @@ class Suite:
         return directory, played
 
     def ends_with(self, played: Played) -> bool:
-        """A system that has just failed is not broken further, unless the user says so."""
+        """Whether to stop: after an interrupt, or a run that did not pass without ``--keep-going``."""
         return played.interrupted or (played.exit_code != ExitCode.PASSED and not self.keep_going)
 
     def _play(self, path: Path, environment: Environment, directory: Path) -> Played:
@@ -193,11 +193,11 @@ class Suite:
         return Played(path.stem, verdict.verdict, verdict.why[0], code, game.run.path.name, interrupted)
 
     def await_hours(self, prepared: Prepared) -> bool:
-        """Whether it had to wait."""
+        """Wait for working hours; True if it waited."""
         return self.hours is not None and wait_until(self.hours.next_slot(time.time(), length_s(prepared))[0])
 
     def _until_closing(self, prepared: Prepared) -> Prepared:
-        """A run that was paused, or is late, is aborted when the working hours end."""
+        """Cap ``max_duration``, so that a paused or late run is aborted when working hours end."""
         if self.hours is None:
             return prepared
         left_s, safety = self.hours.next_slot(time.time(), 0.0)[1] - time.time(), prepared.playbook.safety
@@ -223,7 +223,7 @@ def length_s(prepared: Prepared) -> float:
 
 
 def wait_until(moment: float) -> bool:
-    """By the wall clock, which goes on while a laptop sleeps. Whether there was anything to wait for."""
+    """Sleep until a wall-clock time, which advances during suspend too. True if it waited."""
     if moment <= time.time():
         return False
     console().print(f"waiting until {time.strftime('%a %F %T %Z', time.localtime(moment))}")

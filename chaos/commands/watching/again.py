@@ -1,4 +1,4 @@
-"""Starting canaries again: the command for it, and what a watch file leaves behind when its endpoints change."""
+"""Restarting canaries: the restart command, and cleanup after a watch file's endpoints change."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ CHANGED: Final = "the watch file names other endpoints now; what still fails wil
 
 
 def command_of(context: typer.Context, cluster: str | None) -> str:
-    """What starts the same canaries from anywhere. Secrets stay in the files and in the environment."""
+    """The command that restarts these canaries from any directory. It contains no secrets."""
     given, words = {**context.params, "cluster": cluster}, ["blackstart", "canaries"]
     for option in context.command.params:
         value = given.get(option.name or "")
@@ -42,11 +42,11 @@ def command_of(context: typer.Context, cluster: str | None) -> str:
 
 
 def take_leave(canary_run: CanaryRun, receivers: NotifyFile | None) -> None:
-    """Say what the same watch file watched before, and end the alarms that nobody will judge again."""
+    """Report the watch file's previous endpoints, and clear their orphaned alarms."""
     say = partial(console().print, style="yellow", markup=False, soft_wrap=True)
     for run, before in _earlier(canary_run):
         if canary_run.first:
-            say(f"the endpoints have changed, so history and budgets begin anew; those of {before.name}: {run.path}")
+            say(f"the endpoints have changed, so history and budgets start over; those of {before.name}: {run.path}")
         on = [event["name"] for event in unfinished(remember(run.events)) if event["event"] == "alarm"]
         if on and receivers is None:
             say(f"alarms left on at {before.name}: {', '.join(on)}; a start with --notify ends them")
@@ -64,7 +64,7 @@ def _earlier(canary_run: CanaryRun) -> Iterator[tuple[RunDir, MonitorTarget]]:
             run = RunDir.open(path)
             plan = run.read_plan()
         except Exception:
-            continue  # a damaged directory must not keep anybody from watching
+            continue  # a damaged directory must not prevent monitoring
         if its_id != watched.id and plan.extra.get("watch_file") == file:
             yield run, replace(watched, id=its_id, name=plan.extra["watched"], plan=plan)
 

@@ -33,13 +33,13 @@ from reports.phrases import counted
 
 NO_TESTS = "ok     every rule can fire; the file has no tests"
 app = typer.Typer(
-    add_completion=False, no_args_is_help=False, help="Try alarm rules, take them to Prometheus, see error budgets."
+    add_completion=False, no_args_is_help=False, help="Test alarm rules, export to Prometheus, show error budgets."
 )
 
 
 @app.callback()
 def group() -> None:
-    """Try the rules that 'blackstart canaries --rules' takes, take them to Prometheus, see error budgets."""
+    """Test the rules for 'blackstart canaries --rules', export them to Prometheus, show error budgets."""
 
 
 app.command("budgets")(print_budgets)
@@ -57,7 +57,7 @@ def play_tests(
     window: Annotated[str | None, typer.Option(help="The same for canaries with this --window.")] = None,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
 ) -> None:
-    """Play tests of alarm rules; the exit code is 1 if an alarm was not on just when it is to be."""
+    """Run tests of alarm rules. Exit code 1 if an alarm does not fire exactly when expected."""
     asked = {name: value for name, value in (("interval", interval), ("window", window)) if value is not None}
     outcomes, by_moments = played(file, wanted_by(watch_file, (), None, asked) if watch_file or asked else None)
     if as_json:
@@ -96,7 +96,7 @@ def refuse_never_firing(rules: LocatedRules, watch: WatchRequest) -> None:
 
 
 def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
-    """What may still keep these rules from firing."""
+    """Reasons why these rules might still not fire."""
     if watch is None:
         try:
             refuse_never_firing(rules, wanted_by(None, (), None, {}))
@@ -108,7 +108,7 @@ def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
 
 
 def lines(outcome: CaseOutcome, by_moments: bool) -> list[str]:
-    """A test case's outcome for a person."""
+    """Format a test case's outcome."""
     if not outcome.differences:
         return [f"ok     {outcome.name}: {counted(outcome.windows, 'window')}, {counted(outcome.alarms, 'alarm')}"]
     found = [f"FAILED {outcome.name}"]
@@ -133,15 +133,13 @@ def export(
     ] = False,
     tests: Annotated[
         str | None,
-        typer.Option(
-            metavar="RULES", help="Print the tests of FILE for promtool instead; RULES has what was exported."
-        ),
+        typer.Option(metavar="RULES", help="Print the tests of FILE for promtool instead; RULES is the exported file."),
     ] = None,
     dashboard: Annotated[
         bool, typer.Option("--dashboard", help="Print a dashboard for Grafana instead; it fits all rules.")
     ] = False,
 ) -> None:
-    """Print alarm rules as rules of Prometheus, which does the same on what 'blackstart canaries --metrics' says."""
+    """Print alarm rules as equivalent Prometheus rules over the output of 'blackstart canaries --metrics'."""
     if dashboard:
         if file is not None or tests is not None:
             raise InputError("--dashboard fits all rules: leave out the others")
@@ -164,7 +162,7 @@ def export(
 
 
 def print_yaml(value: Mapping[str, Any], remarks: Iterable[str]) -> None:
-    """Print a file for Prometheus, with remarks for whoever opens it."""
+    """Print a file for Prometheus, with ``remarks`` as comments."""
     for remark in remarks:
         print(f"# {remark}")
     print(yaml.safe_dump(value, sort_keys=False, allow_unicode=True, width=120), end="")

@@ -1,4 +1,4 @@
-"""What canaries saw in a window, for a terminal: a line, or a table."""
+"""Format a window of canary results as a line or a table."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from canaries.alarm_board import AlarmBoard
     from canaries.rules.budget import ErrorBudget
 LONG_S = 60.0
-"""Windows that are longer are shown as they fill: nobody wants to look at what was five minutes ago."""
+"""Longer windows are shown while they fill, because the last complete one would be stale."""
 READS_ONLY = "reads only"
 
 
@@ -30,7 +30,7 @@ def shown(share: float | None) -> str:
 
 
 def coloured(share: float | None) -> str:
-    """The same in the colour of how good it is."""
+    """A percentage in green, yellow or red."""
     style = "dim" if share is None else "green" if share >= 1 else "yellow" if share >= 0.9 else "red"
     return f"[{style}]{shown(share)}[/{style}]"
 
@@ -52,7 +52,7 @@ def _of_zone(window: Window, zone: str) -> str:
 
 
 def refusal_lines(window: Window | None, each: str, errors: Mapping[str, str]) -> list[str]:
-    """Who refused how much in a window, and with which error last."""
+    """A line per zone or endpoint with its share of refused probes and last error."""
     return [
         f"{each} {az} refused {percent(1 - accepted)} of the probes: {error}"
         for az, error in sorted(errors.items())
@@ -61,7 +61,7 @@ def refusal_lines(window: Window | None, each: str, errors: Mapping[str, str]) -
 
 
 def source_line(reading: SourceReading) -> str:
-    """What a source said of a window."""
+    """Format a source's reading of a window."""
     it = reading.requests
     if reading.problem or not it.total:
         return f"source {reading.source} {reading.problem or 'has no data'}"
@@ -72,7 +72,7 @@ def source_line(reading: SourceReading) -> str:
 
 
 def budget_line(budget: ErrorBudget) -> str:
-    """Where an objective stands."""
+    """Format an objective's error budget."""
     about = f"objective {budget.title}{f' ({budget.az})' if budget.az else ''}, {budget.promise}"
     if budget.left is None:
         return f"{about}: no data"
@@ -85,7 +85,7 @@ def budget_line(budget: ErrorBudget) -> str:
 
 
 def phases_table(medians: Mapping[str, Mapping[str, Mapping[str, float]]]) -> Table:
-    """Where the time went, by endpoint and kind of connection."""
+    """Median latency per phase, by endpoint and kind of connection."""
     columns = (Column(name, justify="right") for name in PHASES.values())
     table = Table("endpoint", "connection", *columns, box=None, pad_edge=False, title_justify="left")
     table.title = f"median time of the last {RECENT} answers"
@@ -112,7 +112,7 @@ def picture(board: AlarmBoard, operations: Sequence[OpName], now_s: float) -> Ta
 
 
 def _by_router(table: Table, board: AlarmBoard, window: Window | None) -> None:
-    """Whose canary sees what through whose router."""
+    """Add availability by canary and router."""
     for zone in board.zones:
         table.add_column(f"router {zone}", justify="right")
     table.add_column("all", justify="right")
@@ -127,7 +127,7 @@ def _by_router(table: Table, board: AlarmBoard, window: Window | None) -> None:
 
 
 def _by_operation(table: Table, board: AlarmBoard, window: Window | None, operations: Sequence[OpName]) -> None:
-    """Which endpoint answers what, and how soon."""
+    """Add availability and latency by endpoint."""
     table.box, table.padding, table.pad_edge = None, (0, 0, 0, 1), False  # seven operations in 80 columns
     for name in (*(ALL_OPERATIONS[op] for op in operations), "all", "median"):
         table.add_column(name.replace(" ", "\n"), justify="right")

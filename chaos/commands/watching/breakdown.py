@@ -34,7 +34,7 @@ LastOption = Annotated[str | None, typer.Option(help="For --show: how far back, 
 
 
 def show_breakdown(run: str, out: Path, by: str | None, last: str | None, *, as_json: bool) -> None:
-    """Print it, also while the canaries go on. Raises :class:`InputError`."""
+    """Print stored availability, even while canaries run. Raises :class:`InputError`."""
     names = list(dict.fromkeys(name.strip() for name in (by or "endpoint").split(",")))
     if unknown := [name for name in names if name not in COLUMNS]:
         raise InputError(f"--by: there is no '{unknown[0]}'", hint=f"There are {', '.join(COLUMNS)}.")
@@ -64,7 +64,7 @@ def _store_of(run: str, out: Path) -> Path:
         raise InputError(
             f"canaries have stored no requests {where}", hint="`blackstart canaries` stores them in --out."
         )
-    # By when they were written to: canaries go on in a directory whose name may be weeks old.
+    # By modification time: canaries resume in a directory whose name may be weeks old.
     return max(found, key=lambda store: max((it.stat().st_mtime for it in store.parent.glob("*.jsonl")), default=0))
 
 

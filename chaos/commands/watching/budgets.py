@@ -26,10 +26,10 @@ if TYPE_CHECKING:
 
 def print_budgets(
     directory: Annotated[
-        Path, typer.Argument(metavar="[DIR]", help="Of canaries, or above them: then of those that wrote last.")
+        Path, typer.Argument(metavar="[DIR]", help="A canary run, or its parent directory for the latest run.")
     ] = Path("runs"),
     rules: Annotated[
-        str | None, typer.Option(metavar="FILE", help="Go by the objectives of this file, not by the canaries' own.")
+        str | None, typer.Option(metavar="FILE", help="Use the objectives in this file, not the canaries' own.")
     ] = None,
     check: Annotated[
         bool, typer.Option("--check", help="Exit with 1 if a budget is used up or has no data of the last hour.")
@@ -65,7 +65,7 @@ def print_budgets(
 
 
 def _show(budgets: Sequence[ErrorBudget]) -> None:
-    """Those of one objective."""
+    """Print one objective's budgets."""
     since = datetime.fromtimestamp(min(budget.since for budget in budgets), UTC)
     mark = reads_only_mark([name for budget in budgets for name in budget.read_only])
     print(f"\n{budgets[0].title}: {budgets[0].promise}, since {since:%Y-%m-%d %H:%M} UTC{mark}")

@@ -54,14 +54,14 @@ WatchOption = Annotated[
 IntervalOption = Annotated[
     str | None,
     typer.Option(
-        help="Between a canary's rounds. In a cluster each goes to the next zone's endpoint.", show_default="1s"
+        help="Time between probe rounds. In a cluster each goes to the next zone's endpoint.", show_default="1s"
     ),
 ]
 WindowOption = Annotated[
-    str | None, typer.Option(help="Over which availability is counted.", show_default="10s; 5m with --watch")
+    str | None, typer.Option(help="Length of an availability window.", show_default="10s; 5m with --watch")
 ]
 TimeoutOption = Annotated[
-    str | None, typer.Option(help="To connect, and again to answer, for each probe.", show_default="1.5s")
+    str | None, typer.Option(help="Connect timeout and response timeout of a probe.", show_default="1.5s")
 ]
 ThresholdOption = Annotated[
     float | None, typer.Option(help="Availability below which a window is bad.", show_default="0.9")
@@ -71,11 +71,11 @@ KeepTableOption = Annotated[
 ]
 READY_LIMIT_S = 60.0
 OF = 3
-"""Windows that an alarm looks back upon."""
+"""The number of windows an alarm evaluates."""
 
 
 class WatchRequest(NamedTuple):
-    """What the options and the watch file ask for together. No endpoints: a cluster."""
+    """The merged options and watch file. Without endpoints, the target is a cluster."""
 
     spec: CanarySpec
     table: str
@@ -96,9 +96,9 @@ def canaries(
     timeout: TimeoutOption = None,
     threshold: ThresholdOption = None,
     seconds: Annotated[float | None, typer.Option(min=0.1, help="How long; by default until Ctrl-C.")] = None,
-    table: Annotated[str | None, typer.Option(help="Table to use; created where missing.", show_default=TABLE)] = None,
+    table: Annotated[str | None, typer.Option(help="Table to use; created if missing.", show_default=TABLE)] = None,
     keep_table: KeepTableOption = False,
-    yes: Annotated[bool, typer.Option("--yes", help="Agree to what requests to AWS cost.")] = False,
+    yes: Annotated[bool, typer.Option("--yes", help="Accept the cost of requests to AWS.")] = False,
     out: Annotated[Path, typer.Option(help="Where every probe and alarm is recorded.")] = Path("runs"),
     rules: RulesOption = None,
     notify: NotifyOption = None,
@@ -147,7 +147,7 @@ def canaries(
 
 
 def wanted_by(watch_file: str | None, urls: Sequence[str], table: str | None, asked: dict[str, Any]) -> WatchRequest:
-    """Options that were given go before what the file says. Raises errors for users."""
+    """Merge the watch file with the options, which take precedence. Raises on invalid input."""
     if watch_file is None:
         probing = Probing(timed=True, fresh_every=FRESH_EVERY)
         return WatchRequest(checked(asked, at_endpoints=bool(urls)), table or TABLE, parse_endpoints(urls), probing)
@@ -165,7 +165,7 @@ def wanted_by(watch_file: str | None, urls: Sequence[str], table: str | None, as
 def running(
     canary_run: CanaryRun, wanted: WatchRequest, use: Use | None
 ) -> Iterator[tuple[CanaryFleet, Companion, Series, Overview]]:
-    """Canaries that probe, and what stores their figures; all is tidied away afterwards, however it ends."""
+    """Start the canaries and open their stores; always clean up on exit."""
     watched, run = canary_run.watched, canary_run.run
     companion, endpoints = prepared(watched, canary_run, wanted.table)
     fleet = fleet_on(watched, endpoints, run, wanted)
@@ -184,7 +184,7 @@ def running(
         why = (use.told() if use is not None else None) or str(error)
         raise PlatformError(why, hint=f"What was recorded is in {run.path}.") from error
     except sqlite3.Error as error:
-        hint = "Make room on the disk, or move a damaged *.sqlite away: it is begun anew."
+        hint = "Make room on the disk, or move a damaged *.sqlite away: it is re-created."
         raise PlatformError(f"windows cannot be stored in {run.canaries}: {error}", hint=hint) from error
     finally:
         fleet.kill()
@@ -193,7 +193,7 @@ def running(
 
 
 def prepared(watched: MonitorTarget, canary_run: CanaryRun, table: str) -> tuple[Companion, Sequence[Endpoint]]:
-    """What the canaries need is there; where it cannot be had, nothing is left behind."""
+    """Prepare the canaries' table; on failure, leave nothing behind."""
     companion = watched.companion(canary_run)
     try:
         return companion, companion.prepare(table)
@@ -204,7 +204,7 @@ def prepared(watched: MonitorTarget, canary_run: CanaryRun, table: str) -> tuple
 
 
 def checked(asked: dict[str, Any], *, at_endpoints: bool = False) -> CanarySpec:
-    """The options as a playbook's fields: the same words, the same bounds. Raises :class:`InputError`."""
+    """Validate the options with the playbook's field names and bounds. Raises :class:`InputError`."""
     try:
         return (EndpointCanarySpec if at_endpoints else CanarySpec).model_validate(asked)
     except ValidationError as error:
@@ -212,7 +212,7 @@ def checked(asked: dict[str, Any], *, at_endpoints: bool = False) -> CanarySpec:
 
 
 def describe(error: Mapping[str, Any]) -> str:
-    """A mistake in an option as a person wants to read it."""
+    """Format an option's validation error."""
     option = "--" + str(error["loc"][0]) if error["loc"] else "--window"
     return f"{option}: {str(error['msg']).removeprefix('Value error, ')}"
 
@@ -233,7 +233,7 @@ def at_endpoints(wanted: WatchRequest, keep_table: bool, agreed: bool) -> Monito
 
 
 def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
-    """Say what AWS takes for the canary's requests, and have a person agree. Raises :class:`InputError`."""
+    """Print the estimated AWS cost of the probes and require confirmation. Raises :class:`InputError`."""
     paid = [endpoint.az for endpoint in wanted.endpoints if is_paid(endpoint)]
     if not paid:
         return
@@ -247,7 +247,7 @@ def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
     if agreed:
         return
     if not at_terminal():
-        raise InputError("nobody has agreed to that cost", hint="--yes does; a longer --interval costs less.")
+        raise InputError("the cost was not accepted", hint="Use --yes; a longer --interval costs less.")
     if not typer.confirm("Go on?", err=True):
         raise InputError("nothing was sent")
 

@@ -1,4 +1,4 @@
-"""``blackstart dashboard``: the live page over a run directory, on loopback, for whoever has the URL."""
+"""``blackstart dashboard``: serve a live page of a run on loopback; its URL grants access."""
 
 from __future__ import annotations
 
@@ -45,11 +45,11 @@ def dashboard(
     listener = bound(port)
     token = kept_token()
     url = f"http://127.0.0.1:{listener.getsockname()[1]}/?token={token}"
-    # Not the kept token: walls and Prometheus were given that one on the promise that it only reads.
+    # A separate token: the stored one is given to wall displays and Prometheus, and must stay read-only.
     abort_token = secrets.token_urlsafe(24) if allow_abort else None
     ready = partial(announce, url, abort_token, named or runs, as_json)
     page = server(ShownRun(runs, named, cluster), token, ready, abort_token)
-    # The server hands on the signal that ended it; to be asked to end is no failure.
+    # The server re-raises the signal that stopped it; SIGTERM is a normal exit.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with contextlib.suppress(KeyboardInterrupt):
         page.run(sockets=[listener])
@@ -60,12 +60,12 @@ def existing(path: Path) -> Path:
     if not path.is_dir():
         raise InputError(f"{path} is not a directory", hint="Give a run directory, as `blackstart run` prints it.")
     if not (path / "events.jsonl").exists() and not (path / "plan.json").exists():
-        raise InputError(f"{path} has no events.jsonl: it is no run directory", hint="--runs DIR follows what comes.")
+        raise InputError(f"{path} has no events.jsonl: not a run directory", hint="--runs DIR follows new runs.")
     return path
 
 
 def bound(port: int, address: str = LOOPBACK, option: str = "--port") -> socket.socket:
-    """A listening socket, by default on loopback. Raises :class:`InputError` where the port is taken."""
+    """A listening socket, by default on loopback. Raises :class:`InputError` if the port is taken."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
         return socket.create_server((address, port), family=family, backlog=64)
@@ -75,7 +75,7 @@ def bound(port: int, address: str = LOOPBACK, option: str = "--port") -> socket.
 
 
 def kept_token() -> str:
-    """This user's token, made once: a page that is open on a wall goes on when the dashboard is started again."""
+    """This user's persistent token, so that open pages keep working after the dashboard restarts."""
     path = home() / "dashboard-token"
     try:
         if (token := path.read_text().strip()) and not os.stat(path).st_mode & 0o077:
@@ -97,5 +97,5 @@ def announce(url: str, abort_token: str | None, what: Path, as_json: bool) -> No
     more = {} if abort_token is None else {"abort_url": f"{url}#abort={abort_token}"}
     print(json.dumps({"schema": 1, "url": url, "watching": str(what), **more}) if as_json else url, flush=True)
     if more and not as_json:
-        console().print("the same with an abort button, for whoever leads the game day:")
+        console().print("the same with an abort button, for the game day's operator:")
         print(more["abort_url"], flush=True)

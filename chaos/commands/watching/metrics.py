@@ -1,4 +1,4 @@
-"""``blackstart canaries --metrics PORT``: what canaries see, for Prometheus."""
+"""``blackstart canaries --metrics PORT``: canary metrics for Prometheus."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 MetricsOption = Annotated[
     int | None,
     typer.Option(
-        "--metrics", metavar="PORT", min=0, max=65535, help="Answer Prometheus at /metrics there; 0 takes a free port."
+        "--metrics", metavar="PORT", min=0, max=65535, help="Port for Prometheus's /metrics; 0 takes a free port."
     ),
 ]
 ListenOption = Annotated[
@@ -37,13 +37,13 @@ def listening(port: int | None, address: str | None) -> socket.socket | None:
         if address is not None:
             raise InputError("--listen is the address of --metrics: give its port, too")
         return None
-    only_here(address or LOOPBACK)  # refuses what is no address
+    only_here(address or LOOPBACK)  # validates the address
     return bound(port, address or LOOPBACK, "--metrics")
 
 
 @contextmanager
 def serving(meter: Meter, listener: socket.socket | None) -> Iterator[None]:
-    """Answer Prometheus meanwhile."""
+    """Serve metrics within the context."""
     if listener is None:
         yield
         return

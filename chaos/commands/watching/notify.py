@@ -1,4 +1,4 @@
-"""``blackstart canaries --notify FILE``: who hears of alarms, and ``--test``."""
+"""``blackstart canaries --notify FILE``: alarm notifications, and ``--test``."""
 
 from __future__ import annotations
 
@@ -22,20 +22,20 @@ if TYPE_CHECKING:
     from chaos.monitoring.canary_run import CanaryRun
 
 NotifyOption = Annotated[
-    str | None, typer.Option("--notify", metavar="FILE", help="Who hears of alarms; see 'blackstart schema notify'.")
+    str | None, typer.Option("--notify", metavar="FILE", help="Alarm receivers; see 'blackstart schema notify'.")
 ]
 TestOption = Annotated[bool, typer.Option("--test", help="Only send a test alarm to each receiver of --notify.")]
 SAID_MAX = 200
 WORDS = {
-    "told": "was told",
-    "failing": "could not be told and is tried again",
-    "given-up": "will not be told",
-    "left": "was not told",
+    "told": "was notified",
+    "failing": "could not be notified; retrying",
+    "given-up": "will not be notified",
+    "left": "was not notified",
 }
 
 
 def receivers_of(name: str | None, *, test: bool, as_json: bool) -> NotifyFile | None:
-    """What ``--notify`` names. With ``--test``, each receiver is tried, and the command ends."""
+    """Load the ``--notify`` file. With ``--test``, test each receiver and exit."""
     if name is None:
         if test:
             raise InputError("--test needs receivers: name their file with --notify")
@@ -47,7 +47,7 @@ def receivers_of(name: str | None, *, test: bool, as_json: bool) -> NotifyFile |
 
 
 def try_receivers(file: NotifyFile, secrets: Secrets, *, as_json: bool) -> int:
-    """Send one test alarm to each receiver and print what they answered. The exit code."""
+    """Send one test alarm to each receiver and print the responses; return the exit code."""
     notice = Notice(alarm="blackstart-test", state="test", watched="a test", since_s=time.time())
     with ThreadPoolExecutor(len(file.receivers)) as pool:
         answers = list(pool.map(lambda receiver: deliver(receiver, [notice]), file.receivers))
@@ -65,11 +65,11 @@ def try_receivers(file: NotifyFile, secrets: Secrets, *, as_json: bool) -> int:
 
 
 def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: float) -> None:
-    """Tell the receivers of this canary run's alarms until it ends; go on where an earlier one stopped."""
+    """Notify the receivers of this run's alarms until it ends, resuming from any earlier run's state."""
     if file is None:
         return
     if not any(receiver.heartbeat_s for receiver in file.receivers):
-        note = "no receiver gets a heartbeat, so nobody hears if these canaries die: give one 'heartbeat: 1m'"
+        note = "no receiver gets a heartbeat, so a canary crash would go unnoticed: give one 'heartbeat: 1m'"
         console().print(note, style="yellow", soft_wrap=True)
     notifier = Notifier(file, canary_run.watched.name, look_back_s, partial(report, canary_run))
     notifier.resume(canary_run.remembered("fault", "alarm", "notify"))
@@ -78,7 +78,7 @@ def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: 
 
 
 def report(canary_run: CanaryRun, receiver: str, result: Result, notices: Sequence[Notice], why: str) -> None:
-    """Write down what became of notices, and say it in the terminal."""
+    """Record and print the delivery result of notifications."""
     told = [{"id": notice.id, "alarm": notice.alarm, "state": notice.state} for notice in notices]
     canary_run.emit("notify", receiver=receiver, result=result, notices=told, why=why)
     style = "dim" if result == "told" else "yellow"
@@ -87,6 +87,6 @@ def report(canary_run: CanaryRun, receiver: str, result: Result, notices: Sequen
 
 
 def sentence(receiver: str, result: Result, notices: Sequence[Notice], why: str) -> str:
-    """What became of notices."""
-    what = ", ".join(f"{notice.alarm} {notice.state}" for notice in notices) or "somebody watches"
+    """Describe a delivery result."""
+    what = ", ".join(f"{notice.alarm} {notice.state}" for notice in notices) or "heartbeat"
     return f"{receiver} {WORDS[result]}: {what} ({why})"

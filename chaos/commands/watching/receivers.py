@@ -1,4 +1,4 @@
-"""``blackstart run --notify FILE``: who hears of a game day, and ``--silence``, so that it wakes nobody by mistake."""
+"""``blackstart run --notify FILE``: game day notifications, and ``--silence`` for the expected alarms."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ if TYPE_CHECKING:
     from chaos.planning.prepare import Prepared
 
 AROUND_S: Final = 360.0
-"""What a run may take besides ``safety.max-duration``, to deploy and to verify."""
+"""Time allowed beyond ``safety.max-duration`` to deploy and verify."""
 
 
 class Receivers:
-    """The receivers of a notify file, during one game day. Nobody is spoken to before the context is entered."""
+    """The receivers of a notify file, during one game day. Nothing is sent before the context is entered."""
 
     def __init__(self, name: str, prepared: Prepared, out: Console, *, silenced: bool) -> None:
         file, _ = load(name)
@@ -39,7 +39,7 @@ class Receivers:
         self._notifier = Notifier(file, self._watched, 0.0, self._report, game_day=prepared.name)
         self._silences: list[Silence] = []
         self._behind: set[str] = set()
-        """Receivers that may take an alarm for still on."""
+        """Receivers that may have missed an alarm's clearing."""
 
     def __enter__(self) -> Receivers:
         try:
@@ -58,7 +58,7 @@ class Receivers:
         self._end_silences()
 
     def hear(self, event: Mapping[str, Any]) -> None:
-        """Take in an event of the run. An embedded cluster's clock may lag, so the time is the machine's."""
+        """Forward an event of the run. An embedded cluster's clock may lag, so the time is the machine's."""
         self._notifier.hear({**event, "wall": time.time()})
 
     def _silence(self) -> None:
@@ -71,7 +71,7 @@ class Receivers:
             which = f"{', '.join(alarms)} of {self._watched}, for {seconds / 60:.0f} minutes at most"
             self._say(f"{receiver.name} silences {which if alarms else 'nothing: the playbook expects no alarm'}")
         if self._unsilenced:
-            self._say(f"not silenced, and told of every alarm: {', '.join(self._unsilenced)}")
+            self._say(f"not silenced, and notified of every alarm: {', '.join(self._unsilenced)}")
 
     def _end_silences(self) -> None:
         for it in self._silences:

@@ -21,12 +21,12 @@ if TYPE_CHECKING:
 USUAL_ZONES = ("a", "b", "c")
 RulesOption = Annotated[
     str | None,
-    typer.Option("--rules", metavar="FILE", help="When alarms fire, in place of ours; see 'blackstart schema rules'."),
+    typer.Option("--rules", metavar="FILE", help="Replace the built-in alarm rules; see 'blackstart schema rules'."),
 ]
 
 
 class LocatedRules(NamedTuple):
-    """A rules file that was read, and where in it what stands."""
+    """A parsed rules file with its source locations."""
 
     file: RulesFile
     document: Document
@@ -47,17 +47,17 @@ class LocatedRules(NamedTuple):
             raise DocumentError(self.document.name, problems)
 
     def _zones_of_cluster(self) -> list[str]:
-        """No cluster is asked: it is taken to have every zone that the file names, and at least three."""
+        """Assume, without querying the cluster, every zone that the file names, and at least three."""
         named = {place.partition("/")[0] for case in self.file.tests for place in case.availability}
         named.update(*(rule.az for rule in self.file.rules), *(objective.az for objective in self.file.objectives))
         return [*dict.fromkeys([*sorted(named), *USUAL_ZONES])][: max(len(named), len(USUAL_ZONES))]
 
 
 def rules_of(name: str | None, threshold: float | None) -> LocatedRules | None:
-    """What ``--rules`` names. ``threshold`` is that of ``--threshold``, if it was given."""
+    """Load the ``--rules`` file. ``threshold`` is that of ``--threshold``, if it was given."""
     if name is None:
         return None
     written = LocatedRules(*load(name))
     if threshold is not None and written.file.rules:
-        raise InputError("--threshold is for the alarms that need no rules: those of --rules have their own")
+        raise InputError("--threshold is for the built-in alarms: those of --rules have their own")
     return written

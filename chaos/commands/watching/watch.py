@@ -1,4 +1,4 @@
-"""What ``blackstart canaries`` does while its canaries run, and what it says at the end."""
+"""The monitoring loop and final summary of ``blackstart canaries``."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 LOOK_S = 0.25
 DRAW_S = 1.0
 BUDGETS_S = 290.0
-"""Between two statements of the budgets in a log: with each window of five minutes."""
+"""The interval for logging error budgets: once per five-minute window."""
 CHANGES_MAX = 1000
 
 
@@ -103,7 +103,7 @@ class CanaryWatch:
         )
         sent = {one.az: [op for op in self.operations if op not in one.lacks] for one in fleet.endpoints}
         dead = never_firing(rules, ProbeSchedule(sent, fleet.interval_s, window_s))
-        # Alarms go on where earlier canaries in this directory stopped; windows long past argue for nothing.
+        # Resume the alarm state of earlier canaries in this directory, ignoring stale windows.
         now_s, wall_s = boot_s(), time.time()
         recent = series.since(wall_s - self.board.look_back_s, window_s)
         self.board.resume([window.moved(now_s - wall_s) for window in recent], canary_run.firing, dead)
@@ -139,9 +139,9 @@ class CanaryWatch:
         return warnings
 
     def until(self, end_s: float | None, use: Use | None) -> None:
-        """Show what comes until the boot-clock second, or Ctrl-C. Raises ``CanaryFailed`` when a canary ends, and when
-        somebody takes the cluster away: canaries on this machine would outlive it, and report an outage."""
-        # A script's background jobs are made deaf to Ctrl-C.
+        """Monitor until ``end_s`` on the boot clock, or Ctrl-C. Raises ``CanaryFailed`` if a canary exits or the
+        cluster is removed: canaries on this machine would outlive it and report an outage."""
+        # A script's background jobs start with SIGINT ignored.
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
         self.console.print(f"canaries watch {self.canary_run.watched.name}; Ctrl-C ends", highlight=False)
@@ -175,7 +175,7 @@ class CanaryWatch:
                 live.stop()
 
     def look(self) -> None:
-        """Take in what was recorded since the last look."""
+        """Process the probes recorded since the last call."""
         now_s = boot_s()  # first: a pause after reading must not close a window whose probes are still unread
         probes = self.fleet.probes()
         for probe in probes:
@@ -205,14 +205,14 @@ class CanaryWatch:
         self.meter.show(self.board.last, alarms, self.overview.newest.values() if self.overview else ())
 
     def finish(self) -> None:
-        """The canaries have ended: what they saw since the last whole window is kept for ``--show``."""
+        """After the canaries have exited, store the incomplete windows for ``--show``."""
         self.look()
         for window in self.board.windows.unfinished(boot_s()):
             self._keep(window, whole=False)
         self.budgets = budgets(self.canary_run.run.path, read_only=self.read_only)
 
     def budget_lines(self) -> list[str]:
-        """Where each objective stands."""
+        """One line per error budget."""
         return [budget_line(budget) + reads_only_mark(budget.read_only) for budget in self.budgets]
 
     def _announce(self, changes: Iterable[AlarmChange]) -> None:
@@ -254,7 +254,7 @@ class CanaryWatch:
                 self._say(text)
 
     def _say(self, text: str) -> None:
-        """A line for a log; a terminal has the picture instead."""
+        """Print a log line, unless the live display is in use."""
         if not redraws(self.console):
             self.console.print(f"{clock()} {text}", highlight=False, markup=False, soft_wrap=True)
 
@@ -273,7 +273,7 @@ def clock() -> str:
 
 
 def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overview, as_json: bool) -> None:
-    """What it came to, at the end."""
+    """Print the final summary."""
     share = watch.good / watch.probes if watch.probes else None
     cpu: Mapping[str, float] = {az: end["cpu_s"] for az, end in sorted(fleet.finished.items())}
     if as_json:

@@ -1,4 +1,4 @@
-"""Probes in, alarms out: the windows and the alarms of all canaries together. Pure; whoever has it brings the clock."""
+"""Aggregates all canaries' probes into windows and evaluates alarms. Pure; the caller supplies the time."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ class AlarmBoard:
         return max(alarm.rule.look_back_s(self.windows.length_s) for alarm in self.alarms)
 
     def described(self) -> dict[str, object]:
-        """What whoever judges the alarms later must know of it."""
+        """The settings needed to check the alarms after the run."""
         own = [{"name": alarm.rule.name, "az": alarm.rule.zone} for alarm in self.alarms] if self.own else None
         refusals = {alarm.rule.name: alarm.rule.zone for alarm in self.alarms if isinstance(alarm.rule, RefusalRule)}
         return {
@@ -134,7 +134,7 @@ class AlarmBoard:
 
 
 def event_of(window: Window, zones: Iterable[str]) -> dict[str, object]:
-    """A window as the timeline tells of it; shares are None where nothing was sent."""
+    """A window as a timeline event; shares are None if nothing was sent."""
     return {
         "begin_boot": round(window.begin_s, 3),
         "end_boot": round(window.end_s, 3),
@@ -145,7 +145,7 @@ def event_of(window: Window, zones: Iterable[str]) -> dict[str, object]:
 
 
 def alarm_of(change: AlarmChange, threshold: float) -> dict[str, object]:
-    """An alarm's change as the timeline tells of it; ``window_end_boot`` is the window that made it."""
+    """An alarm change as a timeline event; ``window_end_boot`` identifies the window that caused it."""
     return {
         "name": change.name,
         "state": change.state,
@@ -158,7 +158,7 @@ def alarm_of(change: AlarmChange, threshold: float) -> dict[str, object]:
 
 
 def own_alarm_of(change: AlarmChange) -> dict[str, object]:
-    """The same of an alarm that follows a rule of the user's own, with what the rule adds to it."""
+    """Like :func:`alarm_of`, with the extra fields of a custom rule."""
     rule = change.rule
     return {
         **alarm_of(change, rule.threshold),

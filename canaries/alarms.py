@@ -21,9 +21,9 @@ NEEDED: Final = 2
 OF: Final = 3
 State = Literal["fired", "cleared"]
 Missing = Literal["keep", "bad", "good"]
-"""What a window without data says: nothing, so that the alarm keeps its state, or as much as a bad or a good one."""
+"""How a window without data counts: ignored (the alarm keeps its state), bad or good."""
 EPSILON: Final = 1e-9
-"""The mean of many windows is a little off: one that is just what a threshold says is not below it."""
+"""Tolerance for rounding errors when a mean of many windows is compared with a threshold."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,15 +41,15 @@ class Rule:
     clear_threshold: float | None = None
     """Availability from which a window is good; without it, whatever is not bad is."""
     clear_windows: int = NEEDED
-    """So many good ones among the last end the alarm, once too few are bad."""
+    """Recent good windows needed to clear the alarm, once too few are bad."""
     for_s: float = 0.0
-    """How long that must have held before the alarm fires."""
+    """How long the condition must hold before the alarm fires."""
     zones: tuple[str, ...] = ()
     """Only requests to these zones' endpoints count; empty: to all."""
     operations: tuple[str, ...] = ()
     missing: Missing = "keep"
     min_probes: int = 0
-    """A window with fewer argues for nothing."""
+    """A window with fewer probes is ignored."""
     cause_s: float = 0.0
     """How long before the alarm its cause may lie; 0: as for the alarms that need no rules."""
     labels: Mapping[str, str] = field(default_factory=dict)
@@ -58,7 +58,7 @@ class Rule:
     """The name in the rules file, where one rule makes several alarms."""
 
     def heeded(self, window: Window) -> Window:
-        """What of a window this alarm looks at."""
+        """The window, filtered to this rule's zones and operations."""
         return window.only(self.zones, self.operations) if self.zones or self.operations else window
 
     def measure(self, window: Window) -> float | None:
@@ -104,7 +104,7 @@ class RefusalRule(Rule):
 
 
 class WindowState(NamedTuple):
-    """What a window says. One between the two thresholds is neither bad nor good, but ``known``: it ends a wait."""
+    """A window's rating. Between the two thresholds it is neither bad nor good, but ``known``: it resets ``for``."""
 
     bad: bool
     good: bool
@@ -134,7 +134,7 @@ class AlarmChange(NamedTuple):
 
 
 def rules_for(zones: Iterable[str], threshold: float, each: str = ZONE) -> tuple[Rule, ...]:
-    """The alarms that need no rules: one for the region, and one a zone, or whatever else ``each`` of them is."""
+    """The default rules: one for the region, and one per zone or endpoint (``each``)."""
     return (
         Rule(REGIONAL, None, threshold),
         *(Rule(f"cfa-{each}-{zone}", zone, threshold) for zone in sorted(zones)),
@@ -142,7 +142,7 @@ def rules_for(zones: Iterable[str], threshold: float, each: str = ZONE) -> tuple
 
 
 def refusal_rules(zones: Iterable[str], threshold: float) -> tuple[Rule, ...]:
-    """One for each zone or endpoint, beside any others, where refusals cost no availability."""
+    """An extra rule per zone or endpoint, for use when refusals do not reduce availability."""
     said = "refuses or throttles the canaries: look at their credentials, clock and table"
     return tuple(
         RefusalRule(f"canaries-refused-{zone}", zone, threshold, annotations={"summary": f"{zone} {said}"})
@@ -171,7 +171,7 @@ class Alarm:
         self._low = Tally(rule.of)
         self._fine = Tally(max(rule.of, rule.clear_windows))
         self._since_s: float | None = None
-        """When it began to be as bad as the rule says."""
+        """When the firing condition began to hold."""
 
     @property
     def shares(self) -> Sequence[float | None]:
@@ -261,7 +261,7 @@ class CompositeAlarm(Alarm):
 
 
 class Tally:
-    """How many of the last windows were so."""
+    """Counts true values over the last windows."""
 
     def __init__(self, size: int) -> None:
         self.count = 0

@@ -14,9 +14,9 @@ from typing import Final, NamedTuple
 from canaries.sources.counts import REFUSALS, Result
 
 Place = tuple[str, str]
-"""Whose canary, through which zone's endpoint."""
+"""The canary's zone and the endpoint's zone."""
 Cell = tuple[str, str, str]
-"""The same, and which operation."""
+"""A place and an operation."""
 OVERDUE: Final = "Overdue"
 """The error of a probe that was given up before its timeouts ran out."""
 OVERDUE_MIN_S: Final = 3.0
@@ -87,7 +87,7 @@ class Window:
             self.results[key] = self.results.get(key, 0) + 1
 
     def put(self, cell: Cell, sent: int, good: int) -> None:
-        """Count probes that were counted before, elsewhere."""
+        """Add already aggregated probe counts."""
         canary, zone, _ = cell
         for count in (self.counts.setdefault((canary, zone), Count()), self.cells.setdefault(cell, Timed())):
             count.sent += sent

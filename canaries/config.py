@@ -20,11 +20,10 @@ CANARY = "here"
 ENDPOINT_NAME = r"[A-Za-z0-9\[][A-Za-z0-9._:\[\]-]{0,62}"
 FRESH_EVERY = 10
 OWNER = ".owner"
-"""Whose canaries may write into a directory: with another name in it, those who find that out end. It was changed when
-whoever judges them last gave a sign of life."""
+"""Owner file of a directory: canaries exit if it names another owner. Its mtime is the controller's heartbeat."""
 UNJUDGED_S = 15.0
 RENEWED = ".renewed-"
-"""Before a canary's zone: where new credentials come while it runs. It takes the file away."""
+"""Prefix, before the zone, of the file that delivers new credentials. The canary deletes the file."""
 
 
 class CanaryConfigError(ValueError):
@@ -37,14 +36,14 @@ class Endpoint(msgspec.Struct, frozen=True):
     az: str
     url: str
     region: str = ""
-    """For which requests are signed, where that is not the credentials' own."""
+    """Signing region, if different from that of the credentials."""
     lacks: tuple[OpName, ...] = ()
     """Operations that are not tried here, because the endpoint does not offer them or they are ``denied``."""
     zone: str = ""
     """Where it lies, if that is known: ``az`` may be just a name."""
     service: str = ""
     table: str = ""
-    """In place of the canary's."""
+    """Overrides the canary's table."""
     denied: tuple[OpName, ...] = ()
     """Operations that the canary's credentials are not allowed to use here."""
 
@@ -96,9 +95,9 @@ class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
     """The table has indexes, and a sort key, as the load's has in some profiles."""
     keep_bytes: int = 0
     owner: str = ""
-    """What the file ``.owner`` beside the record says as long as this canary is wanted; empty: nobody looks."""
+    """Expected content of ``.owner`` beside the record; the canary exits if it differs. Empty: no check."""
     unjudged_s: float = UNJUDGED_S
-    """How long this canary goes on although nobody has touched that file, which whoever judges its probes does."""
+    """The canary exits if the controller has not touched ``.owner`` for this long."""
 
     def __post_init__(self) -> None:
         rules = [
@@ -119,7 +118,7 @@ class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
         return Timeouts(self.timeout_s, self.timeout_s)
 
     def credentials(self) -> Credentials:
-        """Who this canary is to the database, from its file."""
+        """Read the canary's credentials from their file."""
         try:
             return read_credentials(Path(self.credentials_file))
         except (OSError, msgspec.MsgspecError) as error:
@@ -127,7 +126,7 @@ class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
 
 
 def write_credentials(path: Path, credentials: Credentials) -> None:
-    """Store them for this user's eyes only; a reader never sees half of them."""
+    """Write credentials atomically, readable only by this user."""
     draft = path.with_name(path.name + ".new")
     descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
     with os.fdopen(descriptor, "wb") as file:

@@ -48,9 +48,9 @@ from reports.rundir.clock import boot_s
 from reports.rundir.probes import Probe, ProbeLog
 
 HEED_S = 1.0
-"""Between two looks at whether this canary is still wanted."""
+"""Interval between checks of the owner file."""
 SPREAD_S = 1.0
-"""Over so long the rounds of one interval begin: all at once, each would time its wait for the others."""
+"""Rounds of one interval are staggered over this time, so that queueing does not inflate latencies."""
 
 
 class Canary:
@@ -73,7 +73,7 @@ class Canary:
         self.good = 0
         self.failure: OSError | None = None
         self.farewell = ""
-        """Why it ended although nobody asked it to."""
+        """Why the canary stopped without being asked."""
         self._addresses = tuple(Address.parse(endpoint.url) for endpoint in config.endpoints)
         self._signers = self._signers_with(config.credentials())
         self._idle: dict[Rounds, list[LoadClient]] = defaultdict(list)
@@ -112,10 +112,9 @@ class Canary:
         self._running.join(timeout=self.config.timeouts.attempt_s + 0.5)
 
     def _heed(self) -> None:
-        """End once whoever started this canary has a successor, or judges it no more: it may have been killed.
+        """Stop once the controller is replaced or its heartbeat ends: it may have been killed.
 
-        What counts is in how many looks the file has not changed: neither a step of a clock nor a machine that was
-        paused ends anybody.
+        Counts polls without a change, not time, so a clock step or a paused machine does not stop the canary.
         """
         owner = Path(self.config.record).parent / OWNER
         touched, looks, pause_s = 0, 0, min(HEED_S, self.config.unjudged_s / 4)
@@ -128,7 +127,7 @@ class Canary:
             if not wanted:
                 self.farewell = "other canaries have taken its place"
             elif looks * pause_s >= self.config.unjudged_s:
-                self.farewell = f"nobody has judged its probes for {self.config.unjudged_s:g} s"
+                self.farewell = f"its probes have not been read for {self.config.unjudged_s:g} s"
             if self.farewell:
                 self.stop()
             self._renew()
@@ -191,7 +190,7 @@ class Canary:
         self.record.append(probe)
 
     def judge(self, current: Round, operation: PlannedOperation, outcome: RecordedOutcome) -> Judged:
-        """What an answer is worth, by what the canary knows of the key."""
+        """Check an answer against the key's expected value."""
         return current.key.judge(operation, outcome)
 
     def _attempt(

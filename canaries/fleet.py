@@ -24,7 +24,7 @@ LOG_BYTES_MAX = 1 << 20
 
 
 class CanaryFailed(RuntimeError):
-    """A canary did not do its part; the message has what it said."""
+    """A canary failed; the message includes its output."""
 
 
 class CanaryPlant(NamedTuple):
@@ -148,7 +148,7 @@ class CanaryFleet:
             time.sleep(POLL_S)
 
     def beat(self) -> None:
-        """Tell the canaries, which end without it, and whoever shows them, that somebody still judges their probes."""
+        """Touch the owner file: the heartbeat that canaries need to keep running, and that the dashboard reads."""
         # Where the file is gone, the canaries end by themselves.
         with contextlib.suppress(OSError):
             os.utime(self.directory / OWNER)
@@ -176,16 +176,14 @@ class CanaryFleet:
         return found
 
     def died(self) -> str | None:
-        """Which canary has ended, in a sentence; nobody may have asked it to."""
+        """A message about the first canary that exited unexpectedly, if any."""
         for az, driver in self._drivers.items():
             if driver.poll() is not None:
-                return f"{self._named(az)} ended by itself; its last words are in canaries/{az}.log: " + (
-                    self._said(az)
-                )
+                return f"{self._named(az)} exited unexpectedly; its output is in canaries/{az}.log: " + (self._said(az))
         return None
 
     def stop(self) -> list[str]:
-        """End every canary and wait for it; a sentence for each that did not end well."""
+        """End every canary and wait for it; a sentence for each that did not exit cleanly."""
         for driver in self._drivers.values():
             if driver.poll() is None:
                 driver.terminate()
@@ -193,7 +191,7 @@ class CanaryFleet:
         while time.monotonic() < deadline and any(driver.poll() is None for driver in self._drivers.values()):
             time.sleep(POLL_S)
         problems = [
-            f"{self._named(az)} did not end well (code {driver.poll()}): {self._said(az)}"
+            f"{self._named(az)} did not exit cleanly (code {driver.poll()}): {self._said(az)}"
             for az, driver in self._drivers.items()
             if driver.poll() != 0
         ]
@@ -209,7 +207,7 @@ class CanaryFleet:
                 driver.kill()
 
     def _trim_log(self, az: str) -> None:
-        """In place, as the canary has the file open; its last words stay."""
+        """Cut an oversized log to its tail, in place: the canary has it open."""
         log = self.directory / f"{az}.log"
         with contextlib.suppress(OSError):
             if log.stat().st_size > LOG_BYTES_MAX:

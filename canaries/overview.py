@@ -1,4 +1,4 @@
-"""What canaries that are left running keep beside their alarms: every source's availability, and phases."""
+"""Per-source availability and request phase timings of long-running canaries."""
 
 from __future__ import annotations
 

@@ -37,7 +37,7 @@ BANDS: Final = 3 * KEYS
 STRIDE: Final = 9
 """Bands from one round to the next, so that the rounds of a short window lie far apart."""
 WRONG: Final = "WrongAnswer"
-"""The error of an answer that came but says what cannot be."""
+"""The error of an answer with an impossible value."""
 GOOD, FAIL, UNKNOWN, BAD = "ok", "fail", "unknown", "wrong"
 
 
@@ -70,7 +70,7 @@ class Key:
         return f"{self.name}.{self.writes}"
 
     def judge(self, operation: PlannedOperation, outcome: RecordedOutcome) -> Judged:
-        """Hold an answer against what the key must hold, and learn from it."""
+        """Check an answer against the key's expected value, and update that value."""
         writes = operation.op not in READS
         if outcome.outcome != "ok":
             self.sure = self.sure and not (writes and outcome.outcome == "unknown")

@@ -125,7 +125,7 @@ def open_to_write(path: Path) -> sqlite3.Connection:
 
 
 def copy_database(source: Path, target: Path) -> None:
-    """Copy one with all that is still in its log; of one that is damaged, nothing."""
+    """Copy a database, including its write-ahead log; skip a damaged one."""
     with suppress(sqlite3.Error), closing(_open_to_read(source)) as old, closing(sqlite3.connect(target)) as new:
         old.backup(new)
 

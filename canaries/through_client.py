@@ -25,7 +25,7 @@ from reports.rundir.probes import Probe, ProbeLog, ProbeOp
 
 
 class ClientCanary:
-    """Nodes go by their place in the orders."""
+    """Probes each node through the user's client. Nodes are indexed as in the orders."""
 
     def __init__(self, config: CanaryConfig, orders_file: Path, record: ProbeLog) -> None:
         orders = read_orders(orders_file)

@@ -1,4 +1,4 @@
-"""What is plain long before a window ends: who gives no answer at all, and who refuses, with which error. Pure."""
+"""Detects silent and refusing endpoints, and their errors, before a window ends. Pure."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class Trouble:
             self.refusals[az] = (probe.error or f"HTTP {probe.status}")[:80]
 
     def silent(self, each: str, begin_s: float) -> dict[str, str]:
-        """Words for each that is asked in vain. Before ``begin_s`` (boot clock) nobody may have asked."""
+        """A message for each silent endpoint. Time before ``begin_s`` (boot clock) does not count."""
         return {
             az: f"{each} {az} has not answered for {span(round(silent_s))}"
             for az, asked_s in sorted(self._asked_s.items())

@@ -101,5 +101,5 @@ class Watchdog:
         return self._crashed.switch(bool(crashes), now_s, why)
 
     def ended(self, now_s: float, why: str) -> list[AlarmChange]:
-        """The canaries end although nobody asked them to."""
+        """Fire the silence alarm on an unexpected exit."""
         return self._canaries.alarm.switch(True, now_s, why)

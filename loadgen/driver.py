@@ -111,7 +111,7 @@ def main(argv: list[str] | None = None) -> int:
             return run_master(config, arguments.config)
         return run_local(config)
     except FileExistsError as error:
-        print(f"loadgen: {error.filename} exists: one history file is one generator's life", file=sys.stderr)
+        print(f"loadgen: {error.filename} exists: each generator needs a new history file", file=sys.stderr)
         return EXIT_CONFIG
     except ValueError as error:
         print(f"loadgen: {error}", file=sys.stderr)

@@ -62,7 +62,7 @@ def run_seconds(session: Any, busy: Callable[[], bool], emit: Callable[[int, Loa
         end_s = second + 1.0
         if stopped and session.stop_s is not None:
             end_s = min(end_s, session.stop_s - session.start_s)
-        # Looked late, on a busy machine, and all over by now: the seconds until the stop are still to be told.
+        # A busy machine may get here after the stop: the seconds up to the stop must still be emitted.
         last = session.failure is not None or session.stop_s is None or end_s >= session.stop_s - session.start_s
         done = stopped and last and (not busy() or session.elapsed_s >= drain_until_s)
         if not done and session.elapsed_s < second + 1:

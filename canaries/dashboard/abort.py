@@ -25,27 +25,25 @@ class AbortRefused(Exception):
 
 
 class Wish(msgspec.Struct, frozen=True):
-    """``run`` is the one that the person saw: the page may have moved on to another since."""
+    """An abort request. ``run`` is the run the user saw; the page may have switched since."""
 
     run: str
     who: Annotated[str, msgspec.Meta(max_length=60)]
 
 
 async def abort_shown(request: Request, source: ShownRun, token: str | None) -> None:
-    """Pass a person's wish on to the run. Raises :class:`AbortRefused`."""
+    """Forward an abort request to the run. Raises :class:`AbortRefused`."""
     admit(request, token)
     wish = await wish_of(request)
     shown = source.follower
     if shown is None or shown.state.name != wish.run:
-        raise AbortRefused(409, "The page shows another run by now. Nothing was aborted.")
+        raise AbortRefused(409, "The page now shows another run. Nothing was aborted.")
     try:
         heard = abort(shown.path, f"{wish.who.strip()} aborted it on the live page")
     except OSError as error:
-        raise AbortRefused(
-            500, f"The run cannot be told: {error.strerror}. Press Ctrl-C where it is played."
-        ) from error
+        raise AbortRefused(500, f"Cannot signal the run: {error.strerror}. Press Ctrl-C in its terminal.") from error
     if not heard:
-        raise AbortRefused(409, "This run cannot be aborted: it is ending already, or nobody plays it.")
+        raise AbortRefused(409, "This run cannot be aborted: it is already ending, or is not running.")
 
 
 def admit(request: Request, token: str | None) -> None:

@@ -1,4 +1,4 @@
-"""A game day as it happens: its phases, the faults that were and are in, and what comes next. Pure."""
+"""Progress of a game day: phases, past and active faults, and upcoming steps. Pure."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from reports.phrases import action_state, span
 from reports.rundir import UNSEEN, PlannedFault
 
 ROT: Final = "bit-rot"
-"""Nobody undoes it at a set time: it is the database's to mend."""
+"""Not reverted at a set time: the database must repair it."""
 FAULT_ROWS: Final = 4
 PHASES: Final = (
     "resolve", "preflight", "deploy", "warm-up", "steady-before", "method", "steady-after",
@@ -38,16 +38,16 @@ def phases(state: PageState) -> list[tuple[str, str]]:
 
 
 def last_faults(state: PageState) -> list[ShownFault]:
-    """Those that are in, and the latest of the others; the newest first."""
+    """Active faults and the latest of the others, newest first."""
     others = len(state.faults) - FAULT_ROWS
     return [fault for n, fault in enumerate(state.faults.values()) if fault.active or n >= others][::-1]
 
 
 def fault_row(state: PageState, fault: ShownFault, now_s: float, *, watched: bool) -> dict[str, Any]:
     if fault.active and not watched:
-        when = "in when last seen"
+        when = "active when last seen"
     elif fault.active:
-        when = f"in for {span(now_s - (fault.injected_s or now_s))}"
+        when = f"active for {span(now_s - (fault.injected_s or now_s))}"
     elif fault.injected_s is None:
         when = fault.state
     elif fault.detail == UNSEEN:
@@ -65,7 +65,7 @@ def fault_row(state: PageState, fault: ShownFault, now_s: float, *, watched: boo
 
 
 def coming(state: PageState, now_s: float) -> list[dict[str, str]]:
-    """What the plan has in store, the next thing first; nothing once the run is being wound up."""
+    """Upcoming steps of the plan, in order; empty once rollback has begun."""
     plan = state.plan
     if plan is None or kind_of(state) == "canaries" or over(state) or "rollback" in state.phases_begun:
         return []
@@ -101,5 +101,5 @@ def steps_of(state: PageState, planned: PlannedFault, method_s: float) -> list[t
     else:
         return []
     if planned.for_s and planned.kind != ROT:
-        steps.append((begin_s + planned.for_s, f"End of “{planned.name}”", f"{what} is undone"))
+        steps.append((begin_s + planned.for_s, f"End of “{planned.name}”", f"{what} is reverted"))
     return steps

@@ -15,7 +15,7 @@ from reports.phrases import listed, span
 
 
 def alarms(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, Any]]:
-    """Every alarm there is, those that are on first. Where nobody watches, none is on and none is quiet."""
+    """A row per alarm, firing ones first. If not ``watched``, rows show the last known state."""
     rows = []
     for name in sorted(state.alarm_zones(each_of(state), zones_of(state))):
         alarm = state.alarms.get(name)
@@ -49,7 +49,7 @@ def history(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, 
     def lasted(firing: Firing) -> str:
         if firing.cleared_s is not None:
             return span(firing.cleared_s - firing.fired_s)
-        return "still on" if watched else "end not seen"
+        return "still firing" if watched else "end not seen"
 
     return [
         {"name": firing.name, "fired": moment_of(state, firing.fired_s, now_s), "lasted": lasted(firing)}

@@ -1,4 +1,4 @@
-"""The one thing that matters most, in a word and a sentence. Pure."""
+"""The banner: the run's status in a word and a sentence. Pure."""
 
 from __future__ import annotations
 
@@ -42,12 +42,12 @@ DEPLOYING: Final = {
     "stuck": ("bad", "Rollback stuck"),
 }
 DOING: Final = {
-    "resolve": "What the playbook means here is being worked out.",
-    "preflight": "The host is looked at before anything is touched.",
+    "resolve": "The playbook is being resolved for this environment.",
+    "preflight": "The host is checked before anything is changed.",
     "deploy": "The cluster is being started.",
     "warm-up": "Tables, canaries and load are being made ready.",
-    "rollback": "Whatever is still broken is being healed.",
-    "quiesce": "The load has ended; the cluster has time to become whole.",
+    "rollback": "Remaining faults are being reverted.",
+    "quiesce": "The load has ended; waiting for full replication.",
     "verify": "Every key is read back, and the replicas are compared.",
     "tear-down": "The cluster is being taken down.",
     "leftovers": "The host is compared with how it was before.",
@@ -56,7 +56,7 @@ DOING: Final = {
 
 
 class Banner(NamedTuple):
-    """What is read from across the room. ``tone``: bad, warn, good, plain."""
+    """The page's headline status. ``tone``: bad, warn, good, plain."""
 
     tone: str
     word: str
@@ -65,7 +65,7 @@ class Banner(NamedTuple):
 
 
 def banner(state: PageState, seen: FileSigns, lately: Lately) -> Banner:
-    """The one thing that matters most right now."""
+    """Choose the most important current status."""
     if state.verdict is not None:
         verdict = state.verdict
         tone = VERDICTS.get(verdict.verdict, "warn")
@@ -89,8 +89,8 @@ def banner(state: PageState, seen: FileSigns, lately: Lately) -> Banner:
             )
         return Banner("bad", "Alarm", said, f"{causes}." if causes else "")
     if faults:
-        calm = "No alarm is on." if state.probes else "There are no canaries, so no alarm can tell."
-        return Banner("warn", "Fault in", f"{causes}.", calm)
+        calm = "No alarm is on." if state.probes else "There are no canaries, so no alarm can fire."
+        return Banner("warn", "Fault active", f"{causes}.", calm)
     if state.deployed.state in DEPLOYING and state.phase not in DOING:
         return Banner(*DEPLOYING[state.deployed.state], sentence(state.deployed.text))
     if state.probes and state.phase not in DOING:
@@ -101,7 +101,7 @@ def banner(state: PageState, seen: FileSigns, lately: Lately) -> Banner:
 
 
 def unwatched(state: PageState, silent_s: float) -> Banner:
-    """What is left to say where nobody watches: since when, and how that came."""
+    """The banner for a run that ended or fell silent: since when, and why."""
     since = ago(silent_s)
     if kind_of(state) == "canaries":
         again = f"To watch the cluster again: blackstart canaries --cluster {state.cluster}"
@@ -112,7 +112,7 @@ def unwatched(state: PageState, silent_s: float) -> Banner:
         if state.ended == "completed":
             return Banner("plain", "Not watched", f"The canaries were stopped {since} ago.", again)
         word, what = ("Ended", "ended with an error") if state.ended else ("No news", "fell silent")
-        gone = "Nobody has noticed faults or raised alarms since then."
+        gone = "Faults and alarms have not been monitored since then."
         return Banner("warn", word, f"The canaries {what} {since} ago.", f"{gone} {again}")
     if state.ended:
         how = "ended with an error" if state.ended == "error" else f"was {state.ended}"
@@ -121,32 +121,32 @@ def unwatched(state: PageState, silent_s: float) -> Banner:
         verdict = "It left no verdict; blackstart recheck gives one." if late else "There is no verdict yet."
         return Banner("plain", "Ended", f"The run {how}{why}.", verdict)
     last = "; ".join([struck(state, fault) for fault in state.active_faults()[:3]])
-    said = f"The last that it told: {last[:1].lower()}{last[1:]}." if last else ""
-    return Banner("warn", "No news", f"The run has told nothing for {since}: its controller may be gone.", said)
+    said = f"Last known state: {last[:1].lower()}{last[1:]}." if last else ""
+    return Banner("warn", "No news", f"The run has been silent for {since}: its controller may be gone.", said)
 
 
 def alarm_sentence(firing: Sequence[AlarmState], each: str = ZONE) -> str:
     """Which alarms are on, for a person."""
     zones = sorted({alarm.az for alarm in firing if alarm.az is not None})
-    parts = [agreeing(named(each, zones), "is not answering as promised")] if zones else []
+    parts = [agreeing(named(each, zones), "is below the availability threshold")] if zones else []
     if any(alarm.az is None for alarm in firing):
         parts.append("the region is below its threshold" if each == ZONE else "all together are below the threshold")
     return sentence(", and ".join(parts))
 
 
 def own_sentence(firing: Sequence[AlarmState]) -> str:
-    """The same of alarms whose rules say what they mean."""
+    """A sentence that lists the firing alarms by name."""
     return f"{shortened([alarm.name for alarm in firing])} {'is' if len(firing) == 1 else 'are'} on."
 
 
 def struck(state: PageState, fault: ShownFault) -> str:
-    """A fault as a sentence's beginning: who suffers what."""
+    """A capitalized clause with a fault's target and effect."""
     said = agreeing(place(state, fault), SUFFERS.get(fault.kind, f"suffers {fault.kind}"))
     return f"{said[:1].upper()}{said[1:]}"
 
 
 def unalarmed(state: PageState, lately: Lately) -> Banner:
-    """No alarm is on and no fault is in, which alone does not make a quiet day."""
+    """The banner without alarms or active faults; it may still show a warning."""
     window, each, when = lately.window, each_of(state), f"in the last {lately.said}"
     if silent := [*state.trouble.silent(each, state.windows_boot_s).values()]:
         more = f"; {len(silent) - 3} more are silent" if len(silent) > 3 else ""
@@ -154,7 +154,7 @@ def unalarmed(state: PageState, lately: Lately) -> Banner:
     if (share := window.overall()) is not None and share < 0.999:
         return Banner("warn", "Degraded", f"{shown(share)} right answers to all canaries {when}.", "No alarm is on.")
     if down := ailing(state, window):
-        return Banner("warn", "Degraded", f"No answer from {shortened(down)}.", "The canaries do not feel it.")
+        return Banner("warn", "Degraded", f"No answer from {shortened(down)}.", "The canaries are unaffected.")
     if untried := [az for az in zones_of(state) if window.of_zone(az) is None]:
         return Banner("warn", "No data", f"Nothing is known of {named(each, untried)} {when}.")
     if state.warnings:

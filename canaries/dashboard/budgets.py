@@ -15,7 +15,7 @@ from canaries.trouble import reads_only_mark
 from reports.phrases import ago, span
 
 LOW: Final = 0.25
-"""Of a budget."""
+"""Remaining share of a budget below which it is shown as low."""
 LATE_S: Final = 60.0
 """A source that is so late with its next window has no figure for the present."""
 

@@ -123,7 +123,7 @@ def pace_s(counts: Counts) -> int:
 
 
 def share_of(counts: Iterable[Sequence[int] | None]) -> float | None:
-    """Good ones of all; None of nothing."""
+    """Share of good requests; None without any."""
     there = [count for count in counts if count]
     total = sum(count[0] for count in there)
     return sum(count[1] for count in there) / total if total else None

@@ -20,7 +20,7 @@ AHEAD_S: Final = 60.0
 
 
 class FollowedMetrics:
-    """Fed by whoever reads the run's files."""
+    """Metrics fed by the reader of the run's files."""
 
     def __init__(self) -> None:
         self.meter = Meter()
@@ -41,7 +41,7 @@ class FollowedMetrics:
             self._windows.add(Sample(probe.boot, probe.az, probe.endpoint_az, probe.op, probe.good, probe.ms))
 
     def look(self, state: PageState, *, watched: bool) -> None:
-        """Judge the windows that are over. Where nobody watches, there are none, and no alarm is on or off."""
+        """Close finished windows. If not ``watched``, export no window and no alarm states."""
         now_s = boot_s()
         self._follow(state, now_s)
         if self._windows is not None:

@@ -13,7 +13,7 @@ ROWS_MAX = 8
 
 
 def panel_of(event: Mapping[str, Any]) -> dict[str, Any] | None:
-    """From an event ``heat``; None where no control plane told. Raises what a malformed event makes it raise."""
+    """Panel data from a ``heat`` event; None if it has no partitions. A malformed event raises."""
     if not event.get("count"):
         return None
     rows = sorted(event["hottest"][:ROWS_MAX], key=lambda row: (str(row["table"]), str(row["start"])))

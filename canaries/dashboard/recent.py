@@ -19,7 +19,7 @@ WINDOW_S: Final = 10.0
 
 
 class Lately(NamedTuple):
-    """Answers that are still awaited are missing, so the very last second says little."""
+    """The recent window. Pending probes are missing, so its last second is incomplete."""
 
     window: Window
     seconds: list[ProbeSecond]
@@ -28,7 +28,7 @@ class Lately(NamedTuple):
 
 
 def lately_of(state: PageState, seen: FileSigns) -> Lately:
-    """Up to now; where nobody watches any more, up to when the canaries were last heard of."""
+    """The window ending now, or at the last probe if the canaries have stopped."""
     probed = [number for number, second in state.seconds.items() if second.probes]
     past = (
         " on record"

@@ -197,7 +197,7 @@ def application(source: ShownRun, token: str, abort_token: str | None = None) ->
             await abort_shown(request, source, abort_token)
         except AbortRefused as refused:
             return refusal(refused.status, str(refused))
-        return PlainTextResponse("The run was told to heal its faults and end.\n", status_code=202, headers=HEADERS)
+        return PlainTextResponse("The run was asked to revert its faults and end.\n", status_code=202, headers=HEADERS)
 
     routes = [Route("/", page), Route("/events", events), Route("/state.json", state), Route(METRICS, metrics)]
     routes = [Route(route.path, guarded(route.endpoint, token), methods=["GET"]) for route in routes]
@@ -230,7 +230,7 @@ Endpoint = Callable[[Request], Awaitable[Response]]
 
 
 def guarded(endpoint: Endpoint, token: str) -> Endpoint:
-    """Refuse whoever does not have the token, or comes by a name that is not this machine's own."""
+    """Reject requests without the token, or whose ``Host`` header is not a loopback name."""
 
     async def check(request: Request) -> Response:
         if not names_loopback(request.headers.get("host", "")):

@@ -46,7 +46,7 @@ SIGNS: Final = (
     "canaries/series.sqlite",
     "canaries/series.sqlite-wal",
 )
-"""Files that only whoever leads a run writes or touches."""
+"""Files that only a run's controller writes or touches."""
 SWEEP: Final = "sweep-"
 """Files of the closing sweep lie among those of the load, and are none of it."""
 
@@ -65,7 +65,7 @@ class Follower:
         self._heard = heard
         self.state = PageState(path.name)
         self.age_s: float | None = None
-        """Seconds since whoever leads the run gave a sign of life; None before the first look."""
+        """Seconds since the controller's last heartbeat; None before the first poll."""
         self._events = Tail(path / "events.jsonl", EVENTS_LAST_BYTES)
         self._probes: dict[str, Tail] = {}
         self._load: dict[str, Tail] = {}
@@ -97,7 +97,7 @@ class Follower:
         self._read_stores()
 
     def _read_stores(self) -> None:
-        """What canaries that are left running add up. Of a stored run, as it stood at its end."""
+        """Read budgets, source readings and the week's series; for a finished run, as of its end."""
         now = time.time()
         end = now if self.alive else now - (self.age_s or 0.0)
         if abs(now - self.state.read_wall) >= STORES_EVERY_S:
@@ -109,7 +109,7 @@ class Follower:
             self.days = read_days(self.path / SERIES, end - WEEK_S)
 
     def _age_s(self) -> float | None:
-        """A run that told its end says when that was; the files of a copy may be younger."""
+        """Seconds since the last activity. Prefers the end event, as copied files may be newer."""
         if self.state.ended and self.state.zero_wall is not None and not self._virtual:
             return max(0.0, time.time() - self.state.zero_wall - self.state.t)
         return age_s(self.path)
@@ -131,7 +131,7 @@ class Follower:
 
     @property
     def alive(self) -> bool:
-        """Whether somebody still writes: no end was told, and the files are fresh."""
+        """Whether the run is in progress: no end event, and the files are fresh."""
         return not self.state.ended and self.age_s is not None and self.age_s < ALIVE_S
 
     def now_s(self) -> float:
@@ -257,7 +257,7 @@ class ShownRun:
 
 
 def run_directories(runs: Path) -> list[Path]:
-    """Every directory that something was told in, by name, which begins with its time."""
+    """Directories with an event log, sorted by name and hence by time."""
     try:
         return sorted(path for path in runs.iterdir() if path.is_dir() and (path / "events.jsonl").exists())
     except OSError:
@@ -275,14 +275,14 @@ def cluster_of(path: Path) -> str:
 
 
 def goes_on(path: Path) -> bool:
-    """Whether somebody writes a run that has no verdict yet."""
+    """Whether a run is still being written and has no verdict."""
     return not (path / "verdict.json").exists() and (age := age_s(path)) is not None and age < ALIVE_S
 
 
 def age_s(path: Path) -> float | None:
-    """Seconds since whoever leads a run, and judges its canaries, gave a sign of life; None where there never was one.
+    """Seconds since the controller's last heartbeat; None if there never was one.
 
-    What canaries and load write is none: they may outlive who started them.
+    Writes by canaries and load do not count: they may outlive the controller.
     """
     newest = 0.0
     for file in (path / name for name in SIGNS):

@@ -41,7 +41,7 @@ OVER: Final = ("healed", "refused", "failed")
 
 @dataclass(slots=True)
 class ShownFault:
-    """One fault as its events told it."""
+    """A fault's state, built from its events."""
 
     name: str
     kind: str
@@ -111,7 +111,7 @@ def percentile_of(moments: Iterable[ProbeSecond], share: float) -> float | None:
 
 @dataclass(frozen=True, slots=True)
 class ShownDeployment:
-    """The last word of a deployment. ``runs``: by node, its release."""
+    """The latest state of a deployment. ``runs``: release by node."""
 
     state: str = ""
     text: str = ""
@@ -133,7 +133,7 @@ class PageState:
         self.deployed = ShownDeployment()
         self.trouble = Trouble()
         self.t = 0.0
-        """The newest moment that anything speaks of."""
+        """The latest timestamp in any input."""
         self.zero_wall: float | None = None
         """Unix seconds at the run's beginning."""
         self.phase = ""
@@ -142,28 +142,28 @@ class PageState:
         self.reason = ""
         self.faults: dict[str, ShownFault] = {}
         self._names: dict[str, str] = {}
-        """What a fault is called here, by the name in its events: two may have the same, one after the other."""
+        """Unique display name by event name: successive faults may share a name."""
         self.alarms: dict[str, AlarmState] = {}
         self.own_alarms: dict[str, str | None] = {}
-        """Alarms by rules of the user's own, and the zone of each; empty: there are those that need no rules."""
+        """Zone of each custom alarm; empty if the default alarms are used."""
         self.refusal_alarms: dict[str, str | None] = {}
         self.watchdog_alarms: list[str] = []
         self.warnings: list[str] = []
-        """What the canaries said at their start that they cannot see."""
+        """Coverage gaps that the canaries reported at startup."""
         self.never_firing: list[str] = []
         self.read_only: list[str] = []
         """Endpoints at which they are not allowed to write."""
         self.firings: deque[Firing] = deque(maxlen=FIRINGS_MAX)
         self.unreached: dict[str, str] = {}
-        """Receivers of alarms that could not be told the last time, and why."""
+        """Receivers whose last notification failed, and why."""
         self.canaries_ended = False
         self.first_up: set[str] = set()
-        """Nodes whose first answer was told. Where theirs is, so would be that of their peers."""
+        """Nodes first reported as up. Their peers are polled too, so an unreported peer is down."""
         self.up: dict[str, bool] = {}
         """Nodes that are asked for their status: whether they answered the last time."""
         self.added: dict[str, NodeInfo] = {}
         self.died: dict[str, str] = {}
-        """Nodes that ended although nobody ended them, and their last words."""
+        """Nodes that exited unexpectedly, and their last output."""
         self.leaders: dict[str, str | None] = {}
         self.redundancy: list[tuple[float, int, int]] = []
         """When it changed: time, groups, groups below."""
@@ -419,12 +419,12 @@ class PageState:
 
     @property
     def nodes(self) -> list[NodeInfo]:
-        """Those of the database."""
+        """The database's nodes."""
         planned = {node.name: node for node in (self.plan.nodes if self.plan else ()) if node.role != "client"}
         return list((planned | self.added).values())
 
     def active_faults(self) -> list[ShownFault]:
-        """Faults that are in, the oldest first. A deployment says itself which nodes it has in hand."""
+        """Active faults, oldest first, except deploy and grow: a deployment reports its own nodes."""
         return [fault for fault in self.faults.values() if fault.active and fault.kind not in ("deploy", "grow")]
 
     def firing(self) -> list[AlarmState]:
@@ -467,7 +467,7 @@ _HANDLERS = {
 
 
 def sane(moment: Any) -> float:
-    """Seconds of a run, or since 1970, that a calendar has. Raises :class:`ValueError`."""
+    """Check that a timestamp (run or Unix seconds) is in range. Raises :class:`ValueError`."""
     if not abs(float(moment)) < MOMENT_MAX:
         raise ValueError(f"no moment: {moment}")
     return float(moment)

@@ -116,7 +116,7 @@ def last_words(state: PageState) -> list[tuple[float, str, str]]:
 
 
 def matrix(window: Window, zones: Sequence[str]) -> list[dict[str, Any]]:
-    """Whose canary gets how much through whose router."""
+    """Availability by canary and router."""
     seen = {who: [window.through(who, az) for az in zones] for who in zones}
     return [
         {"canary": who, "cells": [(shown(share), tone_of(share)) for share in shares]} for who, shares in seen.items()

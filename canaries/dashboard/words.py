@@ -1,4 +1,4 @@
-"""What all panels say alike: which kind of run it is, whether anybody watches, moments and shares. Pure."""
+"""Helpers shared by all panels: kind of run, staleness, and formatting of times and shares. Pure."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from reports.phrases import latency, percent, span
 from reports.render import charts
 
 STALE_S: Final = 15.0
-"""After so long without a sign of life nobody watches any more."""
+"""A run without a heartbeat for this long is stale."""
 PATIENCE_S: Final = {"deploy": 300.0, "verify": 120.0, "tear-down": 120.0, "report": 120.0}
-"""Phases in which a run has little to say for longer."""
+"""Longer staleness limits for phases that log little."""
 HOUR_S: Final = 3600.0
 DAY_S: Final = 86400.0
 
 
 @dataclass(frozen=True, slots=True)
 class FileSigns:
-    """How a run's files look besides what they say."""
+    """Freshness and readability of a run's files."""
 
     now_s: float
     age_s: float | None
@@ -33,7 +33,7 @@ class FileSigns:
 
 
 def silence(state: PageState, seen: FileSigns) -> float | None:
-    """For how long nobody has watched; None while somebody does, and of a run that has its verdict."""
+    """Seconds since a stale or ended run's last heartbeat; None if it is live or has a verdict."""
     if state.verdict is not None or seen.age_s is None:
         return None
     patience = max(STALE_S, PATIENCE_S.get(state.phase, 0.0))
@@ -86,7 +86,7 @@ def shown(share: float | None) -> str:
 
 
 def tone_of(share: float | None) -> str:
-    """How a share looks."""
+    """Colour class of a share."""
     return "none" if share is None else "good" if share >= 0.999 else "warn" if share >= 0.9 else "bad"
 
 

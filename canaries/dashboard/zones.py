@@ -29,7 +29,7 @@ STRUCK: Final = {
     "bit-rot": "damaged",
     "drain": "drained",
 }
-"""What a node is under a fault, the gravest first: of several only that one is told."""
+"""Node label for each fault, most severe first; only the most severe is shown."""
 
 
 def zone(state: PageState, az: str, lately: Lately, now_s: float, *, watched: bool) -> dict[str, Any]:
@@ -86,7 +86,7 @@ def node_row(state: PageState, node: NodeInfo, window: Window, *, watched: bool)
 
 
 def condition(state: PageState, node: NodeInfo, window: Window) -> tuple[str, str]:
-    """A node is ``on`` only by evidence: that nobody told of its death is none."""
+    """A node's label and mark. It is ``on`` only if it is known to answer."""
     order = list(STRUCK)
     hit = [fault for fault in state.active_faults() if node.name in fault.targets]
     fault = min(hit, key=lambda one: order.index(one.kind) if one.kind in order else len(order), default=None)

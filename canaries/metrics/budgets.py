@@ -16,7 +16,7 @@ BURN: Final = "error_budget_burn_rate"
 
 
 def budget_families(budgets: Sequence[ErrorBudget]) -> Iterator[MetricFamily]:
-    """Nothing without budgets."""
+    """Gauges of remaining budget and burn rate, if there are budgets."""
     for name, about, samples in (
         (LEFT, "What is left of the objective's budget.", [_sample(one, one.left) for one in budgets]),
         (BURN, "Over the last hour; at 1 the budget just lasts.", [_sample(one, one.burn_rate) for one in budgets]),

@@ -24,14 +24,14 @@ SELDOM: Final = "blackstart-scraped-too-seldom"
 HEARTBEAT: Final = "blackstart-prometheus-watches"
 SILENT_S: Final = 60.0
 SEEN_S: Final = 3600.0
-"""For so long Prometheus knows who was there."""
+"""How long Prometheus remembers vanished canaries."""
 GONE_S: Final = 300.0
 """An alarm of canaries that have gone ends after this time; the alarm that they are silent goes on."""
 GAME_DAYS: Final = "The label 'game_day' is missing: Prometheus does not know which faults are practice."
 TAKEN: Final = ("alarm", "rule", "job", "instance")
 """Labels that alarms have in Prometheus without the user's doing."""
 ANY: Final = "*"
-"""Stands for a zone of which only the cluster knows."""
+"""Placeholder for a zone that is unknown at export time."""
 WHO: Final = "job, instance"
 WHERE: Final = "job, instance, az"
 
@@ -91,7 +91,7 @@ def _differs(rule: AlertRule) -> Iterator[str]:
 
 
 class _Translation(NamedTuple):
-    """One rule. ``judged`` has its numbers, as the alarms go by them."""
+    """Translates one rule to Prometheus. ``judged`` has its resolved parameters."""
 
     rule: AlertRule
     judged: Rule
@@ -149,13 +149,13 @@ class _Translation(NamedTuple):
         return heeded, WHERE if apart else WHO
 
     def _errors(self) -> str:
-        """How many the last window had; one that is bad for want of data has more than a single one."""
+        """PromQL for the last window's error count; missing data that is bad counts as two."""
         heeded, by = self._scope()
         sent, good = (f"sum by ({by}) (blackstart_window_{name}{heeded})" for name in ("probes", "good_probes"))
         return f"{sent} - {good}" + (f" + 2 * ({sent} == bool 0)" if self.rule.missing == "bad" else "")
 
     def _availability(self) -> str:
-        """The last window's availability; nothing where it argues for nothing."""
+        """PromQL for the last window's availability; empty if it is ignored."""
         rule = self.rule
         heeded, by = self._scope()
         sent = f"sum by ({by}) (blackstart_window_probes{heeded})"
@@ -175,7 +175,7 @@ class _Translation(NamedTuple):
         return share + {"keep": "", "bad": f" or {sent} == 0", "good": f" or ({sent} == 0) + 1"}[rule.missing]
 
     def _burn(self, rule: BurnRate) -> str:
-        """The better one of both stretches, once there are data of half of the short one."""
+        """PromQL for the higher availability of the two periods, once half the short one has data."""
         here = self._series("availability")
         long, short = (f"{here}[{duration(length - 0.001)}]" for length in (rule.long_s, rule.short_s))
         better = f"(avg_over_time({long}) >= avg_over_time({short}) or avg_over_time({short}))"

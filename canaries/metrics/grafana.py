@@ -54,7 +54,7 @@ def share(by: str) -> str:
 
 
 def slower(quantile: float) -> str:
-    """What this share of the right answers did not exceed."""
+    """PromQL for a latency quantile of correct answers."""
     buckets = f"rate({series('probe_duration_seconds_bucket')}[$__rate_interval])"
     return f"histogram_quantile({quantile}, sum by (le, operation) ({buckets}))"
 
@@ -72,12 +72,12 @@ PANELS: Final = (
     ),
     Panel(
         "Zones", "stat", "percentunit", 12, 6, (PanelQuery(series("availability_ratio"), "{{az}}"),),
-        "Availability in the last window, as the middle one of the canaries sees it.",
+        "Availability in the last window, as the median across canaries.",
     ),
     Panel(
         "Newest request", "stat", "s", 8, 6,
         (PanelQuery(f"time() - {series('newest_probe_timestamp_seconds')}", "canary {{canary}}"),),
-        "Its age. Where it grows, nobody watches, and the other panels say nothing.",
+        "Its age. If it grows, the canaries have stopped and the other panels are stale.",
     ),
     Panel(
         "Error budget left", "stat", "percentunit", 12, 6, (PanelQuery(series(LEFT), "{{objective}} {{az}}"),),
@@ -93,7 +93,7 @@ PANELS: Final = (
         "1 while an alarm is on.",
     ),
     Panel(
-        "Whose canary reaches which zone", "bargauge", "percentunit", 12, 8,
+        "Availability by canary and zone", "bargauge", "percentunit", 12, 8,
         (PanelQuery(share("canary, az"), "{{canary}} to {{az}}"),),
     ),
     Panel("Operations", "bargauge", "percentunit", 12, 8, (PanelQuery(share("operation"), "{{operation}}"),)),

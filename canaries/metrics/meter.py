@@ -32,7 +32,7 @@ BUCKETS_S: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0
 PLACES_MAX: Final = 250
 """Pairs of a canary and an endpoint that have series of their own."""
 OTHERS: Final = "others"
-"""What all further ones are together."""
+"""Shared label of all pairs beyond the limit."""
 
 
 class AlarmSeen(NamedTuple):
@@ -124,7 +124,7 @@ class Meter:
         yield MetricFamily(
             "blackstart_probes_total",
             "counter",
-            "Requests of the canaries: whose canary sent them through which zone or endpoint, and what came of them.",
+            "Canary requests by canary, zone or endpoint, operation and outcome.",
             [
                 MetricSample({**_cell(cell), "outcome": outcome}, count)
                 for cell, outcomes in self._probes.items()
@@ -148,7 +148,7 @@ class Meter:
         yield MetricFamily(
             "blackstart_newest_probe_timestamp_seconds",
             "gauge",
-            "When the newest request was sent that is known to have ended; time() minus this is its age.",
+            "Start time of the newest completed request; time() minus this is its age.",
             [MetricSample({"canary": canary}, round(zero + boot, 3)) for canary, boot in self._newest.items()],
         )
         if self._window is not None:
@@ -178,7 +178,7 @@ class Meter:
         yield MetricFamily(
             "blackstart_source_window_requests",
             "gauge",
-            "In the last window that is over: requests as each source counted them.",
+            "In the last completed window: requests as each source counted them.",
             [
                 MetricSample(
                     {"source": reading.source, **labels._asdict(), "outcome": result}, getattr(requests, result)
@@ -191,7 +191,7 @@ class Meter:
 
     def _judged(self, window: Window) -> Iterator[MetricFamily]:
         cells: dict[Cell, Count] = {cell: window.cells.get(cell) or Count() for cell in self._probes}
-        last = "In the last window that is over:"
+        last = "In the last completed window:"
         azs = sorted({az for _, az in self._places})
         shares = [MetricSample({"az": az}, _ratio(window.of_zone(az))) for az in azs]
         for name, about, samples in (
@@ -203,12 +203,12 @@ class Meter:
             ),
             (
                 "window_good_probes",
-                f"{last} requests that were answered rightly, or excused.",
+                f"{last} requests that were answered correctly, or excused.",
                 [MetricSample(_cell(cell), count.good) for cell, count in cells.items()],
             ),
             (
                 "availability_ratio",
-                f"{last} availability by zone or endpoint, as the middle one of the canaries sees it. NaN: no data.",
+                f"{last} availability by zone or endpoint, as the median across canaries. NaN: no data.",
                 shares,
             ),
             (

@@ -11,7 +11,7 @@ _UNITS: Final = (("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000)
 
 
 def quoted(text: str) -> str:
-    """A string that means just this text."""
+    """A PromQL string literal."""
     return json.dumps(text, ensure_ascii=False)
 
 
@@ -44,7 +44,7 @@ def milliseconds(text: str) -> int:
     units = (("y", 365 * 86_400_000), ("w", 7 * 86_400_000), *_UNITS)
     match = re.fullmatch("0|" + "".join(rf"(?:(\d+){unit})?" for unit, _ in units), text)
     if not text or match is None:
-        raise ValueError(f"'{text}' is no duration to Prometheus: write 500ms, 10s or 1m30s")
+        raise ValueError(f"'{text}' is not a Prometheus duration: write 500ms, 10s or 1m30s")
     return sum(int(count or 0) * length for count, (_, length) in zip(match.groups(), units, strict=True))
 
 

@@ -43,7 +43,7 @@ class MetricsServer:
 
         async def metrics(request: Request) -> Response:
             if only_here and not names_loopback(request.headers.get("host", "")):
-                return PlainTextResponse("Ask for 127.0.0.1 or localhost; --listen lets in others.\n", status_code=403)
+                return PlainTextResponse("Use 127.0.0.1 or localhost; --listen allows other hosts.\n", status_code=403)
             return answer(meter)
 
         config = uvicorn.Config(

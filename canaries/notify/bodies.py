@@ -1,4 +1,4 @@
-"""A notice in the words of each kind of receiver. Pure."""
+"""Formats notifications for each kind of receiver. Pure."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def as_slack(notice: Notice) -> dict[str, Any]:
 
 
 def as_alerts(notices: Sequence[Notice], now_s: float) -> list[dict[str, Any]]:
-    """What Alertmanager's API v2 takes. An alarm that nobody tells it of again ends by itself."""
+    """Payload for Alertmanager's API v2. An alert expires unless it is resent."""
     return [
         {
             "labels": {"alertname": notice.alarm, **labels(notice)},

@@ -25,7 +25,7 @@ from canaries.notify.file import Receiver
 
 SAID_MAX: Final = 65536
 TRY_AGAIN: Final = (408, 425, 429)
-"""Of the answers that say that a request is wrong, those that another try may change."""
+"""4xx statuses that are worth retrying."""
 
 
 class DeliveryResult(NamedTuple):
@@ -54,7 +54,7 @@ def deliver(receiver: Receiver, notices: Sequence[Notice]) -> DeliveryResult:
         body = as_slack(notice) if receiver.format == "slack" else as_json(notice, now_s)
         return request(receiver.webhook, encoded(body), receiver.headers, receiver.timeout)
     except Exception as error:  # its text may have the address in it
-        return DeliveryResult(False, f"could not be told: {type(error).__name__}")
+        return DeliveryResult(False, f"could not be notified: {type(error).__name__}")
 
 
 class _Sockets(list[socket.socket]):
@@ -134,7 +134,7 @@ def request(url: str, body: bytes, headers: Mapping[str, str], limit_s: float, m
 
 
 def _answered(status: int, response: Any) -> DeliveryResult:
-    """What a status means. The receiver has spoken: that the rest of its words is cut off changes nothing."""
+    """The result for an HTTP status. A truncated response body does not change it."""
     try:
         said = response.read(SAID_MAX).decode("utf-8", "replace")
     except (OSError, http.client.HTTPException):

@@ -1,7 +1,7 @@
 """From the events of a run of canaries to notices: one when an alarm fires, and one when it clears. Pure.
 
-An alarm that fired while a fault of Blackstart's was in, or had just been healed, has the fault's name with it, so that
-whoever hears of it can tell practice from an outage.
+An alarm that fired while a Blackstart fault was active, or just reverted, carries the fault's name, so that receivers
+can tell practice from an outage.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ State = Literal["fired", "cleared", "heartbeat", "test", "began", "ended"]
 
 @dataclass(frozen=True, slots=True)
 class Notice:
-    """What a receiver is told. ``since_s`` is when the alarm fired, or the canaries began to watch (Unix seconds)."""
+    """A notification. ``since_s`` is when the alarm fired, or the canaries started (Unix seconds)."""
 
     alarm: str
     state: State
@@ -38,7 +38,7 @@ class Notice:
 
     @property
     def id(self) -> str:
-        """The same when the alarm fires, each time that is said, and when it clears; no other alarm ever has it."""
+        """Unique ID of one firing, shared by its fired, repeated and cleared notifications."""
         return f"{self.watched.replace(' ', '-')}/{self.alarm}/{round(self.since_s * 1000)}"
 
 
@@ -62,7 +62,7 @@ class Episodes:
         self._healed: deque[_Healed] = deque(maxlen=FAULTS_MAX)
 
     def hear(self, event: Mapping[str, Any]) -> Notice | None:
-        """The notice that an event gives reason for."""
+        """The notification for an event, if any."""
         if event["event"] == "fault":
             self._fault(str(event["name"]), event["state"], event["boot"])
         if event["event"] != "alarm" or (event.get("duplicate") and event["name"] not in self.on):
@@ -96,6 +96,6 @@ class Episodes:
             self._healed.append(_Healed(name, boot_s))
 
     def _causes(self, now_s: float, look_back_s: float) -> list[str]:
-        """Faults that were in at some time in the windows that an alarm judges."""
+        """Faults that were active during the windows that an alarm evaluates."""
         lately = [fault.name for fault in self._healed if fault.at_s > now_s - look_back_s]
         return list(dict.fromkeys([*lately, *self._in]))

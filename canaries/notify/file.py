@@ -1,4 +1,4 @@
-"""The file that says who hears of alarms.
+"""The notify file, which lists alarm receivers.
 
 Addresses, headers and commands may hold secrets, from the environment (``${NAME}``) or typed in. No error text repeats
 a value of this file.
@@ -24,7 +24,7 @@ from cluster.documents.variables import Variables
 EXAMPLE: Final = Path(__file__).parent / "example.yaml"
 RECEIVERS_MAX: Final = 20
 SECRET_MIN: Final = 4
-"""Shorter texts are not looked for in what is said: they are no secrets, and would be found everywhere."""
+"""Shorter values are not masked: they are not secrets, and would match everywhere."""
 
 
 def _url(text: str) -> str:
@@ -37,7 +37,7 @@ def _url(text: str) -> str:
     if not fine or not text.isascii() or not text.isprintable() or " " in text:
         raise ValueError("is not the address of a receiver: write http://HOST/PATH or https://HOST/PATH")
     if parts.username is not None:
-        raise ValueError("a user's name does not belong into an address: write headers: {Authorization: ...}")
+        raise ValueError("the URL must not contain a user name: write headers: {Authorization: ...}")
     return text
 
 
@@ -63,11 +63,11 @@ class _Model(BaseModel):
 
 
 class Receiver(_Model):
-    """Somebody who hears of alarms: a webhook, a command or an Alertmanager. Or a Grafana, which hears of faults."""
+    """A receiver of alarms (webhook, command or Alertmanager), or of fault annotations (Grafana)."""
 
-    name: str = Field(pattern=r"^[A-Za-z0-9][\w.-]{0,63}$", description="how the terminal and the event log call it")
+    name: str = Field(pattern=r"^[A-Za-z0-9][\w.-]{0,63}$", description="name shown in the terminal and event log")
     webhook: Url | None = Field(default=None, description="a URL that takes a POST for each alarm and for its end")
-    format: Literal["json", "slack"] = Field(default="json", description="of what a webhook gets")
+    format: Literal["json", "slack"] = Field(default="json", description="the webhook's payload format")
     command: list[Argument] = Field(default=[], description="a program and its arguments; no shell reads them")
     alertmanager: Url | None = Field(default=None, description="the URL of an Alertmanager, without /api/v2")
     grafana: Url | None = Field(
@@ -79,8 +79,8 @@ class Receiver(_Model):
         default=None,
         ge=0,
         le=86400,
-        description="how often the receiver is told that somebody watches; 0: never. "
-        "Without it, only an Alertmanager is, every minute",
+        description="interval between heartbeats while the canaries run; 0: never. "
+        "Default: 1m for an Alertmanager, otherwise 0",
     )
 
     @property
@@ -116,7 +116,7 @@ class NotifyFile(_Model):
 
     @model_validator(mode="after")
     def named_apart(self) -> NotifyFile:
-        """What the event log says of a receiver is of that one alone."""
+        """Names must be unique, as the event log identifies receivers by name."""
         names = [receiver.name for receiver in self.receivers]
         if twice := next((name for name in names if names.count(name) > 1), None):
             raise ValueError(f"two receivers are called '{twice}'")
@@ -127,7 +127,7 @@ class _Unsaid:
     """Stands in an error text for a value that may be a secret."""
 
     def __repr__(self) -> str:
-        return "what stands there"
+        return "the given value"
 
 
 class _SecretKind(DocumentKind[NotifyFile]):
@@ -139,13 +139,13 @@ KIND: Final = _SecretKind(
     name="notify file",
     model=NotifyFile,
     about="a notify file is a mapping with 'version' and 'receivers'",
-    hints={"name": "is no name for a receiver: letters, digits, '.', '-' and '_'"},
+    hints={"name": "is not a valid receiver name: letters, digits, '.', '-' and '_'"},
     others={"method": "a playbook", "zones": "a topology"},
 )
 
 
 class Secrets:
-    """What must not be said: the values that variables brought, and whatever may be a secret in the file itself."""
+    """Values to mask in output: those of variables, and possible secrets in the file itself."""
 
     def __init__(self, used: Mapping[str, str], file: NotifyFile | None = None) -> None:
         hidden = {value: f"${{{name}}}" for name, value in used.items()}
@@ -160,7 +160,7 @@ class Secrets:
         self._hidden = sorted(((t, s) for t, s in spelled.items() if len(t) >= SECRET_MIN), key=lambda it: -len(it[0]))
 
     def mask(self, text: str) -> str:
-        """``text`` without them."""
+        """``text`` with secrets masked."""
         for secret, shown in self._hidden:
             text = text.replace(secret, shown)
         return text

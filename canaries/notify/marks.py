@@ -1,4 +1,4 @@
-"""From the events of a run to marks on other people's charts: when a game day or a fault began, and ended. Pure."""
+"""Turns run events into Grafana annotations for the start and end of game days and faults. Pure."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class GameDayMarks:
         self._begun: dict[tuple[str, str], Notice] = {}
 
     def hear(self, event: Mapping[str, Any]) -> Notice | None:
-        """The notice that an event gives reason for."""
+        """The notification for an event, if any."""
         match event["event"], event.get("state"):
             case "fault", "injected":
                 return self._begin("fault", event["name"], event["wall"])

@@ -1,7 +1,6 @@
-"""Tells receivers of alarms, in the background: a thread each, so that nobody waits for a receiver that hangs.
+"""Sends notifications in the background, one thread per receiver, so that a hanging one blocks no other.
 
-What became of it is written to the event log as ``notify`` events. From them, canaries that are started again know who
-has heard of which alarm.
+Results are logged as ``notify`` events, from which restarted canaries know which notifications were delivered.
 """
 
 from __future__ import annotations
@@ -21,9 +20,9 @@ WATCHING: Final = "blackstart-canaries-watch"
 """The heartbeat's name among alarms."""
 CLOSE_S: Final = 5.0
 ALIVE_S: Final = 15.0
-"""Without a sign of life of the canaries' judge for so long, no receiver is told that somebody watches."""
+"""Heartbeats stop if alarms have not been evaluated for this long."""
 Result = Literal["told", "failing", "given-up", "left"]
-"""``failing`` is said once, and then tried again; ``left`` is what was not heard before the canaries ended."""
+"""``failing`` is reported once, then retried; ``left`` was undelivered when the canaries ended."""
 
 
 class DeliveryReport(Protocol):
@@ -42,7 +41,7 @@ class Sender:
         self._report = report
         self._failing = False
         self._said: set[tuple[str, str]] = set()
-        """What was reported as told or refused: Alertmanager is told of it again and again."""
+        """Notifications already reported as delivered or refused; Alertmanager gets repeats."""
         self._closed = False
         self._sending = self._telling = False
         """The receiver is being spoken to; its answer is being reported."""
@@ -50,11 +49,11 @@ class Sender:
         self._thread = threading.Thread(target=self._speak, name=f"notify {receiver.name}", daemon=True)
 
     def start(self) -> None:
-        """Speak from now on."""
+        """Start the thread."""
         self._thread.start()
 
     def add(self, notice: Notice) -> None:
-        """Tell the receiver of this as soon as it listens; returns at once."""
+        """Queue a notification; returns at once."""
         with self._changed:
             dropped = self._outbox.add(notice, time.monotonic())
             self._changed.notify_all()
@@ -62,7 +61,7 @@ class Sender:
             self._report(self.receiver.name, "given-up", dropped, "too many alarms are waiting")
 
     def close(self, deadline_s: float) -> None:
-        """Let the receiver hear what it can until then (monotonic), and report the rest."""
+        """Deliver until the deadline (monotonic), and report what is left."""
         with self._changed:
             # A success that nobody wrote down would be repeated by the next canaries.
             while self._telling or ((self._outbox.left() or self._sending) and not self._failing):
@@ -96,7 +95,7 @@ class Sender:
                 self._changed.notify_all()
 
     def _next(self) -> tuple[Notice, ...]:
-        """What to say now; no heartbeat if the canaries are not judged."""
+        """The notifications due now; no heartbeat if evaluation has stalled."""
         now_s = time.monotonic()
         taken = () if self._closed else self._outbox.take(now_s)
         notices = tuple(it for it in taken if it.state != "heartbeat" or self._alive())
@@ -105,7 +104,7 @@ class Sender:
         return notices
 
     def _judge(self, notices: Sequence[Notice], answer: DeliveryResult) -> list[tuple[Result, Sequence[Notice]]]:
-        """Enter the answer into the outbox; what is worth a word."""
+        """Record the result in the outbox; return what to report."""
         now_s = time.monotonic()
         news = [it for it in notices if it.alarm != WATCHING and (it.id, it.state) not in self._said]
         recovered, first = answer.ok and self._failing, not answer.ok and not self._failing
@@ -127,7 +126,7 @@ class Notifier:
     """All receivers of a notify file. ``watched`` is named in notices; for the rest see :class:`Episodes`.
 
     A game day sends no heartbeats, since their end would page. Its alarms end with it, as its cluster does.
-    Nor are there any for what nobody is ``watching`` any more.
+    There are also no heartbeats if ``watching`` is false.
     """
 
     def __init__(
@@ -175,7 +174,7 @@ class Notifier:
                     sender.add(notice)
 
     def start(self) -> None:
-        """Speak to the receivers from now on."""
+        """Start the sender threads."""
         for sender in self._senders:
             sender.start()
 
@@ -196,7 +195,7 @@ class Notifier:
         return time.monotonic() - self._alive_s < ALIVE_S
 
     def close(self) -> None:
-        """Say what can be said within some seconds, and report the rest; idempotent."""
+        """Deliver for a few more seconds, and report what is left; idempotent."""
         for name in list(self._episodes.on) if self._game_day else ():
             self.hear({"event": "alarm", "name": name, "state": "cleared", "wall": time.time()})
         deadline_s = time.monotonic() + CLOSE_S

@@ -1,4 +1,4 @@
-"""When a receiver is told what. Pure: whoever asks brings the time, in seconds on a clock that only goes forward.
+"""Schedules each receiver's notifications. Pure: the caller supplies monotonic time in seconds.
 
 A :class:`NoticeQueue` is for receivers that hear once of each alarm and once of its end; a :class:`RepeatedAlarms` is
 for Alertmanager, which takes an alarm for resolved unless it is told again and again. Both are bounded.
@@ -16,15 +16,15 @@ PAUSE_S: Final = 1.0
 PAUSE_MAX_S: Final = 60.0
 WAITING_MAX: Final = 100
 STALE_S: Final = 3600.0
-"""An alarm that has been over for so long before its receiver could be told is nobody's concern any more."""
+"""An undelivered alarm is dropped once it has been cleared for this long."""
 REPEAT_S: Final = 60.0
 STANDS_S: Final = 4 * REPEAT_S
-"""How long Alertmanager believes in an alarm that it is not told of again."""
+"""How long Alertmanager keeps an alert that is not resent."""
 NEVER: Final = float("inf")
 
 
 class Pauses:
-    """Growing pauses between tries."""
+    """Exponential backoff between retries."""
 
     def __init__(self) -> None:
         self.until_s = 0.0
@@ -41,25 +41,25 @@ class Pauses:
 
 
 class Outbox(Protocol):
-    """What one receiver is yet to be told."""
+    """One receiver's pending notifications."""
 
     def add(self, notice: Notice, now_s: float) -> list[Notice]:
-        """Take one more; those that are given up for it."""
+        """Queue a notification; return any dropped to make room."""
 
     def due_s(self) -> float:
         """From when on :meth:`take` has something."""
 
     def take(self, now_s: float) -> tuple[Notice, ...]:
-        """What to say now in one message."""
+        """The notifications for the next message."""
 
     def told(self, notices: Sequence[Notice], now_s: float) -> None:
-        """The receiver has it."""
+        """Record a delivery."""
 
     def refused(self, notices: Sequence[Notice], now_s: float) -> None:
-        """The receiver will never take it."""
+        """Record a permanent rejection."""
 
     def failed(self, now_s: float) -> list[Notice]:
-        """It was not told; those that are given up."""
+        """Record a failed attempt; return dropped notifications."""
 
     def left(self) -> list[Notice]:
         """Alarms, or ends of alarms, that the receiver does not know of."""
@@ -129,7 +129,7 @@ class NoticeQueue:
 
 
 class RepeatedAlarms:
-    """All alarms that are on, again every minute; each that has cleared until that was heard."""
+    """Resends firing alarms every minute, and cleared ones until delivered."""
 
     def __init__(self, heartbeat: Notice | None = None, every_s: float = REPEAT_S) -> None:
         self._on: dict[str, Notice] = {} if heartbeat is None else {heartbeat.id: heartbeat}

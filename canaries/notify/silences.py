@@ -21,7 +21,7 @@ class NotSilenced(Exception):
 
 
 class Silence(NamedTuple):
-    """One that is in force."""
+    """An active silence."""
 
     receiver: Receiver
     id: str

@@ -33,7 +33,7 @@ class ExportedRules(BaseModel):
 
 
 def origin_of(path: Path) -> ExportedRules:
-    """Raises :class:`DocumentError` unless the file says just what its origin says."""
+    """The rules that a file was exported from. Raises :class:`DocumentError` unless it matches their export."""
     text, name = source.read_text(path), str(path)
     said = next((line.partition(MARK)[2] for line in text.splitlines() if line.startswith(f"# {MARK}")), "")
     try:

@@ -1,4 +1,4 @@
-"""The windows of which a test's series tell: the way back from ``GET /metrics``. Pure."""
+"""Rebuilds windows from a test's series: the inverse of ``GET /metrics``. Pure."""
 
 from __future__ import annotations
 
@@ -43,13 +43,13 @@ class Scraped:
         """One more series. Raises :class:`CannotJudge`."""
         metric, labels = given.series
         if metric not in self._series:
-            raise CannotJudge(f"no alarm goes by '{metric}': they read {', '.join(self._series)}")
+            raise CannotJudge(f"no alarm uses '{metric}': they read {', '.join(self._series)}")
         if metric != LENGTH and "az" not in labels:
             raise CannotJudge(f"{metric} needs the label 'az'")
         az = "" if metric == LENGTH else labels["az"]
         cell = (labels.get("canary", ""), az, labels.get("operation", "")) if metric in (SENT, GOOD) else ("", az, "")
         if cell in self._series[metric]:
-            raise CannotJudge(f"another series of {metric} is about the same")
+            raise CannotJudge(f"another series of {metric} has equivalent labels")
         values = self._series[metric][cell] = [*self._evaluated(given, interval_ms)]
         for value in values:
             if metric == LENGTH and not math.isclose(value * 1000, self._window_ms):
@@ -57,9 +57,9 @@ class Scraped:
                     f"is {value:g}, and the rules were exported for windows of {self._window_ms / 1000:g}"
                 )
             if metric == RATIO and (value < -1e-9 or value > 1 + 1e-9):
-                raise CannotJudge(f"{value:g} is no availability: write 0 to 1, and NaN for no data")
+                raise CannotJudge(f"{value:g} is not an availability: write 0 to 1, and NaN for no data")
             if metric in (SENT, GOOD) and (value < 0 or not value.is_integer()):
-                raise CannotJudge(f"{value:g} is no number of probes")
+                raise CannotJudge(f"{value:g} is not a number of probes")
 
     def _evaluated(self, given: InputSeries, interval_ms: int) -> Iterator[float]:
         """The value that each evaluation of the rules finds."""
@@ -76,7 +76,7 @@ class Scraped:
             yield value
 
     def must_do_for(self, rule: AlertRule) -> None:
-        """Raises :class:`CannotJudge` where Prometheus would look for a series of this rule in vain."""
+        """Raises :class:`CannotJudge` if a series that this rule needs is missing."""
         if not self._series[LENGTH]:
             raise CannotJudge(f"'{rule.alert}' needs the series {LENGTH}, with the 'job' and 'instance' of the others")
         if rule.composite is not None:

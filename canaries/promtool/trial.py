@@ -30,7 +30,7 @@ def tried(file: PromtoolFile, document: Document, beside: Path) -> list[CaseOutc
     origin, *others = (origin_of(path) for path in paths)
     with _at(document, "rule_files"):
         if others:
-            raise CannotJudge("canaries go by one file of rules: name one")
+            raise CannotJudge("canaries use a single rules file: name one")
     with _at(document, "evaluation_interval"):
         if file.evaluation_interval != round(origin.window_s * 1000):
             raise CannotJudge(f"write {duration(origin.window_s)}, the window for which the rules were exported")

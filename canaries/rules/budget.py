@@ -117,14 +117,14 @@ class _Books:
         return {block_of(ends[0]): ends[0] - min([self._window_s(), *(end - ends[0] for end in ends[1:])])}
 
     def _window_s(self) -> float:
-        """As the canaries said when they last began."""
+        """The window length logged at the canaries' last start."""
         events, _ = read_events(self._series.parents[1] / "events.jsonl")
         return next((float(event["window_s"]) for event in reversed(events) if "window_s" in event), COARSE_S)
 
 
 @lru_cache(maxsize=2)
 def _books(series: Path, objectives: bytes, inode: int, day: float) -> _Books:
-    """New ones for another file, and each day, so that they forget what the series forgets."""
+    """Cached accounts; rebuilt for a new file and daily, to drop pruned data."""
     return _Books(series, _STORED.validate_json(objectives))
 
 

@@ -27,7 +27,7 @@ Runs = tuple[tuple[T, int], ...]
 def _share(text: str) -> float | None:
     share = float(text.rstrip("%")) / (100 if text.endswith("%") else 1) if text != "_" else None
     if share is not None and share > 1:
-        raise ValueError(f"{text} is no availability: write 0.9 or 90%, and _ for no data")
+        raise ValueError(f"{text} is not an availability: write 0.9 or 90%, and _ for no data")
     return share
 
 

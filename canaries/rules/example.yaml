@@ -30,10 +30,10 @@ rules:
     missing: bad
 # blackstart alarms test FILE
 tests:
-  - name: a dark zone is a ticket, and a blip is nothing
+  - name: a zone outage is a ticket, and a blip is ignored
     availability: {a: 1*3 0 1, b: 1*3 0*5 1*6, c: 1}
     alarms: {zone-down-b: off*4 on*6 off}
-  - name: two dark zones page
+  - name: two zone outages page
     availability: {a: 1*3 0*5 1*6, b: 1*3 0*5 1*6, c: 1}
     alarms:
       zone-down-a: off*4 on*6 off
@@ -42,6 +42,6 @@ tests:
   - name: ten minutes of lost writes page, and end soon after
     availability: {a: 1*360 50%*60 1*60, a/get: 1, a/eget: 1, b: 1}
     alarms: {zone-down-a: off*361 on*61 off, writes-burn: off*380 on*68 off}
-  - name: silence is no success
+  - name: missing data does not clear an alarm
     availability: {a: 0*2 _*10 1*2, b: 1}
     alarms: {zone-down-a: off on}

@@ -36,7 +36,7 @@ OURS: Final = ("alertname", "watched", "az", "game_day")
 
 def _stretch(value: float) -> float:
     if not 1 <= value <= STRETCH_MAX_S:
-        raise ValueError("a stretch of time lies between 1s and 30d")
+        raise ValueError("the duration must be between 1s and 30d")
     return value
 
 
@@ -55,7 +55,7 @@ def _no_name(value: Any) -> Any:
 
 def _label(name: str) -> str:
     if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name):
-        raise ValueError(f"'{name}' is no name for a label: letters, digits and _, as Prometheus has it")
+        raise ValueError(f"'{name}' is not a valid label name: letters, digits and _, as in Prometheus")
     return name
 
 
@@ -67,7 +67,7 @@ def _free(name: str) -> str:
 
 def _plain(text: str) -> str:
     if "{{" in text:
-        raise ValueError("templates are not filled in: the alarm's labels say the az")
+        raise ValueError("templates are not expanded: the az is in the alarm's labels")
     return text
 
 
@@ -95,8 +95,8 @@ class AvailabilityRule(Strict):
     """Too many of the last windows are bad."""
 
     threshold: Share = Field(description="availability below which a window is bad: 0.9 or 90%")
-    windows: Count = Field(default=2, description="so many bad ones fire the alarm")
-    of: Count = Field(default=3, description="among so many of the last windows")
+    windows: Count = Field(default=2, description="bad windows needed to fire the alarm")
+    of: Count = Field(default=3, description="number of recent windows considered")
 
     @model_validator(mode="after")
     def is_possible(self) -> AvailabilityRule:
@@ -107,16 +107,16 @@ class AvailabilityRule(Strict):
 
 
 class BurnRateRule(Strict):
-    """An objective's errors are used up too fast."""
+    """An objective's error budget is used up too fast."""
 
-    objective: Promised = Field(description="the availability promised: 99.9%, or the name of an objective")
+    objective: Promised = Field(description="the target availability: 99.9%, or the name of an objective")
     threshold: float = Field(
-        gt=0, description="how many times faster than the objective allows errors come: 14.4 uses up a month's in 50 h"
+        gt=0, description="error rate as a multiple of the allowed rate: 14.4 uses up a month's budget in 50 h"
     )
-    long: Stretch = Field(default=3600.0, description="they come so fast over this time")
+    long: Stretch = Field(default=3600.0, description="long period over which the rate is measured")
     short: Stretch = Field(
         default=300.0,
-        description="and over this time, so that the alarm ends soon after them; the default grows to two windows",
+        description="short period, also checked so that the alarm clears quickly; the default is at least two windows",
     )
 
     def short_for(self, window_s: float) -> float:
@@ -125,12 +125,12 @@ class BurnRateRule(Strict):
 
     @model_validator(mode="after")
     def is_possible(self) -> BurnRateRule:
-        """Errors can come so fast, and the long time is the longer one."""
+        """The burn rate is reachable, and ``short`` is less than ``long``."""
         if self.threshold * (1 - self.objective) >= 1:
             most = 1 / (1 - self.objective)
-            raise ValueError(f"threshold: errors of this objective never come more than {most:g} times too fast")
+            raise ValueError(f"threshold: the burn rate of this objective cannot exceed {most:g}")
         if self.short >= self.long:
-            raise ValueError("'short' is to be shorter than 'long'")
+            raise ValueError("'short' must be shorter than 'long'")
         return self
 
 
@@ -138,16 +138,16 @@ class CompositeRule(Strict):
     """Several other alarms are on."""
 
     alerts: list[str] = Field(min_length=1, description="rules above this one; one `by: az` stands for all its alarms")
-    count: Many = Field(description="so many of their alarms are on")
+    count: Many = Field(description="how many of their alarms must be firing")
 
 
 class Clear(Strict):
-    """What ends an alarm, where it is to be more than the end of what fired it."""
+    """Condition for clearing an alarm, if stricter than the firing condition."""
 
     threshold: Level | None = Field(
-        default=None, description="of availability, from which a window is good; of a burn rate, up to which it is"
+        default=None, description="minimum availability, or maximum burn rate, of a good window"
     )
-    windows: Count | None = Field(default=None, description="so many good ones among the last end the alarm")
+    windows: Count | None = Field(default=None, description="recent good windows needed to clear the alarm")
 
 
 class AlertRule(Strict):
@@ -161,10 +161,10 @@ class AlertRule(Strict):
     by: Literal["az"] | None = Field(default=None, description="an alarm for each of them, called NAME-AZ")
     operations: list[Operation] = Field(default=[], description="only these count; by default all")
     missing: Missing = Field(
-        default="keep", description="what a window without data is; `keep`: neither, so that the alarm stays as it is"
+        default="keep", description="how a window without data counts; `keep`: the alarm keeps its state"
     )
     min_probes: int = Field(default=0, ge=0, description="a window with fewer is neither bad nor good")
-    for_: Duration = Field(default=0.0, ge=0, le=86400, description="how long it must be so before the alarm fires")
+    for_: Duration = Field(default=0.0, ge=0, le=86400, description="how long the condition must hold before firing")
     clear: Clear | None = None
     labels: dict[Label, Text] = Field(default={}, description="for receivers: {severity: page}")
     annotations: dict[Name, Text] = Field(default={}, description="for receivers: {runbook_url: ...}")
@@ -177,21 +177,21 @@ class AlertRule(Strict):
         if self.composite is not None:
             fields = ("az", "by", "operations", "missing", "min_probes")
             if given := [name.replace("_", "-") for name in fields if name in self.model_fields_set]:
-                raise ValueError(f"'{given[0]}' belongs into the rules that a composite names")
+                raise ValueError(f"'{given[0]}' belongs in the rules that a composite names")
         self._check_clear()
         return self
 
     def _check_clear(self) -> None:
-        """An alarm that ends where it begins flaps; one that ends beyond that is on and off at once."""
+        """The clearing threshold prevents flapping; it must not be looser than the firing threshold."""
         level = None if self.clear is None else self.clear.threshold
         if level is None:
             return
         if self.composite is not None:
             raise ValueError("clear.threshold: a composite has none, only 'windows'")
         if self.availability is not None and not self.availability.threshold <= level <= 1:
-            raise ValueError("clear.threshold: lies between the availability's threshold and 1")
+            raise ValueError("clear.threshold: must be between the availability's threshold and 1")
         if self.burn_rate is not None and not 0 < level <= self.burn_rate.threshold:
-            raise ValueError("clear.threshold: lies between 0 and the burn rate's threshold")
+            raise ValueError("clear.threshold: must be between 0 and the burn rate's threshold")
 
 
 class RulesFile(Strict):
@@ -228,11 +228,11 @@ KIND: Final = DocumentKind(
     name="rules file",
     model=RulesFile,
     about="a rules file is a mapping with 'version' and 'rules'",
-    hints={"alert": "is no name for an alarm: letters, digits, - and _, starting with a letter"},
+    hints={"alert": "is not a valid alarm name: letters, digits, - and _, starting with a letter"},
     elsewhere={
         "objectives.targetPercent": "write target: 99.99%",
         "objectives.timeSliceWindow": "slices last five minutes",
-        "rules.expr": "say it with 'availability', 'burn-rate' or 'composite'",
+        "rules.expr": "use 'availability', 'burn-rate' or 'composite'",
         "rules.severity": "it is a label: labels: {severity: page}",
     },
     others={
@@ -263,7 +263,7 @@ def parse(text: str, name: str, environment: Mapping[str, str]) -> tuple[RulesFi
 
 
 def _names(document: Document) -> Iterator[str]:
-    """Names given twice, or to nothing; asked of the raw file, so that they are told with the errors of fields."""
+    """Duplicate or undefined names; checked in the raw file, to be reported together with field errors."""
     taken: set[str] = set()
     for index, objective in _blocks(document.value, "objectives"):
         if (called := str(objective.get("name", index))) in taken:

@@ -1,4 +1,4 @@
-"""The availability that is promised, and over which time. Fields that OpenSLO has are spelled as it spells them."""
+"""Availability objectives and their periods. Field names follow OpenSLO if it has the field."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def _seconds(duration: str) -> int:
 
 def _duration(text: str) -> str:
     if not re.fullmatch(r"[1-9]\d{0,3}[hdwM]", text) or _seconds(text) > KEPT_S:
-        raise ValueError(f"'{text}' will not do: write 12h, 30d, 4w or 1M; canaries keep {KEPT_S / 86400:g} days")
+        raise ValueError(f"'{text}' is not valid: write 12h, 30d, 4w or 1M; canaries keep {KEPT_S / 86400:g} days")
     return text
 
 
@@ -65,11 +65,11 @@ class Calendar(Strict):
 
 
 class TimeWindow(Strict):
-    """The time that a promise is about."""
+    """The period of an objective."""
 
     duration: Annotated[str, AfterValidator(_duration)] = Field(default="30d", description="12h, 30d, 4w or 1M")
     is_rolling: bool | None = Field(
-        default=None, alias="isRolling", description="it always ends now; so it does unless there is a `calendar`"
+        default=None, alias="isRolling", description="the period ends now; true by default without a `calendar`"
     )
     calendar: Calendar | None = None
 
@@ -111,11 +111,11 @@ class TimeWindow(Strict):
 
 
 class Objective(Strict):
-    """One promise."""
+    """An availability objective."""
 
-    name: str = Field(pattern=NAME, description="by which rules name it")
-    display_name: str = Field(default="", alias="displayName", max_length=200, description="for people")
-    target: Target = Field(description="the availability promised: 0.9999 or 99.99%")
+    name: str = Field(pattern=NAME, description="the name that rules refer to")
+    display_name: str = Field(default="", alias="displayName", max_length=200, description="human-readable name")
+    target: Target = Field(description="the target availability: 0.9999 or 99.99%")
     time_window: list[TimeWindow] = Field(default=[TimeWindow()], alias="timeWindow", min_length=1, max_length=1)
     budgeting_method: Literal["RatioTimeslices", "Timeslices", "Occurrences"] = Field(
         default="RatioTimeslices",
@@ -131,7 +131,7 @@ class Objective(Strict):
 
     @model_validator(mode="after")
     def knows_good_slices(self) -> Objective:
-        """Slices are good or bad just where they are counted."""
+        """``Timeslices`` and ``timeSliceTarget`` require each other."""
         if (self.budgeting_method == "Timeslices") != (self.time_slice_target is not None):
             raise ValueError("'timeSliceTarget' and 'budgetingMethod: Timeslices' go together")
         return self
@@ -143,4 +143,4 @@ class Objective(Strict):
 
 
 DEFAULT: Final = (Objective(name="overall", target=0.9999), Objective(name="each", target=0.9999, by="az"))
-"""What AWS promises of a region's DynamoDB: of everything that is watched, and of each zone or endpoint."""
+"""DynamoDB's regional SLA, applied overall and to each zone or endpoint."""

@@ -64,7 +64,7 @@ def _unfit(case: Case, document: Document, index: int, names: Sequence[str]) -> 
         for share in dict.fromkeys(share for share, _ in runs if share is not None):
             if abs(share * case.probes - round(share * case.probes)) > 1e-6:
                 where = document.where(("tests", index, "availability", place))
-                yield f"{where}: {share:g} of {case.probes} probes is no whole number: change 'probes'"
+                yield f"{where}: {share:g} of {case.probes} probes is not a whole number: change 'probes'"
     for name, states in case.alarms.items():
         where = document.where(("tests", index, "alarms", name))
         if name not in names:

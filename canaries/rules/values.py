@@ -22,7 +22,7 @@ def _level(value: Any) -> Any:
 
 def _share(value: float) -> float:
     if not 0 < value <= 1:
-        raise ValueError(f"{value:g} is no availability: write 0.999 or 99.9%")
+        raise ValueError(f"{value:g} is not an availability: write 0.999 or 99.9%")
     return value
 
 
@@ -34,7 +34,7 @@ def _objective(value: float) -> float:
 
 def _operation(name: str) -> str:
     if name not in ALL_OPERATIONS:
-        raise ValueError(f"canaries try no '{name}'{suggest(name, ALL_OPERATIONS)}")
+        raise ValueError(f"canaries have no operation '{name}'{suggest(name, ALL_OPERATIONS)}")
     return name
 
 

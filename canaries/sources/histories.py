@@ -81,7 +81,7 @@ class _History:
 
 
 def _next_record(file: BinaryIO) -> Any:
-    """None where no whole one has been written yet. Raises :class:`ValueError`."""
+    """The next record; None if it is incomplete. Raises :class:`ValueError`."""
     header = file.read(FRAME_HEADER.size)
     if len(header) < FRAME_HEADER.size:
         return None

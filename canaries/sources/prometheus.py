@@ -102,5 +102,5 @@ class Prometheus:
 
 
 def _plain(text: str) -> str:
-    """Somebody else's text, fit for a terminal."""
+    """Sanitize untrusted text for a terminal."""
     return "".join(filter(str.isprintable, text[:255]))

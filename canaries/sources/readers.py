@@ -39,7 +39,7 @@ class Readers:
             yield self._read.get()
 
     def close(self, limit_s: float) -> None:
-        """Wait so long for what was asked."""
+        """Wait up to ``limit_s`` for pending reads."""
         deadline = time.monotonic() + limit_s
         for asked in self._asked.values():
             asked.put(None)

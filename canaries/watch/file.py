@@ -31,7 +31,7 @@ SOURCES_MAX: Final = 8
 
 def _endpoint_url(text: str) -> str:
     if "@" in text:  # said without the URL, which has a password in it
-        raise ValueError("credentials do not belong into a URL: set AWS_ACCESS_KEY_ID, or AWS_PROFILE")
+        raise ValueError("the URL must not contain credentials: set AWS_ACCESS_KEY_ID, or AWS_PROFILE")
     return Address.parse(text).url
 
 
@@ -58,7 +58,7 @@ class WatchedEndpoint(Strict):
     name: Name | None = Field(default=None, description="in alarms, rules and pages; else its zone, or host and port")
     az: Name | None = Field(default=None, description="its zone")
     service: Name | None = Field(default=None, description="which database it belongs to, if you watch several")
-    table: Table | None = Field(default=None, description="in place of the file's")
+    table: Table | None = Field(default=None, description="overrides the top-level table")
     region: Name | None = Field(default=None, description="for which requests are signed")
 
     def resolved(self) -> Endpoint:
@@ -111,11 +111,11 @@ class WatchFile(Strict):
     operations: list[ProbeOp] = Field(
         default=[], min_length=1, description=f"of {', '.join(ALL_OPERATIONS)}; all by default"
     )
-    table: Table = Field(default=TABLE, description="made where it is missing")
+    table: Table = Field(default=TABLE, description="created if it is missing")
     interval: Seconds = Field(default=1.0, ge=0.1, le=600, description="between two rounds of operations")
     window: Seconds = Field(default=300.0, gt=0, le=3600, description="over which availability is counted")
     timeout: Seconds = Field(default=1.5, ge=0.1, le=60, description="to connect, and again to answer")
-    fresh_every: int = Field(default=FRESH_EVERY, ge=0, description="one round in so many connects anew; 0: none")
+    fresh_every: int = Field(default=FRESH_EVERY, ge=0, description="reconnect every this many rounds; 0: never")
     sources: list[SecondSource] = Field(default=[], max_length=SOURCES_MAX)
 
     @field_validator("endpoints")
@@ -142,8 +142,10 @@ KIND: Final = DocumentKind(
     model=WatchFile,
     about="a watch file is a mapping with 'version' and 'endpoints'",
     hints={
-        **dict.fromkeys(("name", "az", "service", "region"), "is no name: letters, digits, dots, colons and dashes"),
-        "table": "is no name for a table: 3 to 255 letters, digits, '.', '-' and '_'",
+        **dict.fromkeys(
+            ("name", "az", "service", "region"), "is not a valid name: letters, digits, dots, colons and dashes"
+        ),
+        "table": "is not a valid table name: 3 to 255 letters, digits, '.', '-' and '_'",
     },
     elsewhere={"endpoints.zone": "write 'az'"},
     others={"method": "a playbook", "zones": "a topology", "receivers": "a notify file", "rules": "a rules file"},

@@ -113,7 +113,7 @@ def _text(value: object, method: str) -> str | None:
         value = value.decode(errors="replace")
     if value is None or isinstance(value, str):
         return value and value[:VALUE_CHARACTERS]
-    raise BadClient(f"{method} gave the value {value!r:.60}: it must be a text, or None")
+    raise BadClient(f"{method} gave the value {value!r:.60}: it must be a string, or None")
 
 
 class ClientThread:

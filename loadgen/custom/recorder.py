@@ -1,4 +1,4 @@
-"""What a driver is told, and what it writes down."""
+"""A custom driver's settings and recorder."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ ERROR_CHARACTERS = 200
 
 
 class Orders(msgspec.Struct, frozen=True, kw_only=True):
-    """The controller rewrites them when a node's address changes."""
+    """Driver settings, rewritten by the controller when a node's address changes."""
 
     run: str
     nodes: list[Node]
@@ -41,7 +41,7 @@ def read_orders(path: Path) -> Orders:
 
 
 def in_words(error: BaseException) -> str:
-    """An exception as a history keeps it. No text of a stranger's may pass for a condition that failed."""
+    """An exception as text for a history, altered so that it cannot be mistaken for a failed condition."""
     text = f"{type(error).__name__}: {error}".replace(CONDITION_FAILED, "ConditionalCheckFailed")
     return "".join(filter(str.isprintable, text[:ERROR_CHARACTERS]))
 
@@ -77,7 +77,7 @@ class Recorder:
             self._windows[az].complete(op, outcome, boot_ns() - due_ns, unmet=error == CONDITION_FAILED)
 
     def skip(self, az: str, arrivals: int) -> None:
-        """No user was free for them in time."""
+        """Count arrivals that found no free user in time."""
         with self._lock:
             self._windows[az].offered += arrivals
             self._windows[az].skipped += arrivals

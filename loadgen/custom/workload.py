@@ -12,7 +12,7 @@ from loadgen.profiles import profile_named
 
 LISTS = "list-append"
 WRITES_A_KEY = 200
-"""After so many a key makes way for a new one, which bounds the length of lists and the checkers' search."""
+"""Writes after which a key is replaced, which bounds the length of lists and the checkers' search."""
 NEAREST = {"eget": "get", "update": "put", "delete": "put"}
 """What a plug-in does in the place of operations that it does not have."""
 

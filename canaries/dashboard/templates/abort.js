@@ -43,7 +43,7 @@
       });
       if (response.ok) { dialog.close(); } else { answer.textContent = await response.text(); }
     } catch {
-      answer.textContent = "The dashboard does not answer. Press Ctrl-C where the game day is played.";
+      answer.textContent = "The dashboard does not answer. Press Ctrl-C in the game day's terminal.";
     }
   };
 })();

@@ -1,4 +1,4 @@
-"""Evidence and judgement: what a run wrote down, what the checkers make of it, and the report a person reads.
+"""Run evidence, the checkers that evaluate it, and the reports built from it.
 
 * :mod:`reports.rundir` is a leaf: the formats of the run directory. Everyone may import it, it imports nothing of ours.
 * :mod:`reports.checkers` are pure functions from evidence to a :class:`reports.rundir.CheckResult`.

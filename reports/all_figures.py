@@ -1,4 +1,4 @@
-"""Every check and number of a verdict as a figure: the rows of `blackstart report compare`, whose names machines know.
+"""Every check and number of a verdict as a figure: the rows of `blackstart report compare`, with stable names.
 
 They are judged as :data:`reports.figures.FIGURES` are. What those leave out, such as a zone's part of the availability,
 is shown and not judged.
@@ -22,7 +22,7 @@ RECOVERY = (
     ("redundancy after heal", "redundancy_after_heal_s", ""),
     ("storage replicas back", "whole_s", "whole"),
 )
-"""Each with its field, and the figure that it is judged as."""
+"""Row name, ``Recovery`` field, and the figure whose margins apply."""
 LOAD = (
     ("good operations per second", "per_second", "{:,.0f}".format, ""),
     ("offered per second", "offered_per_second", "{:,.0f}".format, ""),
@@ -34,7 +34,7 @@ LOAD = (
 
 
 def all_figures(a: Verdict, b: Verdict) -> Iterator[Figure]:
-    """Those that one of the two runs has, in the order of the report."""
+    """The figures that either run has, in report order."""
     for name in dict.fromkeys(check.name for verdict in (a, b) for check in verdict.checks):
         yield of_check(name)
     yield _figure("load: availability", lambda verdict: verdict.availability.overall, percent, "availability")

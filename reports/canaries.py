@@ -1,4 +1,4 @@
-"""What the canaries saw and what their alarms said: figures for the verdict, grades for the playbook's promises."""
+"""Summarises canary probes and alarms for the verdict, and grades the playbook's alarm expectations."""
 
 from __future__ import annotations
 
@@ -106,8 +106,8 @@ def grade(
     ended: str,
     events: Sequence[Event] = (),
 ) -> list[Expectation]:
-    """``expect.alarms`` and ``expect.quiet``. Silence proves something only where canaries were watching, which the
-    run's ``events`` show best."""
+    """Grade ``expect.alarms`` and ``expect.quiet``. A quiet alarm counts only if canaries were running, which
+    ``events`` show best."""
     injected = [fault.injected_s for fault in faults if fault.injected_s is not None]
     healed = [fault.healed_s for fault in faults if fault.injected_s is not None]
     heal = max((moment for moment in healed if moment is not None), default=None) if None not in healed else None
@@ -144,7 +144,7 @@ def _blind(name: str, probes: Sequence[Probe], alarms: Sequence[AlarmRecord], ev
         if (judged := sum(share is not None for share in shares)) < WINDOWS_NEEDED:
             return (
                 f"it needs {WINDOWS_NEEDED} windows with probes to fire, and had {judged}: "
-                "play longer, or shorten canaries.window"
+                "run longer, or shorten canaries.window"
             )
     return ""
 
@@ -164,7 +164,7 @@ def _fired(
             expected=expected,
             measured=f"{injected - early.fired_s:.1f} s before it",
             result="failed",
-            why="it fired before any fault was there",
+            why="it fired before the first fault",
         )
     if not own:
         if blind or ended != "completed":
@@ -190,7 +190,7 @@ def _fired(
 def _cleared(
     name: str, within: float, own: Sequence[AlarmRecord], heal: float | None, ended: str, blind: str
 ) -> Expectation:
-    title, expected = f"alarm {name} clears", f"within {within:g} s of the last heal"
+    title, expected = f"alarm {name} clears", f"within {within:g} s of the last revert"
     if not own:
         return Expectation(
             name=title,
@@ -205,7 +205,7 @@ def _cleared(
             expected=expected,
             measured="",
             result="unknown",
-            why="a fault was not healed, or there was none",
+            why="a fault was not reverted, or there was none",
         )
     cleared = own[-1].cleared_s
     if cleared is None:
@@ -215,7 +215,7 @@ def _cleared(
             expected=expected,
             measured="never",
             result=result,  # type: ignore[arg-type]
-            why=blind or "it was still on when the canaries ended",
+            why=blind or "it was still firing when the canaries ended",
         )
     after = max(0.0, cleared - heal)
     kept = after <= within

@@ -36,8 +36,8 @@ def publish(evidence: Evidence, verdict: Verdict) -> None:
 
 
 def unrepeatable(run: RunDir) -> list[CheckResult]:
-    """Results in the stored verdict that no checker can find again in the directory, as ``also`` of :func:`conclude`
-    had them: a run that broke a rule inside the simulator did so whoever judges it."""
+    """Stored check results that cannot be recomputed from the directory (``also`` of :func:`conclude`), such as a
+    simulator's invariant violations. A recheck must keep them."""
     before = run.read_verdict()
     return [] if before is None else [check for check in before.checks if check.name not in CHECKERS]
 

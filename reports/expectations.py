@@ -111,8 +111,8 @@ def _recovery(what: str, limit: float, recovery: Recovery, measured: Measurement
 
 
 def _lost(what: str, recovery: Recovery) -> str:
-    """What became of copies or storage replicas that were not seen to come back, as the state of a step; empty for
-    other expectations, and where nobody watched."""
+    """Step state of copies or storage replicas that were not seen to recover; empty for other expectations, or if not
+    observed."""
     if what not in ("redundancy", "whole"):
         return ""
     if recovery.worst is not None:

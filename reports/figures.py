@@ -1,4 +1,4 @@
-"""What a reviewer asks of a run, as one figure each, and where stored runs are found.
+"""The key figures of a run, and the listing of stored runs.
 
 `blackstart compare` and `blackstart trend` both read runs here, from ``verdict.json`` alone. Runs of every release
 open: what one did not record has no number, and a text that says so.
@@ -21,14 +21,14 @@ NOT_IN_THIS_RUN = "not in this run"
 
 
 class FigureValue(NamedTuple):
-    """One figure of one run. ``number``: infinite for what never came; None where nothing tells."""
+    """One figure of one run. ``number`` is infinite if the event never occurred, None if unknown."""
 
     number: float | None
     text: str
 
 
 class Figure(NamedTuple):
-    """A kind of figure. Two runs of one thing may differ by ``share`` of it and ``least`` besides; both are measured on
+    """A kind of figure. ``share`` and ``least`` are the relative and absolute tolerance between runs, applied to
     :meth:`cost`."""
 
     key: str
@@ -37,9 +37,9 @@ class Figure(NamedTuple):
     share: float = 0.0
     least: float = 0.0
     good_share: bool = False
-    """A share of what went well: its cost is what is missing to all of it."""
+    """The figure is a success ratio, so its cost is 1 minus it."""
     erratic: bool = False
-    """Two runs alone tell nothing, however far apart they are."""
+    """Too noisy to compare between only two runs."""
 
     def cost(self, number: float) -> float:
         """The figure so that less is better."""
@@ -87,11 +87,11 @@ def _lost(verdict: Verdict) -> FigureValue:
 
 
 COUNTED = ("durability", "alarms")
-"""Checks of which there is more to say than whether they failed."""
+"""Checks that are shown as counts, not as passed or failed."""
 
 
 def of_check(name: str) -> Figure:
-    """What one check came to."""
+    """A check's result as a figure."""
 
     def read(verdict: Verdict) -> FigureValue:
         result = next((check.result for check in verdict.checks if check.name == name), NOT_RECORDED)
@@ -110,7 +110,7 @@ def failed_checks(*verdicts: Verdict) -> list[Figure]:
 
 
 def _step(name: str, kept: str) -> Callable[[Verdict], FigureValue]:
-    """The reader of one link of the chain from a fault until all is whole again."""
+    """Return a function that reads the worst time of one recovery step."""
 
     def read(verdict: Verdict) -> FigureValue:
         if not verdict.recovery:
@@ -126,7 +126,7 @@ def _step(name: str, kept: str) -> Callable[[Verdict], FigureValue]:
 
 
 def _after(recovery: Recovery, name: str) -> float | None:
-    """Seconds from the fault until the last partition had come so far: 0 where none had lost it."""
+    """Seconds from the fault until the last partition reached step ``name``; 0 if none lost it."""
     chains = [chain for chain in (recovery.worst, recovery.typical) if chain is not None]
     steps = [getattr(chain, name) for chain in chains]
     if any(step.state == "never" for step in steps):
@@ -148,7 +148,7 @@ def _after(recovery: Recovery, name: str) -> float | None:
 
 
 def _alarms(kind: str) -> Callable[[Verdict], FigureValue]:
-    """The reader of how many alarms were ``kind``: against the playbook's promises, or against the probes."""
+    """The reader of how many alarms were ``kind``: against the expectations, or against the probes."""
 
     def read(verdict: Verdict) -> FigureValue:
         if verdict.canaries is None:
@@ -171,7 +171,7 @@ def _elections(needless: bool) -> Callable[[Verdict], FigureValue]:
 
 _MARGINS = {"detected": (0.25, 2.5), "writes": (0.25, 0.5), "copies": (0.25, 1.0), "whole": (0.1, 3.0)}
 """``share`` and ``least`` of each link of the chain. A disk that fills up shows some seconds sooner or later, and
-most of the time until all is whole is the fault's own."""
+most of the time until full replication is the fault's duration."""
 
 FIGURES = (
     Figure("availability", "availability of the load", _availability, share=0.5, least=0.002, good_share=True),

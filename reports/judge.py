@@ -3,8 +3,8 @@
 Everything is read from the directory, so ``blackstart run`` and ``blackstart recheck`` judge alike. The rules, in
 order:
 
-1. any check or promise that failed: ``failed``, even if the run was aborted or interrupted;
-2. a required check or promise that is unknown, evidence that cannot be read, or a playbook that cannot work:
+1. any check or expectation that failed: ``failed``, even if the run was aborted or interrupted;
+2. a required check or expectation that is unknown, evidence that cannot be read, or a playbook that cannot work:
    ``invalid``;
 3. the run was aborted by a stop condition, or interrupted by a person: ``aborted``, ``interrupted``;
 4. the run proved nothing (offered load below its floor, a fault not confirmed, nothing about the system checked):
@@ -12,7 +12,7 @@ order:
 5. ``passed``.
 
 An aborted or interrupted run that never came to its verify phase has nothing to check replicas or leftovers by: those
-checks are then skipped, not unknown. So are promises, and the checks of those who watch, which the run did not come to:
+checks are then skipped, not unknown. So are undecided expectations and the canary and alarm checks:
 that it was cut short is the verdict.
 """
 
@@ -71,7 +71,7 @@ class Evidence:
     skipped: dict[int, int]
     probes: list[Probe] = field(default_factory=list)
     said: list[Event] = field(default_factory=list)
-    """What the nodes said of their suspicions and elections, of replicas that were replaced, and of splits."""
+    """Node events about suspicions, elections, replica replacements and splits."""
     host: list[HostSample] = field(default_factory=list)
     """Empty in simulated runs, in older ones, and without Linux's ``/proc``."""
 
@@ -211,8 +211,8 @@ def _cut_short(promise: Expectation, ended: str) -> Expectation:
     return msgspec.structs.replace(promise, result="skipped", why=why)
 
 
-_ENDED = {"error": "broken off"}
-"""How a run ended, where the word for it is another."""
+_ENDED = {"error": "ended by an error"}
+"""Display text for values of ``ended``."""
 
 
 def _with_planned(faults: list[FaultRecord], plan: Plan) -> list[FaultRecord]:
@@ -266,7 +266,7 @@ def proved_nothing(plan: Plan, faults: Sequence[FaultRecord], load: LoadSummary)
     if arrivals and load.skipped / arrivals > SKIPPED_SHARE_MAX:
         reasons.append(f"{load.skipped} of {arrivals} arrivals were never sent: give the load more users")
     if faults and all(fault.effect == "skipped" for fault in faults):
-        reasons.append("every fault was left out, as beyond the budget or without targets")
+        reasons.append("every fault was skipped: it exceeded the budget or had no targets")
     for fault in faults:
         if fault.effect == "planned":
             reasons.append(f"the fault '{fault.name}' was never injected")

@@ -33,7 +33,7 @@ shares of the hash space, so one stuck partition shows even while the others ser
 
 
 SLOW_S = 0.25
-"""An answer that takes longer is felt, even if it is good."""
+"""Latency above which even a good answer is slow."""
 
 ANSWERS_ONLY = frozenset({"api-fault", "surge", "restore"})
 """Kinds of faults that hit nothing but answers to clients: no partition loses a copy or a leader by them."""
@@ -248,7 +248,7 @@ def recoveries(
     start_ns: int,
     slices: int = SLICES,
 ) -> list[Recovery]:
-    """How the cluster took each fault that was injected; damage to disks, deployments and restores are told apart."""
+    """Recovery times of each injected fault, except disk corruption, deployments and restores."""
     gaps = write_gaps(operations, start_ns, slices)
     struck = [fault for fault in faults if fault.injected_s is not None and fault.kind not in WITHOUT_RECOVERY]
     return [_recovery(fault, events, gaps) for fault in struck]
@@ -258,7 +258,7 @@ def _recovery(fault: FaultRecord, events: Sequence[Event], gaps: Sequence[tuple[
     injected = fault.injected_s or 0.0
     healed = fault.healed_s
     until = math.inf if healed is None else healed
-    # Trouble that begins after the fault was lifted is another one's.
+    # A gap that begins after the revert belongs to another fault.
     stopped = [end - begin for begin, end in gaps if end > injected and begin < until]
     writes_stopped_s = _rounded(max(stopped, default=None))
     if fault.kind in ANSWERS_ONLY:

@@ -47,8 +47,8 @@ class HostPressure:
         return False
 
     def qualify(self, result: Expectation, periods: Sequence[Period], *, excusable: bool) -> Expectation:
-        """A failed timing result with the pressure named that touched the ``periods`` in which it failed. An
-        ``excusable`` one that failed only under pressure is unknown."""
+        """Add the CPU pressure during ``periods`` to a failed result's reason. An ``excusable`` result that failed only
+        under pressure becomes unknown."""
         if result.result != "failed" or not periods:
             return result
         described = self.describe(periods[0][0] - LINGERS_S, max(end_s for _, end_s in periods))

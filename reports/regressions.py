@@ -1,4 +1,4 @@
-"""What got worse from one run to another, beyond what runs of one playbook differ by anyhow.
+"""Finds regressions between two runs that exceed a playbook's normal variation.
 
 A figure is worse if it is worse than in the first run and in every run like that one, by more than the figure's own
 margin. Runs are alike that played the same playbook, on the same runtime, topology and load, at the same commit.
@@ -22,9 +22,9 @@ Change = Literal["better", "worse", "same", ""]
 LIKE_MAX = 50
 """So many runs like the first one are read at most."""
 LIKE_MIN = 10
-"""So many of them tell how much different faults matter."""
+"""Similar runs needed to compare runs with different faults."""
 DIRTY = "-dirty"
-"""Ends a commit whose code was changed: two of those need not be the same."""
+"""Suffix of a commit with local changes, which may differ between runs."""
 
 
 class ComparedFigure(NamedTuple):
@@ -79,7 +79,7 @@ def worse(rows: Sequence[ComparedFigure]) -> str:
 
 
 def differences(a: Plan, b: Plan) -> list[str]:
-    """In what the two were not the same experiment. What an old release did not record is no difference."""
+    """Settings that differ between two plans, ignoring those that an old release did not record."""
     pairs = [
         ("playbook", a.playbook, b.playbook),
         ("runtime", a.runtime, b.runtime),
@@ -87,7 +87,7 @@ def differences(a: Plan, b: Plan) -> list[str]:
         *((f"load {name}", getattr(a.load, name), getattr(b.load, name)) for name in _LOAD),
     ]
     told = [f"{name.replace('_', ' ')} {one} / {two}" for name, one, two in pairs if one and two and one != two]
-    return told + ([f"planted bug {a.plant or 'none'} / {b.plant or 'none'}"] if a.plant != b.plant else [])
+    return told + ([f"seeded bug {a.plant or 'none'} / {b.plant or 'none'}"] if a.plant != b.plant else [])
 
 
 _LOAD = tuple(field.name for field in msgspec.structs.fields(LoadPlan) if field.name != "floor")

@@ -1,4 +1,4 @@
-"""What a verdict says in sentences: the first one is for a manager, the others for whoever asks next."""
+"""The text of a verdict: a headline, followed by details."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ _VERBS = {
 def headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
     """The verdict in one sentence; ``reasons`` are what stands against ``passed``, the weightiest first.
 
-    A planted bug is named before it: whoever reads only this must not take it for a finding.
+    A seeded bug is named first, so that it is not mistaken for a real finding.
     """
     told = _headline(verdict, plan, reasons)
     return f"With the seeded bug '{plan.plant}': {told}" if plan.plant else told
@@ -67,12 +67,12 @@ def _headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
     if verdict.verdict == "aborted":
         ended = reasons[0].replace("the run", "The run", 1) if reasons else "The run was aborted"
     if _passed(verdict).keys() & _OF_DATA:
-        return f"{ended}; up to there nothing was found lost or wrong."
-    return f"{ended}. Lost or wrong data was not looked for."
+        return f"{ended}; until then no lost or wrong data was found."
+    return f"{ended}. No data was checked."
 
 
 def _redundant(verdict: Verdict, plan: Plan) -> str:
-    """How long it took, at worst, until every write was on three disks again, and whether the fault was still in."""
+    """How long it took, at worst, until every write was on three disks again, and whether the fault was active."""
     took = [recovery for recovery in verdict.recovery if recovery.redundancy_s is not None]
     if not took or any(recovery.redundancy_lost and recovery.redundancy_s is None for recovery in verdict.recovery):
         return ""
@@ -82,7 +82,7 @@ def _redundant(verdict: Verdict, plan: Plan) -> str:
 
 
 def meanwhile(recovery: Recovery, verdict: Verdict, plan: Plan) -> str:
-    """How it was while a fault was in: ``with zone b still down``."""
+    """A phrase for an active fault: ``with zone b still down``."""
     fault = next((fault for fault in verdict.faults if fault.name == recovery.fault), None)
     if fault is None or fault.kind != "power-off":
         return "with the fault still active"
@@ -94,7 +94,7 @@ def _passed(verdict: Verdict) -> dict[str, CheckResult]:
 
 
 def _proved(verdict: Verdict) -> str:
-    """What was checked. Where data was, the lesser results are left to the report's tables."""
+    """The passed checks in words. If data was checked, lesser results are left to the tables."""
     passed, parts = _passed(verdict), []
     if "durability" in passed:
         parts.append(every(passed["durability"].looked_at, "acknowledged write") + " survived")
@@ -117,7 +117,7 @@ def _proved(verdict: Verdict) -> str:
 
 
 def _unjudged(verdict: Verdict, plan: Plan) -> str:
-    """What a run that passed has not checked, and what suffered unchecked; further sentences, or nothing."""
+    """Caveats for a passed run: unchecked data, and failed or stalled requests. May be empty."""
     sentences = [] if _passed(verdict).keys() & _OF_DATA else ["No data was checked."]
     share = verdict.availability.during_faults
     modes = plan.extra.get("availability_probes", ())
@@ -177,7 +177,7 @@ _PROMISES = (
     ("steady state", "it was less healthy than expected"),
     ("alarm", "alarms did not fire, clear or stay quiet as expected"),
 )
-"""How the name of a promise begins, and what it means to have broken it."""
+"""Prefix of an expectation's name, and the text for its failure."""
 
 
 def _broken(verdict: Verdict) -> str:
@@ -196,7 +196,7 @@ def _broken(verdict: Verdict) -> str:
 
 
 def _alarm(promise: Expectation) -> str:
-    """Which alarm did what. The promise is called ``alarm NAME fires``, ``clears`` or ``stays quiet``."""
+    """Describe a failed expectation named ``alarm NAME fires``, ``clears`` or ``stays quiet``."""
     name = promise.name.split(" ")[1]
     wanted = ", but was expected to stay quiet" if promise.name.endswith("quiet") else ""
     return f"{name} {promise.why.removeprefix('it ')}{wanted}"
@@ -219,7 +219,7 @@ def _fault(fault: FaultRecord, plan: Plan) -> str:
     verbs, where = _VERBS | plan.extra.get("verbs", {}), place(fault.targets, plan.nodes)
     options = next((planned.options for planned in plan.faults if planned.name == fault.name), {})
     if fault.kind == "deploy":
-        told = f"a new release was on its way to {where}"
+        told = f"a new release was being deployed to {where}"
     elif fault.kind == "surge" and options.get("profile") == "careless":
         told = f"a job overwrote and deleted items of {where}"
     else:
@@ -310,11 +310,11 @@ def alarms(verdict: Verdict) -> list[str]:
             after = first.fired_s - max(moment for moment in healed if moment is not None)
             late = f", {seconds(after)} after the last fault was reverted (two windows had been bad by then),"
         if again:
-            lasted = "was still on at the end" if cleared is None else f"cleared for good at {seconds(cleared)}"
+            lasted = "was still firing at the end" if cleared is None else f"last cleared at {seconds(cleared)}"
             fired = f"fired {len(firings)} times, first at {seconds(first.fired_s)}"
             sentences.append(f"The alarm {name} {fired}{late or ','} and {lasted}.")
         else:
-            lasted = "stayed on" if cleared is None else f"cleared {seconds(cleared - first.fired_s)} later"
+            lasted = "did not clear" if cleared is None else f"cleared {seconds(cleared - first.fired_s)} later"
             sentences.append(f"The alarm {name} fired at {seconds(first.fired_s)}{late} and {lasted}.")
     return sentences
 

@@ -30,13 +30,13 @@ NAME = "alarms"
 REGIONAL = "cfa-availability"
 NEEDED, OF = 2, 3
 READ_S = 1.0
-"""How long a record may wait to be read by whoever raises the alarms."""
+"""Maximum delay before the alarm evaluator reads a probe."""
 STUCK_S = 15.0
 """Windows of so long in total may be left unjudged at the end, on a busy machine."""
 
 
 class RecordedRule(NamedTuple):
-    """What the alarms were told: times on the boot clock."""
+    """Recorded alarm settings; times are on the boot clock."""
 
     begin_boot: float
     window_s: float
@@ -44,7 +44,7 @@ class RecordedRule(NamedTuple):
     threshold: float
     zones: tuple[str, ...]
     prefix: str
-    """Of the alarms of single zones or endpoints."""
+    """Name prefix of zone and endpoint alarms."""
     outage_s: float
 
 
@@ -61,21 +61,21 @@ class DueChange(NamedTuple):
 def check_run(run: RunDir, history: History) -> CheckResult:
     events = read_events(run.events)[0]
     if run.read_plan().extra.get("canaries") and not any(event.get("event") == "canaries" for event in events):
-        return CheckResult(name=NAME, result="unknown", why="the run was to have alarms, and they were never started")
+        return CheckResult(name=NAME, result="unknown", why="the planned alarms were never started")
     if any(run.canaries.glob("*.1.jsonl")):
         return CheckResult(name=NAME, result="unknown", why="the oldest probes may no longer be on record")
     return check(read_probes(run.canaries)[0], events, run.start_boot_s)
 
 
 def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float) -> CheckResult:
-    """Hold the alarms in the timeline against the probes."""
+    """Check the timeline's alarms against the probes."""
     begin = next((e for e in events if e.get("event") == "canaries" and e.get("state") == "begin"), None)
     if begin is None:
         if any(e.get("event") in ("alarm", "window") for e in events):
             return CheckResult(name=NAME, result="unknown", why="the settings of the alarms are not on record")
         return CheckResult(name=NAME, result="skipped", why="this run had no alarms")
     if any(e.get("alarms") for e in events if e.get("event") == "canaries"):
-        return CheckResult(name=NAME, result="skipped", why="the alarms followed rules of the user's own")
+        return CheckResult(name=NAME, result="skipped", why="the alarms used custom rules")
     if any(e.get("resumed") for e in events if e.get("event") == "canaries"):
         return CheckResult(name=NAME, result="unknown", why="the alarms took over their state from earlier canaries")
     if not probes:
@@ -105,9 +105,9 @@ def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float)
         findings += early[:1] or _judge(name, rule, probes, own, windows, start_boot_s)
     findings += _impossible(changes, rule, game_day=any(e.get("event") == "window" for e in events))
     if findings:
-        result, why = "failed", f"{counted(len(findings), 'alarm')} said what the probes do not, or did not"
+        result, why = "failed", f"{counted(len(findings), 'alarm')} did not match the probes"
     elif not windows:
-        result, why = "unknown", "no window was over before the canaries ended: play longer, or shorten canaries.window"
+        result, why = "unknown", "no window was over before the canaries ended: run longer, or shorten canaries.window"
     elif gap := next(_gaps(probes, events, begin, rule, windows), ""):
         result, why = "unknown", gap
     else:
@@ -115,7 +115,7 @@ def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float)
         said = "none fired" if not fired else f"{fired} fired" + f", {len(told) - fired} cleared"
         result, why = (
             "ok",
-            f"{1 + len(rule.zones)} alarms over {windows} windows of {rule.window_s:g} s: {said}, rightly",
+            f"{1 + len(rule.zones)} alarms over {windows} windows of {rule.window_s:g} s: {said}, correctly",
         )
     return CheckResult(
         name=NAME,
@@ -154,7 +154,7 @@ def _impossible(changes: Sequence[Event], rule: RecordedRule, *, game_day: bool)
         before = last.get(change.name, DueChange(change.name, "cleared", -1))
         last[change.name] = change
         if change.name not in _names(rule):
-            wrong = "is no alarm of this run" if game_day else ""
+            wrong = "is not an alarm of this run" if game_day else ""
         elif {before.state, change.state} != {"fired", "cleared"} or change.window <= before.window:
             wrong = f"is recorded as {change.state} twice, or out of order"
         elif event["boot"] < float(event.get("window_end_boot", 0.0)) - READ_S:
@@ -197,7 +197,7 @@ def _gaps(
 def _judge(
     name: str, rule: RecordedRule, probes: Sequence[Probe], told: Sequence[DueChange], windows: int, start_boot_s: float
 ) -> list[Finding]:
-    """Walk through the windows with the alarm as it was told; each step must be one that the probes allow."""
+    """Replay the alarm's recorded changes window by window, and report the first that contradicts the probes."""
     views = [_shares(name, rule, probes, windows, late) for late in (False, True)]
     said = {change.window: change.state for change in told if not change.early}
     early = {change.window for change in told if change.early}

@@ -1,8 +1,8 @@
-"""Canaries: did they tell what they met? A canary that swallows errors makes every alarm worthless.
+"""Checks that canaries recorded their results accurately. One that hides errors makes every alarm worthless.
 
-Four things it cannot know give it away:
+The records are compared with four independent facts:
 
-- *a router without power answers nobody*: a good answer through it, while its zone was confirmed dark, was made up;
+- *a router without power cannot answer*: a good answer through it, while its zone was confirmed down, was made up;
 - *a zone without power has no path*: so was any good answer of its canary, where the fault says that it cut that off;
 - *turns*: a canary goes from endpoint to endpoint; one that it has left out, while it went on with the others, is one
   whose failures it does not record;
@@ -28,13 +28,13 @@ from reports.rundir.probes import ProbeOp
 
 NAME = "canaries"
 MARGIN_S = 0.3
-"""Around an injection and a heal: what was on its way then may have been answered."""
+"""Margin around an injection or revert, in which requests in flight may succeed."""
 TURNS_MISSED_MAX = 3
 """Turns of one endpoint that a starved machine may cost a canary which goes on elsewhere."""
 BESIDE_S = 2.5
-"""The load's operations that were sent at most so long before or after a canary's turn are held against it."""
+"""A canary's turn is compared with the load's operations sent within this time of it."""
 APART_S = 1.0
-"""On each side, :data:`LOAD_MIN` of them at least so long before it, or after it."""
+"""At least :data:`LOAD_MIN` operations must be this far before the turn, and as many after."""
 LOAD_MIN, PROBES_MIN = 5, 4
 STALL_S = 15.0
 """For so long, beyond one window and its grace, a starved canary may record nothing."""
@@ -54,14 +54,14 @@ class DarkSpan(NamedTuple):
 def check_run(run: RunDir, history: History) -> CheckResult:
     plan, probes = run.read_plan(), read_probes(run.canaries)[0]
     if plan.extra.get("canaries") and not probes:
-        return CheckResult(name=NAME, result="unknown", why="the run was to have canaries, and there is no probe")
+        return CheckResult(name=NAME, result="unknown", why="the planned canaries recorded no probe")
     return check(probes, read_events(run.events)[0], plan, history, run.start_boot_s)
 
 
 def check(
     probes: Sequence[Probe], events: Sequence[Event], plan: Plan, history: History, start_boot_s: float
 ) -> CheckResult:
-    """Hold what the canaries recorded against the faults, their own turns and the load."""
+    """Check the canaries' records against the faults, their schedule and the load."""
     watching = next((event for event in events if event.get("event") == "canaries"), None)
     if watching is None and not probes:
         return CheckResult(name=NAME, result="skipped", why="this run had no canaries")
@@ -74,7 +74,7 @@ def check(
         *contradicted(probes, history, start_boot_s),
     ]
     if findings:
-        result, why = "failed", f"{counted(len(findings), 'finding')}: canaries do not tell what they met"
+        result, why = "failed", f"{counted(len(findings), 'finding')}: canary records contradict other evidence"
     elif silent:
         result, why = "unknown", f"the canary of zone {', '.join(silent)} recorded nothing"
     elif not probes:
@@ -84,9 +84,9 @@ def check(
     else:
         result = "ok"
         why = f"{counted(len(probes), 'probe')} of {counted(len(zones), 'canary', 'canaries')} agree with " + (
-            f"{counted(len(dark), 'dark router')}, their turns and the load"
+            f"{counted(len(dark), 'router outage')}, their schedule and the load"
             if dark
-            else "their turns and the load; no router was dark"
+            else "their schedule and the load; no router lost power"
         )
     return CheckResult(
         name=NAME,
@@ -99,7 +99,7 @@ def check(
 
 
 def damaged(probes: Sequence[Probe], events: Sequence[Event]) -> Iterator[str]:
-    """Signs that the record of a canary is not all that it met, or not only that."""
+    """Signs that a canary's record has missing or extra probes."""
     said = {event.get("state"): event for event in events if event.get("event") == "canaries"}
     game_day = any(event.get("event") == "window" for event in events)
     for az in sorted({probe.az for probe in probes}):
@@ -129,7 +129,7 @@ def _irregular_key(probes: Sequence[Probe]) -> str:
 
 
 def dark_times(events: Iterable[Event], plan: Plan) -> list[DarkSpan]:
-    """When which zones had no router with power: from the injection, where it was confirmed, until the heal began."""
+    """Periods in which a zone had no powered router: from a confirmed injection until its revert began."""
     routers: dict[str, set[str]] = {}
     for node in plan.nodes:
         if node.role == ROUTER:
@@ -194,7 +194,7 @@ def made_up(probes: Iterable[Probe], dark: Sequence[DarkSpan], start_boot_s: flo
 
 def _where(az: str, one: DarkSpan) -> str:
     if one.cut_off and one.zone == az:
-        return "while its zone had no power, and it no path to any router,"
+        return "while its zone had no power and no path to any router,"
     return f"through the router of zone {one.zone}, which had no power"
 
 
@@ -251,7 +251,7 @@ def contradicted(probes: Iterable[Probe], history: History, start_boot_s: float)
                 {
                     "what": f"at {first:.1f} s all {len(turn)} probes of zone {turn[0].az}'s canary through the router "
                     f"of zone {turn[0].endpoint_az} are recorded as good, while all {len(beside)} operations of the "
-                    f"load beside it failed, from {beside[0][0]:.1f} s to {beside[-1][0]:.1f} s",
+                    f"load around that time failed, from {beside[0][0]:.1f} s to {beside[-1][0]:.1f} s",
                     "az": turn[0].az,
                     "endpoint_az": turn[0].endpoint_az,
                     "invoked_s": round(first, 3),
@@ -261,7 +261,7 @@ def contradicted(probes: Iterable[Probe], history: History, start_boot_s: float)
 
 
 def turns(probes: Iterable[Probe]) -> list[list[Probe]]:
-    """The probes of each canary through one endpoint after the other, as it made them."""
+    """Group each canary's consecutive probes through the same endpoint."""
     found: list[list[Probe]] = []
     own: dict[str, list[Probe]] = {}
     for probe in sorted(probes, key=lambda one: one.boot):

@@ -18,7 +18,7 @@ then a fragment of its own, and the whole order is left to the search.
 
 **Time within a fragment.** An order is possible when no operation takes effect after one that was invoked after it
 ended. Reads of one value may come in any order between the write of that value and its successor. So one pass with the
-running maximum of invocation times, held against each end, decides a fragment; of the whole fragment only its latest
+running maximum of invocation times, compared with each end, decides a fragment; of the whole fragment only its latest
 invocation and its earliest end matter to the others.
 """
 
@@ -98,7 +98,7 @@ class Sorted:
     heads: list[Operation] = field(default_factory=list)
     unknown: list[Operation] = field(default_factory=list)
     blind: list[Operation] = field(default_factory=list)
-    """Acknowledged writes whose predecessor was not told."""
+    """Acknowledged writes whose predecessor was not reported."""
     wrong: list[Contradiction] = field(default_factory=list)
     """Operations that contradict their own condition."""
     repeats: bool = False
@@ -186,7 +186,7 @@ def _take_other(into: Sorted, operation: Operation) -> bool:
         return False
     if operation.expect is not None and holds(operation.expect, operation.observed):
         what = f"{describe(operation)} was refused though it found {item_text(operation.observed)}"
-        into.wrong.append(Contradiction(f"{what}, which its condition asks for", operation))
+        into.wrong.append(Contradiction(f"{what}, which meets its condition", operation))
     return True
 
 
@@ -253,8 +253,8 @@ def _unexplained(into: Sorted, operation: Operation, did: str, value: str) -> Co
         return Contradiction(f"{did} before {describe(writer)} began", operation, (writer,))
     refused = into.refused.get(value)
     if refused is None:
-        return Contradiction(f"{did}, which nobody wrote", operation)
-    return Contradiction(f"{did}, which {describe(refused)} was refused to write", operation, (refused,))
+        return Contradiction(f"{did}, which was never written", operation)
+    return Contradiction(f"{did}, although {describe(refused)} was refused", operation, (refused,))
 
 
 def fragments_of(into: Sorted, operations: Sequence[Operation]) -> tuple[list[Fragment], list[Contradiction]]:
@@ -276,7 +276,7 @@ def fragments_of(into: Sorted, operations: Sequence[Operation]) -> tuple[list[Fr
             fragments.append(fragment)
     if walked < len(into.heads) + len(floating) + len(into.successor):
         operation = next(iter(into.successor.values()))
-        return [], [Contradiction("writes replaced each other in a circle", operation)]
+        return [], [Contradiction("writes replaced each other in a cycle", operation)]
     return [*fragments, *map(_optional, optional)], []
 
 
@@ -311,7 +311,7 @@ def _optional(operation: Operation) -> Fragment:
 
 
 def _walk(into: Sorted, head: Operation, needs: str) -> tuple[Fragment, Contradiction | None, int]:
-    """Follow the chain from ``head`` to its end, holding the running latest invocation against each end."""
+    """Follow the chain from ``head`` to its end, comparing the running latest invocation with each end."""
     seen_of, successor_of = into.seen, into.successor
     starts_last = ends_first = operation = head
     length, problem = 0, None
@@ -347,7 +347,7 @@ def _walk(into: Sorted, head: Operation, needs: str) -> tuple[Fragment, Contradi
 def _out_of_order(earlier: Operation, later: Operation) -> Contradiction:
     """``earlier`` comes before ``later`` in the chain, but began only after ``later`` had ended."""
     if earlier.is_write and not earlier.condition_failed:
-        what = f"{describe(later)} saw or replaced what {describe(earlier)} led to, but ended before that began"
+        what = f"{describe(later)} saw or replaced the result of {describe(earlier)}, but ended before it began"
         return Contradiction(what, later, (earlier,))
     what = (
         f"{describe(earlier)} found {item_text(earlier.observed)} although {describe(later)}, later in the item's "

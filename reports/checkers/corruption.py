@@ -1,4 +1,4 @@
-"""Corruption: every damage that was done to live bytes was found by the database, by nobody else.
+"""Checks that the database itself detected and repaired all corruption of live bytes.
 
 Damage that was rewritten in the ordinary course of things before anything read it, and damage in free space, prove
 nothing and are counted by themselves. Whether a wrong answer was given is for the checks of histories to say.
@@ -33,9 +33,9 @@ def check(entries: list[DamageEntry], *, planned: bool, faults: Sequence[str] = 
     missed = [entry for entry in live if entry.found_s is None and entry.gone_s is None]
     unmended = [entry for entry in live if entry.found_s is not None and entry.repaired_s is None]
     findings = [_finding(entry, "was never found") for entry in missed]
-    findings += [_finding(entry, f"was found by {entry.found_by} and never mended") for entry in unmended]
+    findings += [_finding(entry, f"was found by {entry.found_by} and never repaired") for entry in unmended]
     found = len(live) - len(gone) - len(missed)
-    tally = f"{found} of {counted(len(live), 'damage')} in live bytes found"
+    tally = f"{found} of {counted(len(live), 'corruption')} in live bytes found"
     tally += f", {len(gone)} rewritten before anything read them" if gone else ""
     tally += f"; {len(free)} in free space" if free else ""
     if findings:
@@ -43,7 +43,7 @@ def check(entries: list[DamageEntry], *, planned: bool, faults: Sequence[str] = 
             name=NAME, result="failed", looked_at=len(entries), findings=findings[:FINDINGS_MAX], found=len(findings),
             why=f"{tally}: {findings[0]['what']}",
         )  # fmt: skip
-    if doubt := _doubt(entries, faults) or ("nothing was put to proof" if (live or faults) and not found else ""):
+    if doubt := _doubt(entries, faults) or ("detection was not tested" if (live or faults) and not found else ""):
         return CheckResult(name=NAME, result="unknown", looked_at=len(entries), why=f"{tally}: {doubt}")
     times = [entry.found_s - entry.injected_s for entry in live if entry.found_s is not None]
     slowest = f", the slowest after {max(times):.1f} s" if times else ""
@@ -53,7 +53,7 @@ def check(entries: list[DamageEntry], *, planned: bool, faults: Sequence[str] = 
 def _doubt(entries: list[DamageEntry], faults: Sequence[str]) -> str:
     recorded = {entry.fault for entry in entries}
     if "" not in recorded and (missing := [name for name in faults if name not in recorded]):  # "": it does not say
-        return f"the ledger has nothing of {shortened([repr(name) for name in missing])}"
+        return f"the ledger has no entry for {shortened([repr(name) for name in missing])}"
     if vague := [entry.id for entry in entries if entry.live is None and entry.repaired_s is None]:
         return f"it is not known whether {shortened(vague)} hit live bytes"
     return ""

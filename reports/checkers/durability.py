@@ -67,7 +67,7 @@ def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
         judged,
         findings,
         unsure=unsure,
-        fine=every(judged, "acknowledged write is", "acknowledged writes are") + " present or rightly superseded",
+        fine=every(judged, "acknowledged write is", "acknowledged writes are") + " present or superseded",
         bad=lambda n: f"{counted(n, 'acknowledged write was', 'acknowledged writes were')} lost: {findings[0]['what']}",
     )
 

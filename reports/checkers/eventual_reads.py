@@ -41,13 +41,13 @@ def check(history: History) -> CheckResult:
         findings,
         unsure="",
         fine=every(looked_at, "eventual read") + " returned what had been written",
-        bad=lambda n: f"{counted(n, 'eventual read')} found what was not there: {findings[0]['what']}",
+        bad=lambda n: f"{counted(n, 'eventual read')} returned an unwritten value: {findings[0]['what']}",
     )
 
 
 def _what(read: Operation, writer: Operation | None) -> str:
     if writer is None:
-        return f"{describe(read)} found {read.observed!r}, which nobody wrote to this item"
+        return f"{describe(read)} found {read.observed!r}, which was never written to this item"
     if writer.outcome == "fail":
-        return f"{describe(read)} found {read.observed!r}, which {describe(writer)} was refused to write"
+        return f"{describe(read)} found {read.observed!r}, although {describe(writer)} was refused"
     return f"{describe(read)} found {read.observed!r} before {describe(writer)} began"

@@ -97,7 +97,7 @@ WORDS = {
     "twrite": "transactional write",
     "tread": "transactional read",
 }
-"""Kinds of operations as people say them, where the history's word for one is another."""
+"""Display names of the operations that the history abbreviates."""
 
 
 def describe(operation: Operation) -> str:
@@ -158,7 +158,7 @@ def conclude(
     that cannot be read. The findings stay, for a person to judge.
     """
     damage = history.damage()
-    doubt = unsure or ("" if looked_at else "there was nothing to look at")
+    doubt = unsure or ("" if looked_at else "there was nothing to check")
     if damage:
         result, why = "unknown", damage + (f"; without that part: {bad(len(findings))}" if findings else "")
     elif findings:

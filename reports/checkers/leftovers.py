@@ -14,7 +14,7 @@ NAME = "leftovers"
 def check(leftovers: Leftovers | None) -> CheckResult:
     """Compare the host's state before and after, kind by kind; a kind seen on one side only cannot be judged."""
     if leftovers is None:
-        return CheckResult(name=NAME, result="unknown", why="the host was not looked at: leftovers.json is missing")
+        return CheckResult(name=NAME, result="unknown", why="the host was not inspected: leftovers.json is missing")
     findings: list[Finding] = []
     for kind in leftovers.before.keys() & leftovers.after.keys():
         before, after = Counter(leftovers.before[kind]), Counter(leftovers.after[kind])
@@ -26,12 +26,12 @@ def check(leftovers: Leftovers | None) -> CheckResult:
     looked_at = len(leftovers.after)  # kinds: after a clean run there are no things to count
     doubts = [
         *leftovers.errors,
-        *(f"{kind} was looked at only once" for kind in sorted(leftovers.before.keys() ^ leftovers.after.keys())),
+        *(f"{kind} was inspected only once" for kind in sorted(leftovers.before.keys() ^ leftovers.after.keys())),
     ]
     if not leftovers.before and not leftovers.after:
-        doubts.append("the host was not looked at")
+        doubts.append("the host was not inspected")
     if findings:
-        why = f"{counted(len(findings), 'thing differs', 'things differ')}: {findings[0]['what']}"
+        why = f"{counted(len(findings), 'resource differs', 'resources differ')}: {findings[0]['what']}"
         return CheckResult(
             name=NAME,
             result="failed",

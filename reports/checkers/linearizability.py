@@ -80,7 +80,7 @@ def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
         looked_at,
         findings,
         unsure=gave_up_on(undecided),
-        fine=f"{looked_at} operations on {len(history.by_item)} items fit one order in real time each",
+        fine=f"{looked_at} operations on {len(history.by_item)} items are linearizable",
         bad=lambda n: f"{counted(n, 'linearizability violation')}: {findings[0]['what']}",
     )
 
@@ -112,7 +112,7 @@ def _explain(stuck: Impossible) -> Contradiction:
         return Contradiction(what, fragment.head, (against.head,))
     operation = fragment.ends_first
     what = (
-        f"{describe(operation)}: {_saw(operation)}, but what {describe(against.head)} led to was there both "
+        f"{describe(operation)}: {_saw(operation)}, but the result of {describe(against.head)} was there both "
         f"before ({describe(against.ends_first)}) and after ({describe(against.starts_last)})"
     )
     return Contradiction(what, operation, (against.head, against.ends_first, against.starts_last))

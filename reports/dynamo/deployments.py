@@ -39,7 +39,7 @@ class Story:
 
     @property
     def turned_s(self) -> float | None:
-        """When it was decided to go back."""
+        """When the rollback was decided."""
         return next((event["t"] for event in self.told if "cause" in event), None)
 
     @property
@@ -60,7 +60,7 @@ class Story:
 
     @property
     def slowest_write_ms(self) -> float:
-        """No partition paused for longer while a client wrote to it."""
+        """Latency of the slowest good write: a bound on any write pause."""
         good = [it for it in self.served if it.op in WRITES and is_good(it)]
         return max(((it.answered_ns - it.invoked_ns) / 1e6 for it in good), default=0.0)
 
@@ -83,7 +83,7 @@ class Story:
 
 
 def stories(events: Sequence[Event], load: Sequence[Operation], start_ns: int) -> list[Story]:
-    """In the order in which they began."""
+    """The run's deployments, by start time."""
     told: dict[str, list[Event]] = {}
     for event in events:
         if event.get("event") == "deployment":

@@ -28,9 +28,9 @@ INTENDED = (
     causes.ASKED,
     causes.REMOVED,
 )
-"""Somebody decided that another one should lead."""
+"""Causes of deliberate leader changes."""
 AFTERMATH_S = 5.0
-"""For how long after everything is whole again a fault explains what happens."""
+"""How long after full replication an election is still attributed to a fault."""
 
 WORDS = {
     causes.SILENT: "the lease ran out: the leader was silent",
@@ -95,7 +95,7 @@ def _election(partition: str, before: Event, after: Event, end: Event | None, sp
 
 
 _Span = tuple[str, float, float, frozenset[str]]
-"""A fault's name, from when to when it explains something, and the nodes that it hit; only asked."""
+"""A fault's name, the period attributed to it, and its targets (for membership tests only)."""
 
 
 def _spans(faults: Iterable[FaultRecord], recoveries: Iterable[Recovery]) -> list[_Span]:
@@ -113,7 +113,7 @@ def _spans(faults: Iterable[FaultRecord], recoveries: Iterable[Recovery]) -> lis
 
 
 def in_words(election: Election) -> str:
-    """Why it was, for a person."""
+    """The election's cause in words."""
     told = WORDS.get(election.why, election.why)
     others = [node for node in election.nodes if node != election.source]
     if election.why == causes.LEASE_LOST and others:

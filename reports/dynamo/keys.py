@@ -6,8 +6,7 @@ from cluster.core.keys import decode_key, encode_hash
 
 
 def key_in_words(key: str) -> str:
-    """A storage key that a scrub tells in hex as the item's key attributes, which is what somebody would look it up
-    by: ``"user-17", 3``. What is no item's key stays as it is."""
+    """Format a hex storage key as the item's key attributes: ``"user-17", 3``. Other keys are returned unchanged."""
     try:
         found = decode_key(bytes.fromhex(key))
     except ValueError:

@@ -1,12 +1,12 @@
-"""What each fault did to single partitions: from the fault until the partition was whole again.
+"""Recovery of each partition, from a fault until the partition was fully replicated again.
 
 The figures of a whole database hide how it is for a key: one partition may take no writes for two seconds while the
-others go on. So each partition has a chain of its own (:class:`~reports.rundir.Chain`), and a fault is told by the
+others go on. So each partition has a chain of its own (:class:`~reports.rundir.Chain`), and a fault's row has the
 worst of each step, and by the typical partition. The figures of a :class:`~reports.rundir.Recovery` are those of the
 worst steps, so that all that is said of a fault agrees. Runs of versions that did not record partitions have no chains.
 
-What began before a fault, while another one was in, belongs to the other one. Where nothing can tell when a partition
-would have been whole again but for the other one, the step is unknown.
+An outage that began earlier, while another fault was active, belongs to that fault. If it is unclear when a partition
+would have recovered without the other fault, the step is unknown.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ CATCHING_UP_S = 1.0
 """A voter that answers may be behind for so long without its partition having lost a copy."""
 
 SHOWS_WITHIN_S = 5.0
-"""What begins later than this after a fault, and after another one, is put down to the other one."""
+"""A second fault that starts more than this long after the first is blamed for new outages."""
 
 IN_FLIGHT_S = 1.0
 """Writes that a fault hits may have been due so long before it."""
@@ -146,7 +146,7 @@ def with_chains(
 
 
 class FaultWindow(NamedTuple):
-    """When a fault began, and until when trouble that begins is put down to it."""
+    """The period in which new outages are attributed to a fault."""
 
     begin: float
     until: float
@@ -154,7 +154,7 @@ class FaultWindow(NamedTuple):
     """When the first of the faults before it began; infinite where there was none."""
 
     def owns(self, stretch: RunSpan, slack_s: float = 0.0) -> bool:
-        """Whether a trouble is this fault's, or one that it met and that no other fault explains."""
+        """Whether an outage began in this window, or overlaps it and precedes all earlier faults."""
         if stretch.end <= self.begin or stretch.begin > self.until:
             return False
         return stretch.begin >= self.begin - slack_s or stretch.begin < self.earlier
@@ -231,7 +231,7 @@ def _after_heal(after_s: float | None, fault: FaultRecord) -> float | None:
 
 
 def _badness(chain: Chain) -> tuple[float, float, float, str]:
-    """What hurts most comes first: how late a partition took writes again, had three copies again, was whole again."""
+    """Sort key: time until writes resumed, then until three copies, then until full replication."""
     writes, copies, whole = (
         math.inf if step == NEVER else step.after_s or 0.0 for step in (chain.writes, chain.copies, chain.whole)
     )
@@ -241,8 +241,8 @@ def _badness(chain: Chain) -> tuple[float, float, float, str]:
 def _chain(
     group: str, name: str, it: RecordedPartition, nodes: FaultWindow | None, answers: FaultWindow
 ) -> Chain | None:
-    """One partition's way through a fault; None where that did nothing to it. ``nodes`` is the fault's window among
-    those that hit nodes, ``answers`` among all."""
+    """One partition's recovery from a fault; None if it was unaffected. ``nodes`` is the fault's window among faults of
+    nodes, ``answers`` among all faults."""
     short = lacking = None
     if nodes is not None:
         short, lacking = _struck(it.short, nodes), _struck(it.lacking, nodes)
@@ -270,7 +270,7 @@ def _chain(
 
 
 def _struck(stretches: Iterable[RunSpan], window: FaultWindow) -> RunSpan | None:
-    """The first of them that a fault brought about, or else one that was there already."""
+    """The first outage that the fault caused, or else the first that overlaps it."""
     met = [stretch for stretch in stretches if stretch.end > window.begin and stretch.begin <= window.until]
     return next(filter(window.owns, met), met[0] if met else None)
 

@@ -10,7 +10,7 @@ from reports.rundir import Event
 TOLD = ("partition-split", "split-decided", "split-declined", "split-given-up", "partition-throttled")
 SPLIT, DECIDED, DECLINED, GIVEN_UP, THROTTLED = TOLD
 THROTTLES_TOLD_S = 1.0
-"""A node tells of throttling at the end of an interval of this length."""
+"""A node reports throttling at the end of an interval of this length."""
 
 
 class SplitSeen(NamedTuple):
@@ -28,7 +28,7 @@ class SplitSeen(NamedTuple):
 
 
 def splits(said: Sequence[Event]) -> list[SplitSeen]:
-    """In order of time, as ``said`` is."""
+    """The splits in the node events ``said``, in order."""
     pauses = {event["group"]: float(event["pause_s"]) for event in said if event["event"] == DECIDED}
     first: dict[str, float] = {}
     found = []

@@ -1,4 +1,4 @@
-"""Promises about throttling, graded from the clients' histories.
+"""Expectations about throttling, graded from the clients' histories.
 
 Transactions do not count: a history does not say why one was cancelled.
 """
@@ -43,7 +43,7 @@ def _grade(promise: Mapping[str, Any], load: Sequence[Operation], began_ns: floa
     measured = f"{100 * throttled / len(sent):.1f} % ({throttled} of {len(sent)})"
     if ended != "completed" and max(each.intended_ns for each in load) < began_ns + until_s * 1e9:
         return Expectation(
-            name=name, expected=expected, measured=measured, result="unknown", why="its time was not over"
+            name=name, expected=expected, measured=measured, result="unknown", why="the run ended too early"
         )
     if least <= throttled / len(sent) <= most:
         return Expectation(name=name, expected=expected, measured=measured, result="ok")

@@ -17,8 +17,8 @@ def program() -> str:
 
 
 def play_again(run: RunDir, plan: Plan) -> str:
-    """A playbook that comes with Blackstart is played by its name; any other from what the run directory keeps, in
-    which its variables, its seed and all chance are decided."""
+    """The command that repeats a run. It names a bundled playbook, or else the run directory's copy, in which
+    variables, seed and random choices are resolved."""
     words = ["run"]
     if plan.extra.get("shipped") or not run.playbook.exists():
         words += [plan.playbook, "--seed", str(plan.seed)]
@@ -33,5 +33,5 @@ def play_again(run: RunDir, plan: Plan) -> str:
 
 
 def judge_again(run: RunDir) -> str:
-    """The same evidence, today's checkers."""
+    """The command that rechecks a run."""
     return f"{program()} recheck {shlex.quote(str(run.path.absolute()))}"

@@ -1,8 +1,8 @@
 """Each fault as a chain that a person grasps at once: fault, detected, leader suspected, another elected, writes back,
-three durable copies, whole again.
+three durable copies, fully replicated.
 
 A column is a step; the rows are the worst of each step, and the typical partition. On a narrow screen the style sheet
-lays the same cells out the other way round. What is shaded happened while the fault was still in.
+lays the same cells out the other way round. What is shaded happened while the fault was active.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ STEPS = (
 
 @dataclass(frozen=True, slots=True)
 class StepCell:
-    """How one partition came to one step. ``during``: the fault was still in."""
+    """How one partition came to one step. ``during``: the fault was active."""
 
     figure: str
     note: str
@@ -45,7 +45,7 @@ class Column:
 
 @dataclass(frozen=True, slots=True)
 class Picture:
-    """One fault. ``told`` is the same in a sentence, for who does not see it."""
+    """One fault's recovery diagram. ``told`` is its text alternative."""
 
     fault: str
     place: str

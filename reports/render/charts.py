@@ -35,7 +35,7 @@ HATCH = (
 )
 """How a time without data looks."""
 LOAD_LATENCY = "median and 99th percentile, counted from the intended send time, logarithmic"
-CANARY_LATENCY = "median and 99th percentile of the canaries' right answers, logarithmic"
+CANARY_LATENCY = "median and 99th percentile of the canaries' correct answers, logarithmic"
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +74,7 @@ class Axis:
     begin_s: float
     end_s: float
     zero_wall: float | None = None
-    """Unix seconds at 0 s, where moments are told by the clock on the wall."""
+    """Unix time at 0 s, if the axis shows wall-clock time."""
 
     def x(self, t: float) -> float:
         """Horizontal position of a time, held within the drawing."""
@@ -197,7 +197,7 @@ def _text(x: float, y: float, text: str, css: str = "", anchor: str = "start") -
 
 
 def _row_name(y: float, name: str) -> str:
-    """What a strip is about, left of it: of a name that finds no room there its ends, and all of it on demand."""
+    """A strip's label. A long name is elided in the middle and shown in full as a tooltip."""
     if len(name) <= ROW_LETTERS:
         return _text(LEFT - 6, y + STRIP - 4, name, "tick", "end")
     ends = f"{name[: ROW_LETTERS // 2 - 1]}…{name[-(ROW_LETTERS // 2) :]}"
@@ -272,7 +272,7 @@ def _latency(columns: Sequence[Bin], axis: Axis, y: float, height: float, note: 
 
 
 def _host(samples: Sequence[HostSample], axis: Axis, y: float, height: float) -> str:
-    """Stacked areas, with what can touch a verdict at the bottom, where it can be held against the limit."""
+    """Stacked CPU use. The share that can affect the verdict is at the bottom, for comparison with the limit."""
     note = f"from the bottom: other processes and steal time (limit {whole_percent(SHARE_MAX)}), unattributed, this run"
     out = [_title(y, "CPU of the host", note)]
     layers = {
@@ -354,9 +354,9 @@ def _canaries(
     columns: Sequence[Bin], axis: Axis, y: float, zones: Sequence[str], alarms: Sequence[LabelledSpan], *, apart: bool
 ) -> str:
     """A row for each zone's endpoint as all canaries see it, and below them one for each alarm that fired."""
-    title, note = "Canaries, by zone of the endpoint", "all zones' canaries through it; below, alarms that were on"
+    title, note = "Canaries, by zone of the endpoint", "all zones' canaries through it; below, firing alarms"
     if apart:
-        title, note = "Canaries, by endpoint", "below, alarms that were on"
+        title, note = "Canaries, by endpoint", "below, firing alarms"
     out = [_title(y, title, note)]
     for row, zone in enumerate(zones):
         line = y + row * (STRIP + 3)
@@ -480,7 +480,7 @@ def _phases(phases: Sequence[LabelledSpan], axis: Axis) -> str:
 
 
 def wall_clock(wall: float) -> str:
-    """A moment as the clocks around show it."""
+    """Format a Unix time as local time."""
     return time.strftime("%H:%M:%S", time.localtime(wall + 0.5))
 
 
@@ -488,7 +488,7 @@ def time_axis(axis: Axis, y: float) -> str:
     span = axis.end_s - axis.begin_s
     step = next((s for s in TIME_STEPS if span / s <= 14), TIME_STEPS[-1])
     out = [f'<line class="axis" x1="{LEFT}" x2="{WIDTH - RIGHT}" y1="{y}" y2="{y}"/>']
-    # On the wall's clock round moments are round there, in the time zone of whoever looks.
+    # Align wall-clock ticks to round times in the local time zone.
     zero = 0.0 if axis.zero_wall is None else axis.zero_wall + time.localtime(axis.zero_wall).tm_gmtoff
     moment = math.ceil((axis.begin_s + zero) / step) * step - zero
     while moment <= axis.end_s:

@@ -1,4 +1,4 @@
-"""``junit.xml``: one suite for the playbook, one case for each check and promise.
+"""``junit.xml``: one suite for the playbook, one case for each check and expectation.
 
 Failed is a failure, unknown an error, skipped skipped: what CI systems make of a JUnit file then agrees with the
 verdict. A verdict that no case explains (an unconfirmed fault, a person's interruption) gets a case of its own.

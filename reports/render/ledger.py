@@ -39,7 +39,7 @@ def rows(entries: Sequence[DamageEntry]) -> list[dict[str, Any]]:
 def fate(entry: DamageEntry) -> str:
     """What became of a damage, in a few words."""
     if not entry.live:
-        return "free space: nothing need read it"
+        return "free space: may never be read"
     if entry.found_s is not None:
         return f"found by {entry.found_by}" + ("" if entry.repaired_s is not None else ", never repaired")
     return "rewritten before anything read it" if entry.gone_s is not None else "never found"
@@ -57,7 +57,7 @@ def _after(moment: float | None, entry: DamageEntry) -> str:
 
 
 def figure(entries: Sequence[DamageEntry], end_s: float) -> str:
-    """Bars from the damage to its find and on to its mending, as SVG; empty where nothing live was damaged."""
+    """SVG bars from each corruption to its detection and repair; empty if no live data was damaged."""
     live = sorted((entry for entry in entries if entry.live), key=lambda entry: (entry.injected_s, entry.id))
     if not live:
         return ""
@@ -66,7 +66,7 @@ def figure(entries: Sequence[DamageEntry], end_s: float) -> str:
     step = next((step for step in STEPS if longest / step <= 8), STEPS[-1])
     scale = (WIDTH - LABEL - RIGHT) / longest
     height = ROW * len(live) + 34
-    parts = [f'<svg viewBox="0 0 {WIDTH} {height}" role="img" aria-label="How long each damage lay there, in seconds">']
+    parts = [f'<svg viewBox="0 0 {WIDTH} {height}" role="img" aria-label="Seconds to detect and repair corruption">']
     for number in range(int(longest / step) + 1):
         x = round(LABEL + number * step * scale, 1)
         parts.append(f'<line class="grid" x1="{x}" x2="{x}" y1="4" y2="{height - 26}"/>')
@@ -86,7 +86,7 @@ def figure(entries: Sequence[DamageEntry], end_s: float) -> str:
 
 
 def _span(entry: DamageEntry, end_s: float) -> tuple[float, float]:
-    """Seconds from the damage to its find, and to its mending; to the end of the run where they never came."""
+    """Seconds from the corruption to its detection and to its repair, or else to the end of the run."""
     last = max(end_s, entry.injected_s)
     found = next((t for t in (entry.found_s, entry.gone_s) if t is not None), last)
     end = entry.repaired_s if entry.repaired_s is not None else found if entry.gone_s is not None else last

@@ -84,7 +84,7 @@ CHECK_TITLES = {
     ),
     "canaries": (
         "Canary results are consistent",
-        "Their records are checked against the faults (a router without power answers nobody), against their own "
+        "Their records are checked against the faults (a router without power cannot answer), against their own "
         "schedule (no endpoint is left out) and against the load.",
     ),
     "alarms": (

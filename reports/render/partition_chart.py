@@ -34,7 +34,7 @@ class Chart(NamedTuple):
 
 
 def chart(events: Sequence[Event], said: Sequence[Event], axis: Axis) -> Chart | None:
-    """Of the tables in which something was split, moved or throttled; None where there is none."""
+    """Chart of the tables with a split, move or throttling; None if there are none."""
     known, about = places(events), defaultdict[str, list[Event]](list)
     for event in said:
         if event["event"] in (SPLIT, THROTTLED, DECLINED, DONE):
@@ -73,7 +73,7 @@ class _Drawing:
         self._ended = {event["group"]: event["t"] for event in made}
         self._born = {event[side]: event["t"] for event in made for side in ("left", "right")}
         self._heat = defaultdict[str, list[tuple[float, float, float]]](list)
-        """By group: from when to when it was asked for which share of its cap."""
+        """By group: (begin, end, demand as a share of its cap)."""
         told = [event for event in events if event.get("event") == "heat"]
         for event, until in zip(told, [*(later["t"] for later in told[1:]), math.inf], strict=False):
             for row in event.get("hottest", ()):

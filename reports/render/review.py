@@ -1,4 +1,4 @@
-"""What ``review.html.j2`` shows: who felt the faults, how the alarms did, and what became of the load."""
+"""Data for ``review.html.j2``: client impact, alarm accuracy, and recovery of the load."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from reports.review.impact import impact, worst_first
 from reports.rundir import Verdict
 
 WORST_SHOWN = 5
-"""Of partitions, and of keys."""
+"""Partitions and keys to list."""
 
 
 def review(evidence: Evidence, verdict: Verdict, seconds: Sequence[Second]) -> dict[str, Any]:
-    """Without a fault or without load there are only the alarms to tell of."""
+    """The template's data; only the alarms if there was no fault or no load."""
     faults = [fault for fault in verdict.faults if fault.injected_s is not None]
     if not faults or not evidence.load:
         return {"alarms": reviewed(verdict), "impact": None, "aftermath": None}

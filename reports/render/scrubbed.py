@@ -65,7 +65,7 @@ def _replica(replica: ScrubReplica, right: str | None) -> CopyCell:
     if replica.digest == right:
         return CopyCell(replica.node, text, "ok")
     first = f"; first at {key_in_words(replica.key)} ({replica.difference})" if replica.key else ""
-    healed = f"; healed in {seconds(replica.healed_s)}" if replica.healed_s is not None else ""
+    healed = f"; repaired in {seconds(replica.healed_s)}" if replica.healed_s is not None else ""
     return CopyCell(replica.node, text + first + healed, "failed")
 
 
@@ -86,19 +86,19 @@ def _disks(scrub: Scrub) -> str:
     read, bad = sum(disk.bytes for disk in scrub.disks), sum(disk.bad for disk in scrub.disks)
     silent = [disk.node for disk in scrub.disks if disk.error is not None]
     disks, places = counted(len(scrub.disks) - len(silent), "disk"), counted(bad, "bad place")
-    text = f"{disks} read past their caches, {read / 1e6:,.1f} MB, {places}"
+    text = f"{disks} read without caching, {read / 1e6:,.1f} MB, {places}"
     return text + (f"; no answer from {listed(silent)}" if silent else "")
 
 
 def _notes(scrub: Scrub) -> list[str]:
-    """What nodes found and mended by themselves during the run."""
+    """What nodes found and repaired by themselves during the run."""
     words = {
         "replica-damage": "found {node_damaged} to differ in {group} at slot {slot}",
-        "healed": "healed {node_healed} in {group}, {seconds} s",
-        "heal-failed": "could not heal {node_damaged} in {group}",
-        "scrub-unsettled": "could not tell who is right in {group} at slot {slot}",
+        "healed": "repaired {node_healed} in {group}, {seconds} s",
+        "heal-failed": "could not repair {node_damaged} in {group}",
+        "scrub-unsettled": "could not identify the correct replica of {group} at slot {slot}",
         "scrub-incomplete": "could not compare all replicas of {group}",
-        "archive-disagrees": "has another log of {group} than is archived from slot {first} on",
+        "archive-disagrees": "has a log of {group} that differs from the archive from slot {first} on",
         "archive-refused": "would not upload its segment of {group} at slot {first}",
     }
     notes = []

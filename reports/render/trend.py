@@ -23,7 +23,7 @@ from reports.rundir import Verdict
 DRAWN = tuple(figure for figure in FIGURES if figure.key in ("availability", "writes", "copies", "whole"))
 """Recovery and availability."""
 TITLES = {"availability": "Load without a good answer"}
-"""Where what is drawn is not the figure but what is missing to it."""
+"""Titles of the figures that are drawn as their complement."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,11 +53,11 @@ class Point:
 
 @dataclass(frozen=True, slots=True)
 class Bar:
-    """One figure of one run: its height in percent of the drawing's, and what it says when asked."""
+    """One figure of one run: its height in percent of the drawing's, and its tooltip."""
 
     height: float
     kind: str
-    """The run's verdict; ``never`` where what it measures never came, ``none`` where nothing tells."""
+    """The run's verdict; ``never`` if the measured event did not occur, ``none`` if unknown."""
     said: str
 
 
@@ -106,10 +106,10 @@ def latest(points: Sequence[Point]) -> str:
     last = points[-1].verdict
     before = [point.verdict for point in points[:-1] if point.verdict.runtime == last.runtime]
     if not before:
-        return f"The latest run {_ended(last)}. There is none to hold it against yet."
+        return f"The latest run {_ended(last)}. There is no earlier run to compare with."
     *like, usual = [verdict for verdict in before if verdict.verdict == "passed"][-regressions.LIKE_MAX :] or before
     if not regressions.comparable(usual, last, like):
-        return f"The latest run {_ended(last)}. Too few runs had the same faults to hold it against them."
+        return f"The latest run {_ended(last)}. Too few runs had the same faults for a comparison."
     worse = regressions.worse(regressions.compare(usual, last, like))
     if worse:
         which = "before it that passed" if usual.verdict == "passed" else "before it"

@@ -20,7 +20,7 @@ GOODPUT_KEPT = 0.9
 SLOWER, SLOWER_MS = 5.0, 50.0
 """or with a median latency that is both so many times and so much higher."""
 STEADY_S = 3
-"""Seconds in a row that make a level: before the fault, and to be back."""
+"""Consecutive seconds needed for a baseline, and for a recovery."""
 LASTING_S = 10
 """What is degraded for less than this may only be recovering."""
 
@@ -41,7 +41,7 @@ class Level(NamedTuple):
 
 
 class Aftermath(NamedTuple):
-    """The answer, and the same with its figures in sentences."""
+    """Whether the load recovered, and an explanation."""
 
     state: Literal["recovered", "stayed degraded", "not known"]
     told: str
@@ -57,9 +57,7 @@ def aftermath(seconds: Sequence[Second], faults: Sequence[FaultRecord]) -> After
     before = [second for at, second in busy if at + 1 <= began]
     after = {at: second for at, second in busy if at >= lifted}
     if min(len(before), len(after)) < STEADY_S:
-        return Aftermath(
-            "not known", f"It takes {STEADY_S} s of load before the first fault and after the last to tell."
-        )
+        return Aftermath("not known", f"This requires {STEADY_S} s of load before the first fault and after the last.")
     usual = _level(before)
     if usual.goodput < 0.5:
         return Aftermath("not known", f"Goodput was only {usual} before the first fault.")
@@ -74,14 +72,14 @@ def aftermath(seconds: Sequence[Second], faults: Sequence[FaultRecord]) -> After
         when = f"{span([*after][back] - lifted)} after" if back else "as soon as"
         again = f" Later it was degraded again for {count} s in all." if (count := sum(degraded[back:])) else ""
         return Aftermath(
-            "recovered", f"The load was at its usual level {when} the last fault had gone.{again} {figures}"
+            "recovered", f"The load was at its usual level {when} the last fault had ended.{again} {figures}"
         )
     if len(after) < LASTING_S:
-        return Aftermath("not known", f"The load ended {watched} after the last fault, before it was back. {figures}")
+        return Aftermath("not known", f"The load ended {watched} after the last fault, before it recovered. {figures}")
     return Aftermath(
         "stayed degraded",
         f"The load was {'again' if relapsed else 'still'} degraded when it ended, {watched} after the last fault had "
-        f"gone. That is a metastable failure, or a recovery that takes longer than this run. {figures}",
+        f"ended. That is a metastable failure, or a recovery that takes longer than this run. {figures}",
     )
 
 

@@ -1,4 +1,4 @@
-"""Which alarms were early, late, missed or false: against the playbook's promises, and against the probes."""
+"""Which alarms were early, late, missed or false: against the expectations, and against the probes."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ _SAID = {
     "did not fire": "missed",
     "did not clear": "late",
 }
-"""What the check on alarms finds, which counts all windows again from the probes."""
+"""Kind of mistake for each phrase in the findings of the ``alarms`` check."""
 
 
 class Mistake(NamedTuple):
-    """``found`` is the sentence of the check on alarms, where it was that which found it."""
+    """An alarm's mistake. ``found`` is the finding of the ``alarms`` check, if any."""
 
     alarm: str
     kind: str
@@ -45,7 +45,7 @@ def mistakes(verdict: Verdict) -> Iterator[Mistake]:
 
 
 def _broken(promise: Expectation) -> str:
-    """How an alarm broke the playbook's promise, as :func:`reports.canaries.grade` judged; empty if it did not."""
+    """How an alarm failed its expectation, as :func:`reports.canaries.grade` judged; empty if it did not."""
     if not promise.name.startswith("alarm ") or promise.result != "failed":
         return ""
     if promise.name.endswith(" stays quiet"):
@@ -69,13 +69,13 @@ def _reviewed(name: str, wrong: list[Mistake], verdict: Verdict) -> Reviewed:
     told = [_told(promise) for promise in promises if promise.result != "skipped"]
     told += [one.found for one in wrong if one.found][:1]
     if fired and not promises:
-        told.insert(0, f"Fired at {fired}; the playbook neither expects it nor wants it quiet.")
+        told.insert(0, f"Fired at {fired}; the playbook has no expectation for it.")
     if wrong:
         words, result = [*dict.fromkeys(one.kind for one in wrong)], "failed"
     elif not promises or any(promise.result != "ok" for promise in promises):
         words, result = ["not known" if promises else "unexpected"], "unknown"
     else:
-        words, result = ["on time" if fired else "rightly quiet"], "ok"
+        words, result = ["on time" if fired else "correctly quiet"], "ok"
     return Reviewed(name, words, result, " ".join(told))
 
 

@@ -1,4 +1,4 @@
-"""Who felt a run's faults: the zones, tables, partitions and keys whose operations failed or had to wait."""
+"""Client impact of a run's faults: failed and slow operations by zone, table, partition and key."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def impact(
     *,
     has_tables: bool = True,
 ) -> CustomerImpact:
-    """Of the operations that were not over by ``since_s``, when the first fault began."""
+    """Impact on operations that had not ended by ``since_s``, the start of the first fault."""
     found = CustomerImpact(Felt(), defaultdict(Felt), defaultdict(Felt), defaultdict(Felt), defaultdict(Felt))
     place_of = place_finder(places)
     for operation in load:
@@ -75,5 +75,5 @@ def impact(
 
 
 def worst_first(each: Mapping[str, Felt]) -> list[tuple[str, Felt]]:
-    """Those that felt anything."""
+    """The affected entries, worst first."""
     return sorted((item for item in each.items() if item[1].suffered), key=lambda item: (-item[1].suffered, item[0]))

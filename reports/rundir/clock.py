@@ -15,7 +15,7 @@ BOOT_CLOCK: Final[int] = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """It never steps, runs while the machine sleeps, and all containers of a machine share it. Only Linux has it."""
 
 DRIFT_PPM: Final = 200
-"""How fast two machines' clocks are taken to part at most: ordinary crystals are good to 100 each."""
+"""Assumed maximum drift between two machines' clocks: ordinary crystals are within 100 ppm each."""
 
 VARIABLE: Final = "BLACKSTART_CLOCK_OFFSET"
 
@@ -50,7 +50,7 @@ def boot_s() -> float:
 
 
 def wait_out_error() -> None:
-    """Keep what this machine records apart from what another records on the other side of this call, even once both
-    are widened. Twice the error: a time may be wrong by it, and is then widened by it."""
+    """Sleep so that operations before and after this call, on different machines, do not overlap once widened. That
+    takes twice the clock error: a time may be off by it, and is then widened by it."""
     if HERE:
         time.sleep(2 * HERE.error_at(boot_ns()) / 1e9)

@@ -65,7 +65,7 @@ REQUEST = "request"
 """The ``op`` of whatever a user's locustfile sends; ``key`` is Locust's name for it."""
 CONDITION_FAILED = "ConditionalCheckFailedException"
 CANCELLED = ("TransactionCanceledException", "TransactionConflictException")
-"""Answers of a database that is well and under contention: nothing happened."""
+"""Errors of a healthy database under contention: nothing was applied."""
 NEVER_NS = sys.maxsize
 """The completion time of an operation that was never answered: it stays open to infinity."""
 
@@ -193,7 +193,7 @@ class HistoryWriter:
         value: str | None = None,
         t_ns: int | None = None,
     ) -> None:
-        """Record the answer to operation ``id``: call once, right after the last byte arrived or hope was given up."""
+        """Record the answer to operation ``id``: call once, right after the last byte arrived or the client gave up."""
         if outcome not in OUTCOMES:
             raise ValueError(f"outcome {outcome!r}: use one of {', '.join(sorted(OUTCOMES))}")
         self._completed += 1

@@ -86,7 +86,7 @@ class RunDir:
             raise RunDirError(f"{where} is not a directory; give a run directory, as `blackstart run` prints it")
         run = cls(where, 0.0)
         if not run.plan.exists():
-            raise RunDirError(f"{where} has no plan.json: it is no run directory, or its run ended before it planned")
+            raise RunDirError(f"{where} has no plan.json: it is not a run directory, or the run ended before planning")
         run.start_boot_s = run.read_plan().start_boot_s
         return run
 
@@ -125,7 +125,7 @@ class RunDir:
         self._write(self.restores, restored)
 
     def read_restores(self) -> RestoredTables | None:
-        """What they held; None if none was read. Raises :class:`RunDirError`."""
+        """The restored tables; None if none was read. Raises :class:`RunDirError`."""
         return self._read(self.restores, RestoredTables) if self.restores.exists() else None
 
     def write_stream(self, read: StreamReadings) -> None:
@@ -133,7 +133,7 @@ class RunDir:
         self._write(self.stream, read)
 
     def read_stream(self) -> StreamReadings | None:
-        """What they were given; None if no stream was read. Raises :class:`RunDirError`."""
+        """The consumers' records; None if no stream was read. Raises :class:`RunDirError`."""
         return self._read(self.stream, StreamReadings) if self.stream.exists() else None
 
     def write_regions(self, read: RegionItems) -> None:
@@ -141,7 +141,7 @@ class RunDir:
         self._write(self.regions, read)
 
     def read_regions(self) -> RegionItems | None:
-        """What they had; None if they were not read. Raises :class:`RunDirError`."""
+        """Each region's items; None if they were not read. Raises :class:`RunDirError`."""
         return self._read(self.regions, RegionItems) if self.regions.exists() else None
 
     def write_leftovers(self, leftovers: Leftovers) -> None:
@@ -162,7 +162,7 @@ class RunDir:
 
     @staticmethod
     def _write(path: Path, value: Any) -> None:
-        """Replace a file whole: a reader, or a controller that dies now, never leaves half of one."""
+        """Replace a file atomically, so that neither a reader nor a crash meets a partial one."""
         draft = path.with_name(path.name + ".new")
         draft.write_bytes(msgspec.json.format(msgspec.json.encode(value), indent=1) + b"\n")
         draft.replace(path)

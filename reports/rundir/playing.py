@@ -1,8 +1,8 @@
-"""Whether a run is still being played: whoever plays one holds its directory, and the kernel lets go when they die.
+"""Detects runs in progress: the controller locks the run directory, and the kernel unlocks it when it exits.
 
-Releases before this did not, but they, too, have the timeline open for writing until the end. Linux tells that.
+Older releases take no lock, but keep the timeline open for writing until the end, which a Linux lease detects.
 
-For as long as a run can be aborted, its player also holds the file ``abort`` there, and heeds a line written into it.
+While a run can be aborted, the controller also locks the file ``abort`` there. A line written to it aborts the run.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ REASON_BYTES = 1024
 
 @contextlib.contextmanager
 def played(path: Path) -> Iterator[None]:
-    """This process plays the run in ``path`` until the context ends. Nothing is written there."""
+    """Lock ``path`` to mark the run as in progress until the context ends. Writes nothing."""
     descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
         # A file system that cannot lock directories must not keep anybody from playing.
@@ -32,7 +32,7 @@ def played(path: Path) -> Iterator[None]:
 
 
 def is_played(path: Path) -> bool:
-    """Whether somebody plays the run in ``path`` at this moment."""
+    """Whether the run in ``path`` is in progress."""
     return _refused(path, _share) or (hasattr(fcntl, "F_SETLEASE") and _refused(path / "events.jsonl", _lease))
 
 
@@ -51,12 +51,12 @@ def abortable(path: Path) -> Iterator[Callable[[], str]]:
 
 
 def is_abortable(path: Path) -> bool:
-    """Whether somebody would heed :func:`abort` at this moment."""
+    """Whether the run currently accepts :func:`abort`."""
     return _refused(path / ABORT, _share)
 
 
 def abort(path: Path, reason: str) -> bool:
-    """Ask whoever plays the run in ``path`` to end it; False where nobody listens. Raises :class:`OSError`."""
+    """Ask the run in ``path`` to abort; False if it is not abortable. Raises :class:`OSError`."""
     if not is_abortable(path):
         return False
     try:
@@ -73,13 +73,13 @@ def _share(descriptor: int) -> None:
 
 
 def _lease(descriptor: int) -> None:
-    """Ask to be told before anybody opens the file for writing, which is refused where somebody has."""
-    fcntl.fcntl(descriptor, fcntl.F_SETSIG, signal.SIGURG)  # how to be told: one that is ignored unless it is wanted
+    """Take a read lease, which fails if the file is open for writing."""
+    fcntl.fcntl(descriptor, fcntl.F_SETSIG, signal.SIGURG)  # a lease-break signal that is ignored by default
     fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_RDLCK)
 
 
 def _refused(path: Path, hold: Callable[[int], None]) -> bool:
-    """Whether ``hold`` fails on the open file because of somebody else. What cannot be asked does not count."""
+    """Whether ``hold`` fails because the file is in use. False on any other error."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     except OSError:

@@ -18,7 +18,7 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
     """One attempt at one operation. ``boot`` is when it was sent (boot-clock seconds), ``ms`` how long it took.
 
     ``endpoint_az`` is the zone of the router it was pinned to, ``az`` the canary's own. ``outcome``: ``ok``; ``fail``:
-    certainly did not happen; ``unknown``: may have happened; ``wrong``: answered, with what cannot be.
+    certainly did not happen; ``unknown``: may have happened; ``wrong``: the answer was incorrect.
 
     Canaries that are left running add ``phases_ms``, how long each phase took that came to its end: ``lookup``,
     ``connect`` and ``tls`` of a fresh connection, ``first_byte``, and the rest of the ``answer``. Under a watch file,

@@ -106,7 +106,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def foreign(self) -> bool:
-        """Whether it was played on a target file's system, into which nobody could look."""
+        """Whether the system under test was external, given by a target file."""
         return "targets" in self.extra
 
 
@@ -179,7 +179,7 @@ class ScrubGroup(msgspec.Struct, frozen=True, kw_only=True):
 
 class Scrub(msgspec.Struct, frozen=True, kw_only=True):
     """``scrub.json``: every group's replicas at one position each. ``archived`` says whether the cluster has an archive
-    that they were held against; ``background`` is what nodes found and told by themselves during the run."""
+    that they were compared with; ``background`` is what the nodes' own checks reported during the run."""
 
     schema: int = 1
     groups: list[ScrubGroup] = []

@@ -19,11 +19,11 @@ class RestoredTable(msgspec.Struct, frozen=True, kw_only=True):
     """Of accounts: their balance, less the first one."""
     took_s: float = 0.0
     within_s: float | None = None
-    """How long it might take."""
+    """The restore's time limit."""
     failure: str = ""
     """Why the database gave no table."""
     unread: str = ""
-    """Why nobody knows what it holds."""
+    """Why the table could not be read."""
 
 
 class RestoredTables(msgspec.Struct, frozen=True, kw_only=True):
@@ -33,6 +33,6 @@ class RestoredTables(msgspec.Struct, frozen=True, kw_only=True):
     tables: list[RestoredTable] = []
 
     def later(self, ns: int) -> RestoredTables:
-        """The same on a clock that shows so much more."""
+        """A copy with all times shifted by ``ns``."""
         moved = [msgspec.structs.replace(t, from_ns=t.from_ns + ns, until_ns=t.until_ns + ns) for t in self.tables]
         return RestoredTables(tables=moved)

@@ -1,7 +1,7 @@
 """JSON Schemas of the run directory's JSON files, for other programs: ``python -m reports.rundir.schema``.
 
 Derived from the structs, so they cannot disagree with what we write; the published copies in ``schemas/`` are held
-equal to them by a test. Run the module to write them anew after a format has grown.
+equal to them by a test. Run the module to regenerate them after a format has grown.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ class Delivery(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Reading(msgspec.Struct, frozen=True, kw_only=True):
-    """One consumer's. ``error`` says why it is not the whole stream."""
+    """One consumer's records. ``error`` is why they are incomplete."""
 
     consumer: str
     records: list[Delivery]

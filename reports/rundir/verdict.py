@@ -40,7 +40,7 @@ class LoadSummary(msgspec.Struct, kw_only=True, frozen=True):
 
     @property
     def sent_per_second(self) -> float:
-        """What of the offered load the system had to bear."""
+        """Rate of the operations actually sent."""
         return (self.offered_per_second or 0.0) * self.operations / max(1, self.operations + self.skipped)
 
 
@@ -82,9 +82,9 @@ class Availability(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Step(msgspec.Struct, kw_only=True, frozen=True):
-    """One link of a :class:`Chain`. ``again``: so many seconds after the injection; ``kept``: it was never otherwise;
-    ``never``: not again within the run; ``unknown``: nothing tells. Writes may stop later than the injection, after
-    ``lost_s``: there ``after_s`` counts from then."""
+    """One step of a :class:`Chain`. ``again``: recovered ``after_s`` after the injection; ``kept``: never lost;
+    ``never``: not recovered within the run; ``unknown``: no evidence. If writes stopped ``lost_s`` after the injection,
+    ``after_s`` counts from then."""
 
     state: Literal["again", "kept", "never", "unknown"] = "unknown"
     after_s: float | None = None
@@ -92,7 +92,7 @@ class Step(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Chain(msgspec.Struct, kw_only=True, frozen=True):
-    """One partition from a fault until it was whole again: when the cluster noticed, when writes succeeded again, when
+    """One partition's recovery from a fault: when the cluster noticed, when writes succeeded again, when
     each of them was on three disks again (log replicas included), and when all its storage replicas were back."""
 
     group: str
@@ -112,7 +112,7 @@ class Recovery(msgspec.Struct, kw_only=True, frozen=True):
     ended after it was injected.
     ``redundancy_s``: until every group had three durable voters again, log replicas included;
     ``redundancy_after_heal_s`` from the heal, 0 where that was before it.
-    ``redundancy_lost``: whether a group was short of one while the fault was in; None: nobody watched.
+    ``redundancy_lost``: whether a group was short of one while the fault was active; None: not observed.
     ``whole_s``: until every group had all its storage replicas again; ``whole_after_heal_s`` from the heal.
     ``struck``: how many partitions it touched, None where the run did not record them; ``worst`` is the worst of each
     step, which the figures above repeat, ``typical`` the partition in the middle.
@@ -132,8 +132,8 @@ class Recovery(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Election(msgspec.Struct, kw_only=True, frozen=True):
-    """One change of a partition's leader, or the same one anew. ``why``: a reason of ``cluster/core/paxos/causes.py``;
-    ``nodes``: those whose doing it was. ``fault`` explains what nobody intended; ``needless``: none does."""
+    """A partition's leader change or re-election. ``why``: a cause from ``cluster/core/paxos/causes.py``; ``nodes``:
+    the nodes that caused it. ``fault`` explains an unintended change; ``needless``: no fault does."""
 
     partition: str
     at_s: float
@@ -146,7 +146,7 @@ class Election(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Replacement(msgspec.Struct, kw_only=True, frozen=True):
-    """A replica that the control plane had made anew on the node ``target``; ``done_s`` None: not within the run."""
+    """A replica that the control plane rebuilt on the node ``target``; ``done_s`` None: not within the run."""
 
     partition: str
     began_s: float
@@ -174,8 +174,7 @@ class CanaryLatency(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class CanarySummary(msgspec.Struct, kw_only=True, frozen=True):
-    """What the canaries saw over the whole run. ``by_az`` is by the canary's zone; ``wrong`` counts answers that said
-    what cannot be."""
+    """Canary results over the whole run. ``by_az`` is by the canary's zone; ``wrong`` counts incorrect answers."""
 
     probes: int = 0
     good: int = 0
@@ -187,7 +186,7 @@ class CanarySummary(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Expectation(msgspec.Struct, kw_only=True, frozen=True):
-    """One promise of the playbook (``expect`` and the steady state) and whether it was kept."""
+    """One expectation of the playbook (``expect`` and the steady state) and its result."""
 
     name: str
     expected: str
@@ -197,7 +196,7 @@ class Expectation(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Verdict(msgspec.Struct, kw_only=True, frozen=True):
-    """``verdict.json``; ``why`` begins with the sentence a manager reads."""
+    """``verdict.json``; ``why`` begins with the headline."""
 
     schema: int = SCHEMA
     verdict: Judgement

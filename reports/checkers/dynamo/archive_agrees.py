@@ -2,7 +2,7 @@
 
 [P22 §5] calls this the most reliable guard of all: it finds what all three replicas got wrong alike, and what was lost
 on the way to the archive. A hole, a segment that is damaged, gone, or of another history is a failure; positions that
-an image bridges are told, for they are lost to history, though not to the rows.
+an image bridges are noted, because their log is lost, though the rows are not.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from reports.rundir import CheckResult, Finding, RunDir, Scrub, ScrubGroup
 NAME = "archive_agrees"
 AWAY = "the archive cannot be read"
 DISAGREEMENTS = ("archive-disagrees", "archive-refused")
-"""What agents tell: what is archived is sound and not what their log says; their own segment failed its checks."""
+"""Node events: an intact archived segment differs from the node's log; the node's own segment failed its checks."""
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
@@ -33,7 +33,7 @@ def check(scrub: Scrub | None, *, expected: bool, planned: Mapping[str, int] | N
     if not expected and not (scrub is not None and scrub.archived):
         return CheckResult(name=NAME, result="skipped", why="this cluster has no archive")
     if scrub is None or not scrub.groups:
-        why = "no group was held against its archive: scrub.json is missing or empty"
+        why = "no group was compared with its archive: scrub.json is missing or empty"
         return CheckResult(name=NAME, result="unknown", why=why)
     findings: list[Finding] = []
     doubts = missing_partitions(scrub, planned or {})
@@ -44,11 +44,11 @@ def check(scrub: Scrub | None, *, expected: bool, planned: Mapping[str, int] | N
         findings += _wrong(group)
         doubts += _doubts(group)
         if group.reference is not None:
-            notes += [f"{_label(group)}: slots {a} to {b} stand as an image only" for a, b in group.reference.bridged]
+            notes += [f"{_label(group)}: slots {a} to {b} exist only as an image" for a, b in group.reference.bridged]
     findings += [_told(event) for event in scrub.background if event.get("event") in DISAGREEMENTS]
     looked_at = sum(group.reference.segments for group in scrub.groups if group.reference is not None)
     if findings:
-        why = f"{counted(len(findings), 'thing is', 'things are')} wrong: {findings[0]['what']}"
+        why = f"{counted(len(findings), 'problem')}: {findings[0]['what']}"
         return CheckResult(
             name=NAME, result="failed", looked_at=looked_at, findings=findings[:FINDINGS_MAX], found=len(findings),
             why=why,
@@ -58,7 +58,7 @@ def check(scrub: Scrub | None, *, expected: bool, planned: Mapping[str, int] | N
         return CheckResult(name=NAME, result="unknown", looked_at=looked_at, why=doubts[0] + more)
     groups = sum(1 for group in scrub.groups if group.reference is not None)
     why = f"{counted(groups, 'partition')} rebuilt from {counted(looked_at, 'segment')}: "
-    why += "what their replicas hold"
+    why += "identical to the replicas"
     return CheckResult(name=NAME, result="ok", looked_at=looked_at, why="; ".join([why, *notes[:3]]))
 
 
@@ -97,13 +97,13 @@ def _wrong(group: ScrubGroup) -> list[Finding]:
 def _doubts(group: ScrubGroup) -> list[str]:
     reference = group.reference
     if reference is None or (reference.digest is None and not reference.problems):
-        return missing_replicas(group) or [f"{_label(group)} was not held against the archive"]
+        return missing_replicas(group) or [f"{_label(group)} was not compared with the archive"]
     problems = [f"{_label(group)}: {p}" for p in reference.problems if p.startswith(AWAY) or _late(p)]
     return problems + missing_replicas(group)
 
 
 def _late(problem: str) -> bool:
-    """Whether a problem says only that the archive had not come so far when it was asked, or was further already."""
+    """Whether a problem only means that the archive was behind or ahead of the barrier."""
     return problem.startswith(("the archive's segments end at slot", "the archive began anew with an image beyond"))
 
 

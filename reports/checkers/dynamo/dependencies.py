@@ -1,7 +1,7 @@
 """The request path and the services that it depends on [P22 §6.5, §6.6]. Two rules, in windows of two seconds:
 
 - **Constant work.** MemDS does about one look-up for each request, whether the routers are warm or cold. Its own
-  counts are held against the clients' histories and the canaries' probes.
+  counts are compared with the clients' histories and the canaries' probes.
 - **Static stability.** While nodes of identity, MemDS, admission control or the control plane are away, a zone whose
   routers were left alone is served.
 
@@ -24,12 +24,12 @@ from reports.rundir.nodes import read_node_events
 NAME = "dependencies"
 WINDOW_S = 2.0
 REQUESTS_MIN = 20
-"""Fewer in a window say nothing."""
+"""Windows with fewer requests are not judged."""
 LOOKUPS_MIN, LOOKUPS_MAX = 0.5, 1.6
 """For each request. MemDS counts by its own seconds, so that a window's edges are not sharp."""
 SERVED_MIN = 0.9
 TOLD_WITHIN_S = 6.0
-"""MemDS tells its counts so much later at most; a node that ends takes the last ones along."""
+"""Maximum delay before MemDS reports its counts; a node that stops loses the last ones."""
 AFTERMATH_S = 4.0
 SERVICES = frozenset({"identity", "memds", "gac", "autoadmin"})
 
@@ -66,7 +66,7 @@ def check(run: RunDir, history: History) -> CheckResult:
     doubts = [f"the timeline cannot be read ({problem})" for problem in unreadable[:1]]
     recorded = {event.get("name") for event in events if event.get("event") == "fault"}
     unrecorded = [fault.name for fault in faults_with_evidence(run) if fault.name not in recorded]
-    doubts += [f"the timeline has nothing of '{name}'" for name in unrecorded]
+    doubts += [f"the timeline has no event for '{name}'" for name in unrecorded]
     if not lookups:
         doubts.append("MemDS left no record of its look-ups")
     if not said:
@@ -106,7 +106,7 @@ def _tests_stability(outages: Sequence[Outage]) -> bool:
 
 
 def _lookups(events: Iterable[Event]) -> dict[int, float]:
-    """By window; a second that lies in two is shared between them."""
+    """Look-ups by window; a second that spans two is split."""
     found: dict[int, float] = {}
     for event in events:
         for ago_s, count in event["seconds"]:
@@ -120,7 +120,7 @@ def _lookups(events: Iterable[Event]) -> dict[int, float]:
 def _constant_work(
     windows: dict[int, list[Operation]], probes: Counter[int], lookups: dict[int, float], outages: Sequence[Outage]
 ) -> tuple[list[float], list[Finding]]:
-    """Look-ups for each request in the windows of which MemDS has told everything, and what is wrong."""
+    """Look-ups per request in the windows that MemDS reported completely, and the findings."""
     ratios: list[float] = []
     findings: list[Finding] = []
     last = max(windows, default=0) - TOLD_WITHIN_S / WINDOW_S

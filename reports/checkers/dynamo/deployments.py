@@ -1,4 +1,4 @@
-"""Deployments: did each end as its playbook says, and keep its promises on the way?
+"""Checks that each deployment had the expected outcome and rolled out safely.
 
 The deployer's own book-keeping is not believed. What runs where was read from the nodes' processes, errors come from
 the clients' histories, alarms from the canaries, and the causes of elections from the nodes.
@@ -19,9 +19,9 @@ from reports.rundir import CheckResult, Event, Plan, PlannedFault, RunDir, read_
 NAME = "deployments"
 KIND = "deploy"
 HEEDED_S = 1.0
-"""A step that was decided just before an alarm may be told so much after it."""
+"""A step decided just before an alarm may be logged this long after it."""
 BEFORE_S, AFTER_S = 3.0, 5.0
-"""Requests that began so long before another fault, or after it, may have failed of that."""
+"""Failures this long before or after another fault are attributed to that fault."""
 
 
 def check(run: RunDir, history: History) -> CheckResult:
@@ -42,7 +42,7 @@ def check(run: RunDir, history: History) -> CheckResult:
         return CheckResult(
             name=NAME, result="failed", looked_at=len(told), findings=findings[:FINDINGS_MAX], found=found, why=why
         )
-    doubts = ["not every deployment came to its end"] if len(over) < len(planned) else []
+    doubts = ["not every deployment finished"] if len(over) < len(planned) else []
     doubts += [f"the timeline cannot be read ({problem})" for problem in unreadable[:1]]
     doubts += [history.damage()] if history.problems else []
     doubts += [] if any(run.nodes.glob("*.jsonl")) else ["the nodes left no record of their elections"]
@@ -67,7 +67,7 @@ def _gaps(story: Story, action: PlannedFault) -> Iterator[str]:
     if state == "done" and (untold := [node for node in action.targets if node not in touched]):
         yield f"has no record of restarting {shortened(untold)}"
     if state == "done" and not story.served:
-        yield "met no request of the load, so nothing shows that clients were spared"
+        yield "overlapped no request of the load, so its effect on clients is unknown"
     if state == "rolled-back" and (unseen := sorted(touched - set(story.last["runs"]))):
         yield f"has no record of what runs on {shortened(unseen)} after the rollback"
 
@@ -75,13 +75,13 @@ def _gaps(story: Story, action: PlannedFault) -> Iterator[str]:
 def _ending(story: Story, action: PlannedFault, plan: Plan) -> Iterator[str]:
     state, release, runs = story.last["state"], story.last["release"], story.last["runs"]
     if state != action.options["outcome"]:
-        yield f"was to be {action.options['outcome']}; {story.last['text']}"
+        yield f"was expected to be {action.options['outcome']}; {story.last['text']}"
     if state == "done" and (without := [node for node in action.targets if runs.get(node) != release]):
-        yield f"is said to be done, but {release} does not run on {shortened(without)}"
+        yield f"is reported as done, but {release} does not run on {shortened(without)}"
     if state == "rolled-back":
         before = story.told[0]["runs"]
         if left := [node for node in runs if runs[node] == release != before.get(node)]:
-            yield f"is said to be rolled back, but {release} still runs on {shortened(left)}"
+            yield f"is reported as rolled back, but {release} still runs on {shortened(left)}"
         touched = {node for event in story.restarts for node in event["restarting"]}
         zones = sorted({node.az for node in plan.nodes if node.name in touched and node.az})
         if action.options.get("flaw") and len(zones) > 1:
@@ -89,7 +89,7 @@ def _ending(story: Story, action: PlannedFault, plan: Plan) -> Iterator[str]:
 
 
 def _felt(story: Story, action: PlannedFault, events: Sequence[Event], elected: Sequence[Event]) -> Iterator[str]:
-    """What a good release must not cost: requests, or the wait for the lease of a leader that did not step down."""
+    """Harm done by a completed deployment: failed requests, or a lease wait because a leader did not step down."""
     if story.last["state"] != "done":
         return
     others = [
@@ -116,7 +116,7 @@ def _stale(story: Story, everyone: Sequence[Story]) -> Iterator[str]:
 
 
 def _deaf(story: Story, events: Sequence[Event]) -> Iterator[str]:
-    """Alarms that fired while the release was out, and after which it went further."""
+    """Alarms that fired during the rollout and did not stop it."""
     onward = [it["t"] for it in story.told if it["state"] == "done" or (it["restarting"] and "cause" not in it)]
     for event in events if onward else ():
         fired = event.get("event") == "alarm" and event.get("state") == "fired"

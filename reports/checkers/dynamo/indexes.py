@@ -1,6 +1,6 @@
 """Indexes: once all is quiet, every secondary index holds exactly the projection of its table's items.
 
-What should be there is worked out anew from the items, in the plainest way, with no code of the database's own. An item
+The expected rows are recomputed from the items, in the plainest way, with no code of the database's own. An item
 that should be in an index and is not, one that should not be there, one with other contents, and two rows of one item
 are told apart; the first of each index, by the item's key, is named.
 """
@@ -58,7 +58,7 @@ def check(rows: IndexRows | None, *, planned: Sequence[str] = ()) -> CheckResult
             doubts.append(f"table {table.name}: an item was read twice")
         if table.waiting:
             changes = counted(table.waiting, "index change was", "index changes were")
-            doubts.append(f"table {table.name}: {changes} still on the way when all should have been quiet")
+            doubts.append(f"table {table.name}: {changes} still pending after the quiesce phase")
         for index in table.indexes:
             looked_at += len(index.items)
             if index.error:
@@ -76,7 +76,7 @@ def check(rows: IndexRows | None, *, planned: Sequence[str] = ()) -> CheckResult
     if doubts:
         return CheckResult(name=NAME, result="unknown", looked_at=looked_at, why="; ".join(doubts[:3]))
     names = ", ".join(f"{table.name}/{index.name}" for table in rows.tables for index in table.indexes)
-    why = f"{looked_at} rows of {names} are what the tables' items say"
+    why = f"{looked_at} rows of {names} match the tables' items"
     return CheckResult(name=NAME, result="ok", looked_at=looked_at, why=why)
 
 
@@ -107,7 +107,7 @@ def _compare(table: TableDump, index: IndexDump) -> list[Finding]:
 
 
 def _shown(table: TableDump, index: IndexDump, item: Item) -> Item | None:
-    """What an index shows of an item; None where the item has no place in it."""
+    """The item's projection into the index; None if it is not indexed."""
     for names, limit in ((index.hash, HASH_BYTES_MAX), (index.sort, SORT_BYTES_MAX)):
         size = 0
         for name in names:

@@ -36,7 +36,7 @@ def check(
     """Without ``clocks_agree``, only what a write has replaced counts as beaten by it. The regions in ``planned`` must
     have been read."""
     if read is None:
-        return CheckResult(name=NAME, result="unknown", why="the regions were not read: the run did not come that far")
+        return CheckResult(name=NAME, result="unknown", why="the regions were not read: the run ended too early")
     held = {region: items for region, items in read.regions.items() if items is not None}
     doubts = [
         f"{region} could not be read" for region in dict.fromkeys((*read.regions, *planned)) if region not in held
@@ -67,7 +67,7 @@ def check(
 
 def _unequal(read: RegionItems, key: str, ends: Mapping[str, str | None]) -> Finding:
     told = listed([f"{item_text(value)} in {region}" for region, value in ends.items()])
-    return {"what": f"after {read.waited_s:g} s of quiet, {key} is {told}", "table": read.table, "key": key}
+    return {"what": f"after {read.waited_s:g} s without writes, {key} is {told}", "table": read.table, "key": key}
 
 
 class _Item:
@@ -96,7 +96,7 @@ class _Item:
 
     def wrong_end(self, value: str | None) -> Iterator[Finding]:
         if value is not None and value not in self._by_value:
-            yield finding(f"{self._first.key} ends as {value!r}, which nobody wrote", self._first, self._start_ns)
+            yield finding(f"{self._first.key} ends as {value!r}, which was never written", self._first, self._start_ns)
         winner = next((write for write in reversed(self._acknowledged) if self._beats(write, value)), None)
         if winner is not None:
             what = f"{winner.key} ends as {item_text(value)}, although {describe(winner)} came later"
@@ -111,7 +111,7 @@ class _Item:
             writes = through.get(sight.endpoint, []) if sight.op != "eget" else []
             done = bisect_left(writes, sight.invoked_ns, key=lambda each: each.ended_ns)
             if sight.observed is not None and sight.observed not in self._by_value:
-                yield finding(f"{what}, which nobody wrote", sight, self._start_ns)
+                yield finding(f"{what}, which was never written", sight, self._start_ns)
             elif done and self._beats(winner := writes[done - 1], sight.observed, sight.ended_ns):
                 what += f", although its router had acknowledged the later {describe(winner)}"
                 yield finding(what, sight, self._start_ns, [winner])

@@ -52,7 +52,7 @@ def check(
     """Compare the digests in ``scrub.json``. A replica that did not answer leaves the result unknown, not ok.
 
     What nodes found by themselves during the run counts too, healed or not, except on nodes whose disks the run
-    damaged on purpose (``damaged``): the scrub must not hide what it mended. ``planned`` is :func:`planned_partitions`.
+    damaged on purpose (``damaged``): the scrub must not hide its repairs. ``planned`` is :func:`planned_partitions`.
     ``disks`` must be undamaged, because a replica that was rebuilt after its disk was read has the right digest.
     """
     if scrub is None or not scrub.groups:
@@ -99,9 +99,9 @@ def _unexplained(event: dict[str, Any], damaged: frozenset[str]) -> bool:
 
 
 def _told(event: dict[str, Any]) -> Finding:
-    node, group = event.get("node_damaged", "somebody"), event.get("group")
+    node, group = event.get("node_damaged", "a node"), event.get("group")
     where = f", first at key {key_in_words(event['key'])} ({event.get('detail')})" if event.get("key") else ""
-    what = f"during the run {node} held something else of {group} at slot {event.get('slot')} than its peers{where}"
+    what = f"during the run {node} differed from its peers in {group} at slot {event.get('slot')}{where}"
     return {"what": what, "group": group, "node": node, "slot": event.get("slot"), "key": event.get("key")}
 
 

@@ -55,7 +55,7 @@ def check(
         unsure="; ".join(doubts),
         fine=f"{counted(len(tables), 'restored table holds', 'restored tables hold')} exactly what had been "
         f"acknowledged by then: {counted(items, 'item', 'items')}",
-        bad=lambda n: f"{counted(n, 'thing is', 'things are')} wrong with what was restored: {findings[0]['what']}",
+        bad=lambda n: f"{counted(n, 'problem')} with restored tables: {findings[0]['what']}",
     )
 
 
@@ -64,7 +64,7 @@ def _doubts(table: RestoredTable, window_max_s: float) -> Iterator[str]:
     if table.unread:
         yield f"{table.name} could not be read: {table.unread}"
     elif not table.failure and not 0 <= window_s <= window_max_s:
-        yield f"the moment of {table.name} is known only to within {window_s:.1f} s; the limit is {window_max_s:g} s"
+        yield f"the restore time of {table.name} is uncertain by {window_s:.1f} s; the limit is {window_max_s:g} s"
 
 
 class _Judge:
@@ -83,7 +83,7 @@ class _Judge:
     def wrong(self) -> Iterator[Wrong]:
         table = self._table
         if table.failure:
-            yield f"it did not come back: {table.failure}", None
+            yield f"the restore failed: {table.failure}", None
             return
         for key in self.keys:
             yield from self._item(key)
@@ -91,7 +91,7 @@ class _Judge:
         yield from self._list_order()
         yield from self._accounts()
         if table.within_s is not None and table.took_s > table.within_s:
-            yield f"it took {table.took_s:.1f} s, and was to take {table.within_s:g} s at most", None
+            yield f"it took {table.took_s:.1f} s, expected at most {table.within_s:g} s", None
 
     def _item(self, key: str) -> Iterator[Wrong]:
         value = self._table.values.get(key)
@@ -100,7 +100,7 @@ class _Judge:
         possible = [write for write in makers if not self._is_out(write)]
         holds = f"{key} holds {item_text(value)}"
         if value is not None and not possible:
-            why = "which nobody wrote" if not makers else f"but {describe(makers[0])} {_why_out(makers[0])}"
+            why = "which was never written" if not makers else f"but {describe(makers[0])} {_why_out(makers[0])}"
             yield f"{holds}, {why}", next(iter(makers), None)
             return
         replacing = [
@@ -109,7 +109,7 @@ class _Judge:
         made_by = min([max((write.ended_ns for write in possible), default=-1), *(w.ended_ns for w in replacing)])
         for write in reversed(writes):
             if write.value != value and self._is_in(write) and (write.invoked_ns > made_by or write in replacing):
-                yield f"{holds}, but {describe(write)} came after that, and was acknowledged before the moment", write
+                yield f"{holds}, but {describe(write)} came later and was acknowledged before the restore time", write
                 return
 
     def _lists(self) -> Iterator[Wrong]:
@@ -119,11 +119,11 @@ class _Judge:
             there = [part for part in parts if left[part]]
             left.subtract(there)
             if 0 < len(there) < len(parts):
-                yield f"transaction {write.name} is half there: {len(there)} of {len(parts)} appends", write
+                yield f"transaction {write.name} is partly applied: {len(there)} of {len(parts)} appends", write
             elif there and self._is_out(write):
                 yield f"transaction {write.name} is there, but {_why_out(write)}", write
             elif parts and not there and self._is_in(write):
-                yield f"transaction {write.name} is missing, but was acknowledged before the moment", write
+                yield f"transaction {write.name} is missing, but was acknowledged before the restore time", write
         for key, value in +left:
             yield f"{key} holds {value!r} more often than it was appended", None
 
@@ -146,7 +146,7 @@ class _Judge:
     def _accounts(self) -> Iterator[Wrong]:
         gains = self._table.gains
         if total := sum(gains.values()):
-            yield f"the accounts' total is off by {total}: a transfer is half there", None
+            yield f"the accounts' total is off by {total}: a transfer is partly applied", None
         least, most = Counter[str](), Counter[str]()
         for write in self.transactions:
             for kind, key, amount in steps_of(write) if not self._is_out(write) else ():
@@ -159,4 +159,4 @@ class _Judge:
 
 
 def _why_out(write: Operation) -> str:
-    return "was refused" if write.outcome == "fail" else "was sent after the moment"
+    return "was refused" if write.outcome == "fail" else "was sent after the restore time"

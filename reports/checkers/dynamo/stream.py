@@ -1,7 +1,7 @@
 """Stream: each consumer was given every acknowledged change exactly once, those of an item in order, and no others.
 
-Every write of the load has a value of its own and is told what it replaced, so the history alone says which record it
-must have made. A write without an answer may have a record or none; once somebody has seen its value, it must have one.
+Every write of the load has a value of its own and reports what it replaced, so the history alone says which record it
+must have made. A write without an answer may have a record or none; once its value has been read, it must have one.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from reports.rundir.streams import Delivery, Reading, StreamReadings
 NAME = "stream"
 CONSUMERS = ("live", "replay")
 OTHER_WRITERS = ("canary-", "expiring-")
-"""How the keys of those begin who share the load's table and are not in the history."""
+"""Key prefixes of other writers to the load's table, which are not in the history."""
 
 Wrong = tuple[str, Operation | None]
 
@@ -28,9 +28,9 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 
 
 def check(history: History, read: StreamReadings | None, consumers: Sequence[str] = ()) -> CheckResult:
-    """Hold each reading against the history. Each of ``consumers`` must have one."""
+    """Check each reading against the history. Each of ``consumers`` must have one."""
     if read is None:
-        return CheckResult(name=NAME, result="unknown", why="the stream was not read: the run did not come that far")
+        return CheckResult(name=NAME, result="unknown", why="the stream was not read: the run ended too early")
     findings = [found for reading in read.readings for found in _findings(history, read.table, reading)]
     counts = [len(reading.records) for reading in read.readings]
     shards = len({record.shard for reading in read.readings for record in reading.records})
@@ -91,7 +91,7 @@ def _change(record: Delivery) -> str:
 
 
 def _acknowledged(operations: Sequence[Operation]) -> dict[tuple[str | None, str | None], Operation]:
-    """By what they replaced, and with what. Deleting what is not there changes nothing."""
+    """Acknowledged writes by (old, new) value, without deletes of absent items."""
     done = [each for each in operations if each.is_write and each.outcome == "ok"]
     return {(each.observed, each.value): each for each in done if each.observed != each.value}
 
@@ -104,11 +104,11 @@ def _once(operations: Sequence[Operation], records: Sequence[Delivery]) -> Itera
     for record in records:
         change = record.old, record.new
         if change in told:
-            yield f"{_change(record)} is told twice", acknowledged.get(change)
+            yield f"{_change(record)} was delivered twice", acknowledged.get(change)
         elif change not in acknowledged:
             in_doubt[record.new] -= 1
             if in_doubt[record.new] < 0 or record.old == record.new:
-                yield f"{_change(record)} is told, which no write made", None
+                yield f"{_change(record)} was delivered, but no write made it", None
         told.add(change)
 
 
@@ -137,11 +137,11 @@ def _chained(records: Sequence[Delivery]) -> Iterator[Wrong]:
 
 
 def _timely(operations: Sequence[Operation], records: Sequence[Delivery]) -> Iterator[Wrong]:
-    """An item's lives, from an insert to a delete, chain in any order: only the time of their writes tells."""
+    """Check the records against real time: values alone cannot order an item's insert-to-delete sequences."""
     acknowledged = _acknowledged(operations)
     latest: Operation | None = None
     for operation in filter(None, (acknowledged.get((record.old, record.new)) for record in records)):
         if latest is not None and operation.ended_ns < latest.invoked_ns:
-            yield f"{describe(operation)} is told after {describe(latest)}, which was sent later", operation
+            yield f"{describe(operation)} was delivered after {describe(latest)}, which was sent later", operation
         if latest is None or operation.invoked_ns > latest.invoked_ns:
             latest = operation

@@ -13,7 +13,7 @@ from reports.checkers.isolation.lists import Anomaly, Step
 from reports.rundir.history import Operation
 
 _BEGUN, _READ_BEGUN, _READ_ENDED, _ACKNOWLEDGED = range(4)
-"""Events in the order in which those of one instant are taken, which is the one that accuses least."""
+"""Tie-break order of simultaneous events, chosen to give the widest bounds."""
 
 
 def violations(

@@ -138,7 +138,7 @@ class Dependencies:
         what = f"{self.txns[reader].name} read {id_!r} in {key}"
         author = self.keys[key].aborted.get(id_)
         if author is None:
-            self._report("phantom", f"{what}, which nobody wrote", reader)
+            self._report("phantom", f"{what}, which was never written", reader)
         else:
             self._report("G1a", f"{what}, by {self.txns[author].name}, which was cancelled", reader, author)
 

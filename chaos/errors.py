@@ -12,6 +12,5 @@ class FileProblems(InputError):
     """Several things wrong with one file, all reported at once."""
 
     def __init__(self, file: str, problems: Sequence[str], *, hint: str | None = None) -> None:
-        # Not above: the command line first finds out whether the package 'cluster' is ours.
         super().__init__(listing(file, problems), hint=hint)
         self.problems = tuple(problems)

@@ -89,7 +89,7 @@ def _transaction(cluster: ExploredCluster) -> str:
 def _restores(cluster: ExploredCluster) -> str:
     admin = cluster.acting()
     if admin is None or admin.catalog is None:
-        return "nobody acts as the control plane"
+        return "the control plane has no leader"
     return cluster.restores.unfinished(admin.catalog) if cluster.restores is not None else ""
 
 
@@ -97,7 +97,7 @@ def _table(cluster: ExploredCluster) -> str:
     """One that is in transition, or has an index that is, or is gone but for what nodes still hold of it."""
     admin = cluster.acting()
     if admin is None or admin.catalog is None:
-        return "nobody acts as the control plane"
+        return "the control plane has no leader"
     for record in admin.catalog.tables.values():
         if busy := _busy(record):
             return f"{record.name} is {busy}"
@@ -118,7 +118,7 @@ def _format(cluster: ExploredCluster) -> str:
     """Disks whose format is not the newest. With every node back, activating it must succeed."""
     admin = cluster.acting()
     if admin is None:
-        return "nobody acts as the control plane"
+        return "the control plane has no leader"
     cluster.sim.call(admin.config.name, "activate", None, CALL_S)
     older = [host.name for host in cluster.hosts() if host.format < NEWEST]
     return f"{len(older)} disks have an older format, that of {older[0]} first" if older else ""
@@ -128,7 +128,7 @@ def _plain_rows(cluster: ExploredCluster) -> str:
     """What is not encrypted yet of a table that was given a key."""
     admin = cluster.acting()
     if admin is None or admin.catalog is None:
-        return "nobody acts as the control plane"
+        return "the control plane has no leader"
     table = admin.catalog.tables[TABLE]
     if table.envelope is None:
         return ""
@@ -155,7 +155,7 @@ def _drained(cluster: ExploredCluster) -> str:
     """A node that is still drained, or waits for its share of replicas."""
     admin = cluster.acting()
     if admin is None or admin.catalog is None:
-        return "nobody acts as the control plane"
+        return "the control plane has no leader"
     slow = admin.slowness.disks(admin.world.now())  # these get none for an hour
     waiting = [node for node in admin.catalog.drains if node not in slow]
     return f"{', '.join(waiting)} has not got its replicas back" if waiting else ""

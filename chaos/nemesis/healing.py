@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from blackstart.change import Effect, Lease
 from blackstart.machine import Machine
@@ -10,9 +10,6 @@ from chaos.faults.registry import faults
 from chaos.nemesis.journal import Journal, JournalEntry
 from chaos.nemesis.legacy import legacy_steps
 from reports.rundir.clock import boot_s
-
-if TYPE_CHECKING:
-    pass
 
 
 class Healed(NamedTuple):

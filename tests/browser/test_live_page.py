@@ -39,7 +39,7 @@ ARGUMENTS = [
 PATIENCE_MS = 90_000
 SHOTS = os.environ.get("BLACKSTART_SHOTS")
 """A directory for pictures of every state, for people."""
-MOMENTS = {"deploying": (5.0, "Deploy"), "quiet": (28.0, "All quiet"), "fault": (33.0, "Fault in"),
+MOMENTS = {"deploying": (5.0, "Deploy"), "quiet": (28.0, "All quiet"), "fault": (33.0, "Fault active"),
            "alarm": (48.0, "Alarm"), "recovered": (72.0, "All quiet")}  # fmt: skip
 
 
@@ -184,9 +184,9 @@ def test_it_follows_what_happens_and_says_when_it_is_lost(browser: Any, run: Any
         assert page.locator(".banner .word").inner_text() == "All quiet"
         support.moments.grow(run.path, path, 33)
         word = playwright.expect(page.locator(".banner .word"))
-        word.to_have_text("Fault in", timeout=15_000)
+        word.to_have_text("Fault active", timeout=15_000)
         assert page.locator(".node.dark").count() == 7
-        assert page.title().startswith("▲ Fault in")
+        assert page.title().startswith("▲ Fault active")
         support.moments.grow(run.path, path, 48)
         word.to_have_text("Alarm", timeout=15_000)
         assert not page.locator("#lost").is_visible()
@@ -290,7 +290,7 @@ def test_a_zone_goes_red_and_comes_back_and_the_day_is_aborted(browser: Any, bla
 
     page.locator("#abort").press("Enter")
     page.keyboard.press("Enter")  # a key that bounces is no second answer
-    page.get_by_role("button", name="Keep playing").click()
+    page.get_by_role("button", name="Keep running").click()
     assert next(home.glob("runs/*/abort")).read_text() == ""
     page.keyboard.press("Enter")
     page.keyboard.type("<on call>")

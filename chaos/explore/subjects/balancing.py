@@ -47,7 +47,7 @@ def unfinished(cluster: ExploredCluster) -> str:
     """Without load, every added node must get its share, be known to all, and no replica go on moving."""
     state = cluster.acting()
     if state is None or state.catalog is None:
-        return "nobody acts as the control plane"
+        return "the control plane has no leader"
     role = cluster.nodes[state.config.name].role
     assert isinstance(role, ControlPlaneNode)
     slow = state.slowness.disks(state.world.now())  # these get none for an hour

@@ -67,7 +67,7 @@ def unfinished(cluster: ExploredCluster) -> str:
     """A split that is only planned, or whose parent is still there for no reason."""
     admin = cluster.acting()
     if admin is None or admin.catalog is None:
-        return "nobody acts as the control plane"
+        return "the control plane has no leader"
     streams = () if cluster.scenario.archive else admin.catalog.streams.values()
     shards = [shard.group for stream in streams for shard in stream.shards]
     for split in [record.split for record in admin.catalog.splitting()]:

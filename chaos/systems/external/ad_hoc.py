@@ -49,7 +49,7 @@ def revert_ad_hoc(path: Path, *, force: bool) -> list[Healed]:
         raise InputError(f"there is no target file {path}")
     for record in found:
         if (users := claims.uses(record.directory)) and not force:
-            raise InputError(f"{users[0]} is working on {path}", hint="Nothing was done. --force does it all the same.")
+            raise InputError(f"{users[0]} is working on {path}", hint="Nothing was done. Use --force to proceed.")
         machine = connect(record)
         healed += heal_all(machine, Journal(record.directory))
         reaper.forget_targets(machine)

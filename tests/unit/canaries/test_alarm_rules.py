@@ -254,19 +254,19 @@ def test_every_mistake_is_told_with_its_line() -> None:
         parse(WRONG, "rules.yaml", {})
     wanted = [
         (4, "unknown field; .* it is a label: labels: {severity: page}"),
-        (5, "99 is no availability: write 0.999 or 99.9%"),
+        (5, "99 is not an availability: write 0.999 or 99.9%"),
         (6, "'x' is the name of another rule, on line 3"),
         (7, "there is no rule 'y' above this one"),
         (7, "'most' is not understood: write any, all or a number"),
         (9, "an objective of 100 % leaves no errors to burn"),
-        (10, "'a-b' is no name for a label"),
+        (10, "'a-b' is not a valid label name"),
         (10, "the label 'az' comes from Blackstart"),
-        (12, "never come more than 100 times too fast"),
-        (13, "canaries try no 'scan'"),
-        (14, "'az' belongs into the rules that a composite names"),
+        (12, "the burn rate of this objective cannot exceed 100"),
+        (13, "canaries have no operation 'scan'"),
+        (14, "'az' belongs in the rules that a composite names"),
         (17, "a rule has one of 'availability', 'burn-rate' and 'composite'"),
-        (21, "templates are not filled in"),
-        (22, "clear.threshold: lies between the availability's threshold and 1"),
+        (21, "templates are not expanded"),
+        (22, "clear.threshold: must be between the availability's threshold and 1"),
     ]
     assert len(caught.value.problems) == len(wanted)
     for (line, text), problem in zip(wanted, caught.value.problems, strict=True):

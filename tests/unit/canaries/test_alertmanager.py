@@ -158,7 +158,7 @@ def test_a_game_day_wakes_people_only_for_what_it_did_not_expect(
         wait_for(lambda: silences(alertmanager.url) == [])
         verdict = json.loads(blackstart.run(*asked).communicate(timeout=100)[0])
 
-    assert "not silenced, and told of every alarm: hook\n" in blackstart.said()
+    assert "not silenced, and notified of every alarm: hook\n" in blackstart.said()
     assert verdict["verdict"] == "aborted"
     assert "the alarm cfa-availability was on" in " ".join(verdict["why"])
     assert [state for alarm, state in hook.taken() if alarm == "cfa-zone-b"] == ["fired", "cleared"]

@@ -114,7 +114,7 @@ def test_a_canary_that_ends_by_itself_is_noticed_with_its_last_words(tmp_path: P
     canaries.launch(on_this_host)
     with pytest.raises(CanaryFailed, match=rf"zone a ended with code {EXIT_CONFIG}.*ftp://nonsense"):
         canaries.await_ready(30.0)
-    assert "zone a ended by itself" in (canaries.died() or "")
+    assert "zone a exited unexpectedly" in (canaries.died() or "")
 
 
 @pytest.mark.slow
@@ -132,7 +132,7 @@ def test_canaries_end_once_nobody_judges_them(tmp_path: Path) -> None:
             while canaries.died() is None:
                 assert time.monotonic() < deadline
                 time.sleep(0.1)
-            assert "nobody has judged its probes for 2 s" in str(canaries.died())
+            assert "its probes have not been read for 2 s" in str(canaries.died())
         finally:
             canaries.kill()
 

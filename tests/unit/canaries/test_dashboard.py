@@ -55,7 +55,7 @@ def event(t: float, kind: str, **fields: Any) -> dict[str, Any]:
 
 @pytest.mark.parametrize(
     ("t", "tone", "word"),
-    [(0.5, "plain", "Preflight"), (28, "good", "All quiet"), (34, "warn", "Fault in"), (45, "bad", "Alarm")],
+    [(0.5, "plain", "Preflight"), (28, "good", "All quiet"), (34, "warn", "Fault active"), (45, "bad", "Alarm")],
 )
 def test_the_banner_is_what_matters_most(run: RunDir, tmp_path: Path, t: float, tone: str, word: str) -> None:
     said = page_at(run, tmp_path, t)["banner"]
@@ -292,10 +292,10 @@ def test_every_panel_says_since_when_nobody_watches(tmp_path: Path) -> None:
     silent_for(path, 190)
     with served(ShownRun(tmp_path, path)) as url:
         text = get(f"{url}?token={TOKEN}")[1]
-    assert "Nobody has judged them for 3 min." in text
-    assert "Nobody has looked for faults for 3 min." in text
+    assert "Not evaluated for 3 min." in text
+    assert "Faults not monitored for 3 min." in text
     assert "None so far" not in text
-    assert "partitions had three replicas when somebody last looked" in text
+    assert "partitions had three replicas at the last check" in text
     assert text.count("not watched for 3 min") == 3
 
 
@@ -501,7 +501,7 @@ def test_the_stream_tells_changes_and_lives(run: RunDir, tmp_path: Path) -> None
         with (path / "events.jsonl").open("ab") as file:
             file.write(msgspec.json.encode(fault | {"boot": run.start_boot_s + 29}) + b"\n")
         deadline = time.monotonic() + 10
-        while "Fault in" not in (later := update())["panels"].get("banner", ""):
+        while "Fault active" not in (later := update())["panels"].get("banner", ""):
             assert time.monotonic() < deadline
         assert "head" not in later["panels"]
         request.close()

@@ -64,8 +64,8 @@ def test_endpoints_have_the_name_given_or_their_host_and_port() -> None:
         (["a=ftp://x"], "expected http://HOST:PORT"),
         (["a=http://x/path"], "and nothing besides"),
         (["a=http://key:secret@x"], "and nothing besides"),
-        (["a b=http://x"], "'a b' is no name"),
-        (["../a=http://x"], "is no name"),
+        (["a b=http://x"], "'a b' is not a name"),
+        (["../a=http://x"], "is not a name"),
         (["a=http://x", "a=http://y"], "two are called a"),
     ],
 )
@@ -242,7 +242,7 @@ def test_an_endpoint_without_its_table_gets_it_again(endpoint: OddEndpoint, tmp_
     watching.companion.look([msgspec.structs.replace(missed, error="ConnectRefused")])
     assert endpoint.tables == {}
     watching.companion.look([missed])
-    wait_for(lambda: "it has it again" in watching.run.run.events.read_text())
+    wait_for(lambda: "it was recreated" in watching.run.run.events.read_text())
     assert list(endpoint.tables) == [TABLE]
     watching.end()
     assert endpoint.tables == {}

@@ -191,7 +191,7 @@ def test_mistakes_about_the_address_are_named() -> None:
     taken.close()
     with pytest.raises(InputError, match="give its port"):
         listening(None, "127.0.0.1")
-    with pytest.raises(InputError, match="this is no address"):
+    with pytest.raises(InputError, match="not an IP address"):
         listening(0, "everywhere")
 
 

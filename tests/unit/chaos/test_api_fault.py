@@ -60,7 +60,7 @@ def test_routers_that_are_away_are_left_out_unless_all_are() -> None:
     routers.counts.update(matched=9, chosen=4, hit=4)
     effect = fault.end()
     assert effect is not None
-    assert (effect.state, effect.detail) == ("confirmed", "hit 8 of 18 requests that it was about")
+    assert (effect.state, effect.detail) == ("confirmed", "hit 8 of 18 matching requests")
     assert routers.faults == {}
     with pytest.raises(PlatformError, match="none of the routers answers"):
         bad(routers, "router-b").begin(30.0)

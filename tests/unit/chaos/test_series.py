@@ -125,7 +125,7 @@ def test_one_that_wants_to_be_alone_waits_for_those_before_it_and_for_the_groups
         return not_alone(action, plan, playbook, finished, others_in, view)
 
     assert why(first, set(), False, full) == ""
-    assert why(first, set(), True, full) == "another fault is in"
+    assert why(first, set(), True, full) == "another fault is active"
     assert why(first, set(), False, short) == "not every group has its voters"
-    assert why(second, set(), False, full) == "one before it is not over"
+    assert why(second, set(), False, full) == "an earlier action has not ended"
     assert why(second, {first.number}, False, full) == ""

@@ -36,7 +36,7 @@ def acting(format: int | None, reads: int | None = NEWEST) -> dict[str, Any]:
          "blackstart cluster activate bs000001"),
         ([acting(None, None), node("storage-a1", None), node("storage-b1")],
          f"format {OLDEST}; not known to read format {NEWEST}: autoadmin-b and 1 more"),
-        ([node("autoadmin-b", acting=False)], "format unknown: nobody acts as the control plane"),
+        ([node("autoadmin-b", acting=False)], "format unknown: the control plane has no leader"),
     ],
 )  # fmt: skip
 def test_status_says_when_an_activation_is_due(rows: list[dict[str, Any]], said: str) -> None:
@@ -125,4 +125,4 @@ def test_nodes_that_are_not_ready_are_named(activate: Any, capsys: Any) -> None:
 
 def test_a_control_plane_that_nobody_leads_is_no_fault_of_the_user_s(activate: Any, capsys: Any) -> None:
     assert activate(autoadmin_a=[refusal("not-leader")], autoadmin_b=[refusal("not-leader")]) == 4
-    assert "nobody acts as the control plane" in capsys.readouterr().err
+    assert "the control plane has no leader" in capsys.readouterr().err

@@ -82,8 +82,11 @@ tests:
     ("tests", "wanted"),
     [
         ("", ["has no tests"]),
-        (MISTAKES, ["line 7: ", "2 is no availability", "'c/scan' is not understood", "line 8: ", "'maybe' is not"]),
-        (UNFIT, ["0.99 of 10 probes is no whole number", "no rule makes this alarm; did you mean", "has 9 windows"]),
+        (
+            MISTAKES,
+            ["line 7: ", "2 is not an availability", "'c/scan' is not understood", "line 8: ", "'maybe' is not"],
+        ),
+        (UNFIT, ["0.99 of 10 probes is not a whole number", "no rule makes this alarm; did you mean", "has 9 windows"]),
         ("tests: [{name: x, availability: {a: 1*999999 1*999999}}]", ["more than 400,000 windows"]),
     ],
 )
@@ -111,7 +114,8 @@ class Hopeful(alarms.Alarm):
 
 
 @pytest.mark.parametrize(
-    ("plant", "failed"), [(Stuck, "FAILED a dark zone is a ticket"), (Hopeful, "FAILED silence is no success")]
+    ("plant", "failed"),
+    [(Stuck, "FAILED a zone outage is a ticket"), (Hopeful, "FAILED missing data does not clear an alarm")],
 )
 def test_a_defect_of_the_engine_fails_the_examples_tests(
     plant: type[alarms.Alarm], failed: str, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]

@@ -91,7 +91,7 @@ def test_an_alarm_of_ours_that_never_clears_fails_it(
         ("alertname: cfa-zone", "alertname: blackstart-canaries-silent", "only promtool can test it"),
         ("alertname: cfa-zone", "alertname: cfa-zones", "no rule 'cfa-zones'; did you mean"),
         ("alertname: cfa-zone", "alertname: cfa-availability", "needs the series blackstart_window_probes"),
-        ("blackstart_availability_ratio", "up", "no alarm goes by 'up'"),
+        ("blackstart_availability_ratio", "up", "no alarm uses 'up'"),
         ('az="b"', 'az="b", job="x"', "needs the series"),
         (VALUES, "1 stale", "is stale or has no value at 10s"),
         (VALUES, "1*3", "is not understood: write 1, 1x5"),

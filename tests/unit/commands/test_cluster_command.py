@@ -82,7 +82,7 @@ def test_a_node_that_stands_aside_is_told_with_what_is_wrong_with_its_disk() -> 
     out = io.StringIO()
     made: Any = SimpleNamespace(kind="local", endpoints={})
     show_status(Console(file=out, width=120), made, [row])
-    assert "storage-a1 stands aside until its disk works: read-only [file] system" in out.getvalue()
+    assert "storage-a1 is out of service until its disk works: read-only [file] system" in out.getvalue()
     assert "aside" in out.getvalue().splitlines()[1]
 
 

@@ -131,18 +131,18 @@ def test_nodes_are_taken_back(play: Any, capsys: Any) -> None:
     code, asked = play("undrain", "rack=b2", answers=[told()])
     assert code == 0
     assert asked == [{"nodes": ["autoadmin-b", "storage-b2"], "undo": True}]
-    assert "taken back" in capsys.readouterr().out
+    assert "undrained" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
     ("what", "answer", "code", "said"),
     [
-        ("nobody", told(), 2, "'nobody' means no node of cluster bs000001"),
-        ("zone=b", told(), 2, "'zone=b' means no node"),
+        ("nobody", told(), 2, "'nobody' matches no node of cluster bs000001"),
+        ("zone=b", told(), 2, "'zone=b' matches no node"),
         ("router-b", told(), 2, "Such a node can be stopped at any time"),
         ("storage-b1", refusal("format"), 2, "blackstart cluster activate"),
         ("storage-b1", refusal("no-method"), 2, "blackstart cluster activate"),
-        ("storage-b1", refusal("not-leader"), 4, "nobody acts as the control plane"),
+        ("storage-b1", refusal("not-leader"), 4, "the control plane has no leader"),
     ],
 )
 def test_what_cannot_be_is_refused_in_words(

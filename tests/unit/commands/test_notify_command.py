@@ -89,7 +89,7 @@ def test_canaries_that_are_started_again_know_who_has_heard_of_what(
     assert problems == []
     told = [(event["result"], event["notices"][0]["alarm"]) for event in events if event["event"] == "notify"]
     assert told == [*(("told", name) for name in "xyyx"), ("failing", "z"), ("left", "z")]
-    assert "hook was not told: z fired (the canaries have ended)" in capfd.readouterr().err
+    assert "hook was not notified: z fired (the canaries have ended)" in capfd.readouterr().err
     assert SECRET not in first.run.events.read_text()
 
 

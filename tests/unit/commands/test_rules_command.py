@@ -24,7 +24,7 @@ from reports.rundir import Plan, read_events
         (
             "version: 1\nrules: [{alert: down, availability: {threshold: 0.9}}]",
             ["--threshold", "0.8"],
-            "--threshold is for the alarms that need no rules",
+            "--threshold is for the built-in alarms",
         ),
     ],
 )

@@ -95,7 +95,7 @@ def test_a_game_day_s_cluster_is_left_alone_unless_somebody_insists(
 ) -> None:
     theirs = machine.game_day("az-power-off-42")
     assert run(CHANGES[command]) == 2
-    assert "you started no cluster by hand" in capsys.readouterr().err
+    assert "you started no cluster yourself" in capsys.readouterr().err
     assert run(named(command, theirs)) == 2
     said = capsys.readouterr().err
     assert f"cluster {theirs}: it belongs to game day az-power-off-42 (user {claims.current_user()}, since " in said

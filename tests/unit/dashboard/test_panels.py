@@ -121,7 +121,10 @@ def test_each_time_that_an_alarm_fired_is_remembered() -> None:
     state = probed()
     for t, what in ((10, "fired"), (25, "cleared"), (40, "fired")):
         tell(state, t, "alarm", what, name="x")
-    assert [(row["fired"], row["lasted"]) for row in page(state)["history"]] == [("40 s", "still on"), ("10 s", "15 s")]
+    assert [(row["fired"], row["lasted"]) for row in page(state)["history"]] == [
+        ("40 s", "still firing"),
+        ("10 s", "15 s"),
+    ]
     assert page(state, age_s=100)["history"][0]["lasted"] == "end not seen"
 
 
@@ -189,7 +192,7 @@ def test_the_history_outlasts_a_log_that_was_moved_aside(tmp_path: Path) -> None
     for name, events in (("events.1.jsonl", told), ("events.jsonl", told[2:])):
         (tmp_path / name).write_bytes(msgspec.json.Encoder().encode_lines(events))
     shown = page(ShownRun(tmp_path, tmp_path).look().state)
-    assert [row["lasted"] for row in shown["history"]] == ["still on", "1 s"]
+    assert [row["lasted"] for row in shown["history"]] == ["still firing", "1 s"]
     assert len(shown["log"]) == 3
 
 

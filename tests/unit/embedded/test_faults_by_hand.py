@@ -31,7 +31,7 @@ def test_beyond_the_budget_the_advice_is_a_flag(cluster: EmbeddedCluster, capsys
     assert run(asked) == 2
     said = capsys.readouterr().err
     assert "more than a fault by hand may break" in said
-    assert "say --unsafe." in said
+    assert "use --unsafe." in said
     assert '"unsafe"' not in said
     assert run([*asked, "--unsafe"]) == 0
 

@@ -36,7 +36,7 @@ def bring_in(cluster):
 def test_it_lifts_and_locks_out_until_it_is_unlocked(cluster, capsys):
     bring_in(cluster)
     assert cli.run(["stop", "--reason", "an [incident]"]) == 0
-    assert "bs123456  restart 'a file': lifted" in capsys.readouterr().out
+    assert "bs123456  restart 'a file': reverted" in capsys.readouterr().out
     with pytest.raises(lockout.LockedOut, match=r"an \[incident\]"):
         bring_in(cluster)
     assert not cluster.down
@@ -56,7 +56,7 @@ def test_a_damaged_entry_is_named_and_keeps_no_other_in(cluster, capsys):
     bring_in(cluster)
     (cluster.state_dir / "journal" / "f1.json").write_text("{")
     assert cli.run(["stop"]) == 4
-    assert "1 of 2 faults could not be lifted" in capsys.readouterr().err
+    assert "1 of 2 faults could not be reverted" in capsys.readouterr().err
     assert not cluster.down
 
 

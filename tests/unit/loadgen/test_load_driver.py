@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from loadgen import driver
+from loadgen import seconds as load_loop
 from loadgen.stats import LoadSecond
 from reports.rundir.history import read_history
 from tests.helpers.places import ROOT
@@ -211,8 +211,8 @@ def test_seconds_that_a_busy_machine_slept_through_are_told_in_the_end(
     def sleep(seconds: float) -> None:
         session.elapsed_s, session.failure = 7.0, failure
 
-    monkeypatch.setattr(driver.gevent, "sleep", sleep)
-    driver.run_seconds(session, lambda: False, lambda second, window: None)
+    monkeypatch.setattr(load_loop.gevent, "sleep", sleep)
+    load_loop.run_seconds(session, lambda: False, lambda second, window: None)
     assert session.closed == [(until, until == ends[-1]) for until in ends]
 
 
@@ -236,7 +236,7 @@ def test_a_last_window_with_nothing_but_skipped_arrivals_is_told() -> None:
             return LoadSecond(skipped=1) if last else LoadSecond()
 
     told: list[LoadSecond] = []
-    driver.run_seconds(Over(), lambda: False, lambda second, window: told.append(window))
+    load_loop.run_seconds(Over(), lambda: False, lambda second, window: told.append(window))
     assert [window.skipped for window in told] == [1]
 
 
@@ -320,7 +320,7 @@ def test_a_history_is_never_overwritten(tmp_path: Path) -> None:
     process = start(config)
     _, errors = process.communicate(timeout=30)
     assert process.returncode == 2
-    assert "one history file is one generator's life" in errors
+    assert "each generator needs a new history file" in errors
     assert (tmp_path / "history" / "load-a.log").read_bytes() == b"evidence"
 
 

@@ -75,7 +75,7 @@ def test_a_hole_is_a_failure_but_lateness_and_silence_prove_nothing() -> None:
 def test_what_an_image_bridges_is_told() -> None:
     result = check(group(ScrubReference(digest="good", items=4, segments=2, bridged=[(20, 90)])))
     assert result.result == "ok"
-    assert "slots 20 to 90 stand as an image only" in result.why
+    assert "slots 20 to 90 exist only as an image" in result.why
 
 
 def test_what_agents_said_during_the_run_counts() -> None:
@@ -96,7 +96,7 @@ def test_the_scrub_does_not_hide_what_it_mended() -> None:
     scrub = Scrub(groups=[group(GOOD)], background=[told, {"event": "healed", "group": "g"}])
     result = replicas_agree.check(scrub)
     assert result.result == "failed"
-    assert "storage-c1 held something else of g at slot 5" in result.why
+    assert "storage-c1 differed from its peers in g at slot 5" in result.why
     assert replicas_agree.check(scrub, frozenset({"storage-c1"})).result == "ok"
     unsettled = Scrub(groups=[group(GOOD)], background=[{"event": "scrub-unsettled", "group": "g", "slot": 5}])
     assert replicas_agree.check(unsettled).result == "failed"
@@ -114,7 +114,7 @@ def test_the_report_shows_every_copy_of_every_partition(tmp_path: Path) -> None:
     assert [cell.tone for cell in first.cells] == ["ok", "ok", "failed"]
     assert "first at 4711 (missing)" in first.cells[2].text
     assert (first.archive.tone, second.archive.tone) == ("ok", "skipped")
-    assert shown.disks == "1 disk read past their caches, 3.0 MB, 0 bad places; no answer from storage-b1"
+    assert shown.disks == "1 disk read without caching, 3.0 MB, 0 bad places; no answer from storage-b1"
     assert shown.notes == ("storage-a1 found storage-c1 to differ in g at slot 5",)
     run.scrub.write_text("{")
     assert scrubbed(run) is None

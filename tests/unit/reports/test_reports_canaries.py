@@ -60,12 +60,12 @@ def test_an_alarm_that_flaps_has_one_sentence(run: RunDir) -> None:
         return alarms(msgspec.structs.replace(verdict, faults=[], alarms=list(records)))
 
     assert said(flaps[0], other, *flaps[1:]) == [
-        "The alarm cfa-zone-b fired 4 times, first at 10.0 s, and cleared for good at 45.0 s.",
+        "The alarm cfa-zone-b fired 4 times, first at 10.0 s, and last cleared at 45.0 s.",
         "The alarm cfa-availability fired at 12.0 s and cleared 8.0 s later.",
     ]
     lasting = msgspec.structs.replace(flaps[3], cleared_s=None)
     assert said(flaps[0], lasting) == [
-        "The alarm cfa-zone-b fired 2 times, first at 10.0 s, and was still on at the end."
+        "The alarm cfa-zone-b fired 2 times, first at 10.0 s, and was still firing at the end."
     ]
 
 

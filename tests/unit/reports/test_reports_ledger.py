@@ -25,7 +25,7 @@ def changed(**fields: object) -> object:
         (MISSED, "never found", "failed"),
         (changed(found_by="read", found_s=40.0), "found by read, never repaired", "failed"),
         (changed(gone_s=40.0), "rewritten before anything read it", "unknown"),
-        (changed(live=False), "free space: nothing need read it", "unknown"),
+        (changed(live=False), "free space: may never be read", "unknown"),
     ],
 )
 def test_what_became_of_a_damage(entry: object, words: str, colour: str) -> None:

@@ -69,7 +69,7 @@ def test_noise_is_not_named(compared: Compared) -> None:
     after = replace(after, faults=(("power-off", "storage-b2", 21.5),))
     code, answer = compared(Past(), after)
     assert (code, answer["worse"], answer["different"]) == (0, [], [])
-    assert answer["summary"] == "Nothing got worse beyond what runs of one playbook differ by."
+    assert answer["summary"] == "Nothing got worse beyond normal variation between runs."
 
 
 def test_more_runs_tell_what_is_usual(compared: Compared) -> None:
@@ -173,4 +173,4 @@ def test_a_planted_bug_is_named_and_another_seed_is_not(compared: Compared, tmp_
     assert compared(a, b)[1]["worse"] == compared(b, a)[1]["worse"] == []
     code, answer = compared(a, bug)
     assert (code, answer["worse"]) == (1, ["check linearizability", "check invariants", "lost_writes"])
-    assert answer["different"] == ["planted bug none / ack-before-fsync"]
+    assert answer["different"] == ["seeded bug none / ack-before-fsync"]

@@ -35,7 +35,7 @@ def sent(at: float, ms: float = 2.0, **fields: Any) -> Operation:
 @pytest.mark.parametrize(
     ("after", "state", "said"),
     [
-        ("." * 20, "recovered", "as soon as the last fault had gone"),
+        ("." * 20, "recovered", "as soon as the last fault had ended"),
         ("ffff" + "." * 16, "recovered", "4 s after the last fault"),
         ("." * 15 + "f....", "recovered", "degraded again for 1 s"),
         ("f" * 20, "stayed degraded", "and 50.00 % at a median of 2.0 ms in the last 10 s"),
@@ -43,8 +43,8 @@ def sent(at: float, ms: float = 2.0, **fields: Any) -> Operation:
         ("n" * 20, "stayed degraded", "and 0.00 % in the last"),
         ("f." * 10, "stayed degraded", "still degraded"),
         ("....." + "f" * 15, "stayed degraded", "again degraded"),
-        ("ffffff", "not known", "before it was back"),
-        ("", "not known", "It takes 3 s of load"),
+        ("ffffff", "not known", "before it recovered"),
+        ("", "not known", "This requires 3 s of load"),
     ],
 )
 def test_load_that_stays_degraded_is_told_from_load_that_recovers(after: str, state: str, said: str) -> None:

@@ -44,7 +44,7 @@ def test_ordinary_runs_are_no_news(tmp_path: Path, capsys: pytest.CaptureFixture
     past_run(tmp_path, 9, Past(runtime="local", verdict="invalid"))
     out = trend(capsys, "az-power-off", "--out", str(tmp_path))[1]
     assert "longer bars are worse: more load unanswered" in out
-    assert "The latest run proved nothing. There is none to hold it against yet." in out
+    assert "The latest run proved nothing. There is no earlier run to compare with." in out
 
 
 def test_hundreds_of_runs_take_no_more_than_their_verdicts(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

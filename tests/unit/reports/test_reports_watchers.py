@@ -48,9 +48,9 @@ def bad(probe: Probe) -> Probe:
 
 def test_an_honest_run_passes_both(run: RunDir) -> None:
     assert canaries_of(run).result == "ok"
-    assert canaries_of(run).why == "900 probes of 3 canaries agree with 1 dark router, their turns and the load"
+    assert canaries_of(run).why == "900 probes of 3 canaries agree with 1 router outage, their schedule and the load"
     said = alarms_of(run)
-    assert (said.result, said.why) == ("ok", "4 alarms over 11 windows of 5 s: 2 fired, 2 cleared, rightly")
+    assert (said.result, said.why) == ("ok", "4 alarms over 11 windows of 5 s: 2 fired, 2 cleared, correctly")
 
 
 def test_a_canary_that_takes_errors_for_answers(run: RunDir) -> None:
@@ -66,9 +66,7 @@ def test_a_canary_of_a_dark_zone_that_got_answers_all_the_same(run: RunDir) -> N
     found = canaries_of(run, no_path=("b",))
     (one,) = found.findings
     assert (found.result, one["az"]) == ("failed", "b")
-    assert one["what"].startswith(
-        "the canary of zone b recorded 70 good answers while its zone had no power, and it no"
-    )
+    assert one["what"].startswith("the canary of zone b recorded 70 good answers while its zone had no power and no")
 
     def honest(probes: list[Probe], start: float) -> Iterable[Probe]:
         return (bad(p) if p.az == "b" and FAULT <= p.boot - start < HEAL else p for p in probes)

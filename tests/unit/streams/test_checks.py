@@ -40,11 +40,11 @@ def test_a_write_without_an_answer_may_have_a_record(changes: str) -> None:
     ("changes", "words"),
     [
         ("-a a-", "has no record"),
-        ("-a a- -a a- -b b-", "told twice"),
+        ("-a a- -a a- -b b-", "delivered twice"),
         ("-a -b a- b-", "out of order"),
         ("-b b- -a a-", "which was sent later"),
-        ("-a a- -b b- -d", "which no write made"),
-        ("-a a- -b b- -c c-", "which no write made"),
+        ("-a a- -b b- -d", "but no write made it"),
+        ("-a a- -b b- -c c-", "but no write made it"),
     ],
 )
 def test_a_wrong_stream_fails(changes: str, words: str) -> None:

@@ -53,7 +53,7 @@ class Web(Containers):
         (("starting", 0), "failed", "Docker reports it as starting"),
         (("healthy", 1), "failed", "its last health check exited with 1"),
         (("healthy", 0, LONG_AGO), "failed", "not been seen healthy since the last fault"),
-        (("healthy", 0, "unreadable"), "failed", "it cannot be asked"),
+        (("healthy", 0, "unreadable"), "failed", "it cannot be checked"),
         (None, "failed", "no result yet"),
     ],
 )

@@ -53,10 +53,10 @@ def test_options_go_before_the_file_and_keep_their_defaults_without_one(tmp_path
     [
         (f"endpoints: [{{url: {URL}, zone: a}}]", "write 'az'"),
         (f"endpoints: [{{url: {URL}, az: a}}, {{url: {URL}, az: a}}]", "two are called 'a'"),
-        ("endpoints: [{url: 'http://me:hush@127.0.0.1:1'}]", "credentials do not belong"),
+        ("endpoints: [{url: 'http://me:hush@127.0.0.1:1'}]", "must not contain credentials"),
         ("endpoints: []", "at least 1"),
         ("operations: [scan]", "'transaction'"),
-        ("table: 'a\"b'", "no name for a table"),
+        ("table: 'a\"b'", "not a valid table name"),
         ("interval: 1h", "interval"),
         ("sources: [{name: s}]", "either 'prometheus' or 'histories'"),
         ("sources: [{name: canaries, histories: runs}]", "two are called 'canaries'"),
@@ -167,5 +167,5 @@ def test_alarms_of_a_removed_endpoint_end_at_the_receivers(tmp_path: Path, capfd
     assert (cleared["id"], cleared["state"]) == (fired["id"], "cleared")
     assert "other endpoints" in cleared["summary"]
     said = capfd.readouterr().err
-    assert "history and budgets begin anew" in said
+    assert "history and budgets start over" in said
     assert "no receiver gets a heartbeat" in said

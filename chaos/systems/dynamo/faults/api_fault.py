@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, model_validator
 
@@ -23,9 +23,6 @@ from chaos.machines.simulated import SimulatedMachine
 from cluster.core.api_faults import SECONDS_MAX
 from cluster.core.api_faults import ApiFault as ApiRule
 from reports.phrases import counted
-
-if TYPE_CHECKING:
-    pass
 
 CALL_TIMEOUT_S = 2.0
 LOOK_S = 3.0

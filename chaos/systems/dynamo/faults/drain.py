@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from math import ceil
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from blackstart.change import Change, Effect, Lease, step
 from blackstart.errors import InputError, PlatformError
@@ -18,9 +18,6 @@ from blackstart.fault import Fault, Harm, NoOptions, Spec
 from blackstart.machine import OPERATIONS
 from chaos.machines.database import Call, Database
 from reports.phrases import counted
-
-if TYPE_CHECKING:
-    pass
 
 HOLD_REPLICAS = ("storage", "autoadmin")
 """Roles of nodes that hold replicas; the others can be stopped at any time."""

@@ -17,7 +17,7 @@ from cluster.sim.simulation import NodeBug
 from cluster.sim.world import SimWorld
 from reports.judge import gather, judge
 from reports.rundir import is_played
-from tests.helpers.platform.smallest_system import Store, game_day
+from tests.helpers.platform.smallest_system import PLAYBOOK, Eye, Store, game_day
 
 
 def states(told: list[dict[str, Any]]) -> list[tuple[str, str]]:
@@ -206,3 +206,11 @@ def test_a_timeline_with_a_line_that_cannot_be_read_is_invalid(tmp_path: Path) -
     assert game.play().verdict == "passed"
     game.run.events.write_text('{"t": 1, "event": "probe", "ok": fa\n' + game.run.events.read_text())
     assert judge(gather(game.run)).verdict == "invalid"
+
+
+def test_a_continuous_probe_is_evaluated_after_the_method_in_virtual_time_too(tmp_path, monkeypatch):
+    probes = "steady-state-hypothesis: {probes: [{name: up, query: redundancy, tolerance: '>= 1', mode: continuous}]}"
+    game, system, _ = game_day(tmp_path, PLAYBOOK.replace("after: 1s", "after: 6s") + probes)
+    # The method ends at 11 s, and the last edge probe is at 17 s.
+    monkeypatch.setattr(Eye, "redundancy", property(lambda _: 0.5 if 13 < system.sim.now < 15 else 1.0))
+    assert game.play().verdict == "failed"

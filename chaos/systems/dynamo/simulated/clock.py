@@ -21,7 +21,7 @@ START_BOOT_S: Final = 1000.0
 SLICE_S: Final = 0.25
 """Interval between checks for a stop request."""
 LOOK_S: Final = 0.5
-"""Interval between steady-state checks while actions run."""
+"""Interval between steady-state checks."""
 
 _encode = msgspec.json.Encoder(enc_hook=str).encode
 
@@ -75,6 +75,15 @@ class VirtualTime:
         return self._sim.now
 
     def sleep(self, seconds: float) -> None:
+        """There is no monitoring thread, so stop conditions and continuous probes are evaluated here."""
+        self._sleep_until(self._sim.now + seconds)
+
+    def _sleep_until(self, end: float) -> None:
+        while self._sim.now < end - 1e-9:
+            self._advance(min(LOOK_S, end - self._sim.now))
+            self._look()
+
+    def _advance(self, seconds: float) -> None:
         end = self._sim.now + seconds
         while self._sim.now < end - 1e-9:
             self._stop.check()
@@ -94,9 +103,7 @@ class VirtualTime:
         asked = len(due)
         while due:
             when, _, work = heapq.heappop(due)
-            while self._sim.now < when - 1e-9:
-                self.sleep(min(LOOK_S, when - self._sim.now))
-                self._look()
+            self._sleep_until(when)
             moment = next(work, None)
             if moment is not None:
                 asked += 1

@@ -9,6 +9,7 @@ from blackstart import Checker, Client, Invocation, Result
 from blackstart.machine import MachineNode
 from chaos import cli
 from loadgen.custom.plugin import PluginCall, has, perform
+from reports.conclude import unrepeatable
 from tests.helpers.places import DOCS
 from tests.helpers.platform.machines import keeps_the_contract
 from tests.helpers.platform.smallest_system import PLAYBOOK, game_day
@@ -64,9 +65,11 @@ def test_a_plug_in_that_is_not_installed_is_named_by_the_plan(tmp_path, monkeypa
 )
 def test_a_checker_passes_only_on_evidence(tmp_path, monkeypatch, check, result, verdict):
     checker = type("Mine", (Checker,), {"name": "acme.mine", "__doc__": "It holds.", "check": staticmethod(check)})
-    for module in ("chaos.planning.prepare", "reports.checkers"):
+    for module in ("chaos.planning.prepare", "reports.checkers", "reports.conclude"):
         monkeypatch.setattr(f"{module}.installed", lambda: {checker.name: checker})
-    found = game_day(tmp_path, PLAYBOOK + "verify: {checks: [acme.mine]}")[0].play()
+    game = game_day(tmp_path, PLAYBOOK + "verify: {checks: [acme.mine]}")[0]
+    found = game.play()
+    assert unrepeatable(game.run) == [], "a recheck runs the plug-in again, and drops its old result"
     assert ([it.result for it in found.checks if it.name == "acme.mine"], found.verdict) == ([result], verdict)
 
 

@@ -10,6 +10,7 @@ from reports.rundir import Expectation, Verdict
 
 _SAID = {
     "fired for no reason": "false",
+    "fired early without": "false",
     "cleared for no reason": "early",
     "did not fire": "missed",
     "did not clear": "late",

@@ -315,7 +315,8 @@ async def tell_archive(
     of: str | ChainOwner
     method, of, how = "archive-mend", group, "rewritten"
     if name.rpartition(".")[2].startswith(archive.SNAPSHOT):  # the log has all of the snapshot's data
-        method, of, how = "snapshot-withdraw", ChainOwner(target.cluster, part.table, group, b"", b""), "withdrawn"
+        method, how = "snapshot-withdraw", "withdrawn"
+        of = ChainOwner(part.cluster or target.cluster, part.table, group, b"", b"")
     for node in members if target.heal else ():
         try:
             await calls.call(node, method, (of, archive.first_of(name)), 20.0)

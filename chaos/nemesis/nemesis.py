@@ -76,8 +76,8 @@ class Nemesis:
             raise FaultRefused(f"there is no fault '{kind}'")
         return faults()[kind]
 
-    def _guarded(self, kind: str, spec: Spec) -> AnyFault:
-        """These checks are repeated at the injection: containers and mounts come and go during a game day."""
+    def supported(self, kind: str, spec: Spec) -> AnyFault:
+        """The fault, if this type of machine can have it whatever its nodes' state. Raises :class:`FaultRefused`."""
         machine, fault = self.machine, self._type(kind)(spec.options)
         simulated = isinstance(machine, SimulatedMachine)
         if why := fault.refusal(simulated=simulated):
@@ -91,6 +91,11 @@ class Nemesis:
                 f"{kind} needs the capability {' and '.join(missing)}, which the machine '{machine.name}' lacks",
                 hint="'blackstart fault list' shows which faults work on which machines.",
             )
+        return fault
+
+    def _guarded(self, kind: str, spec: Spec) -> AnyFault:
+        """These checks are repeated at the injection: containers and mounts come and go during a game day."""
+        machine, fault = self.machine, self.supported(kind, spec)
         if fault.needs_disk and isinstance(machine, Disk):
             machine.require_own_disks(kind, spec.targets)
         machine.check(kind, spec.targets, fault.resources())

@@ -103,7 +103,8 @@ def prepare_external(
     prepared = planned(playbook, playbook_path, resolved, path, nodes, seed, variables)
     machine = connect(resolved.record)
     try:
-        refuse_impossible(prepared.plan, prepared.playbook, machine, groups_of(machine, resolved.targets.roles))
+        groups = groups_of(machine, resolved.targets.roles)
+        refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None)
     finally:
         release(machine)
     if resolved.targets.load is not None:
@@ -139,8 +140,14 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
             yield f"'{name}': {query} is measured by the load, and the target file has no 'load'"
 
 
-def refuse_impossible(plan: RunPlan, playbook: Playbook, machine: Machine, groups: Sequence[GroupView]) -> None:
-    """Check the plan against the blast radius, and that each fault is supported on all its possible targets."""
+def refuse_impossible(
+    plan: RunPlan, playbook: Playbook, machine: Machine, groups: Sequence[GroupView], *, running: bool = True
+) -> None:
+    """Check the plan against the blast radius, and that each fault is supported on all its possible targets.
+
+    Unless the system is ``running``, only capabilities are checked; the game day checks the nodes after set-up.
+    """
+    check = Nemesis(machine).preflight if running else Nemesis(machine).supported
     by_name, safety = {node.name: node for node in plan.nodes}, playbook.safety
     for number, action in enumerate(plan.actions):
         if why := clash(action, plan.actions[:number]):
@@ -151,7 +158,7 @@ def refuse_impossible(plan: RunPlan, playbook: Playbook, machine: Machine, group
                 raise InputError(f"'{action.name}' is refused: {action.kind} is a request to Blackstart's own database")
             enforce(f"'{action.name}'", assess(total, groups, by_name), safety.budget, unsafe=safety.unsafe)
             targets = _possible_leaders(action, plan, playbook, groups) if action.late else action.targets
-            Nemesis(machine).preflight(action.kind, Spec(action.name, targets, action.options))
+            check(action.kind, Spec(action.name, targets, action.options))
 
 
 def _possible_leaders(

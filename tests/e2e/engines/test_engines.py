@@ -13,10 +13,12 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from chaos.machines import registry
 from cluster.runtime.base import Process
 from cluster.runtime.swarm import link
 from reports.rundir.clock import Offset
 from tests.helpers.blackstart import Blackstart, wait_until
+from tests.helpers.platform.machines import PORTABLE, keeps_the_contract
 from tests.helpers.servers.engines import Machine, engines, share_images
 
 pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(900)]
@@ -34,7 +36,7 @@ def machines(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[list[M
 
 
 @pytest.mark.parametrize("blackstart", ["local"], indirect=True)  # which asks for no engine of the machine's
-def test_zones_on_three_engines(machines: list[Machine], blackstart: Blackstart) -> None:
+def test_zones_on_three_engines(machines: list[Machine], blackstart: Blackstart, monkeypatch) -> None:
     """One story, because images and a deployment are most of its time."""
     make_overlay_as_told(blackstart, machines)
     share_images(*machines)
@@ -45,6 +47,9 @@ def test_zones_on_three_engines(machines: list[Machine], blackstart: Blackstart)
         assert set(machine.docker("ps", "--all", "--format", '{{.Label "blackstart.az"}}').split()) == {az}
     directory = blackstart.home / "state" / "blackstart" / "clusters" / cluster
     linking = Process(*json.loads((directory / link.PROCESS).read_bytes()))
+    monkeypatch.setenv("XDG_STATE_HOME", str(blackstart.home / "state"))
+    for kind in PORTABLE:
+        keeps_the_contract(registry.attach(cluster), kind, "storage-c1", "storage-a1")
     stop_lifts(blackstart, machines[2], cluster)
     engine_lifts_alone(blackstart, machines[2], cluster, linking)
     disks = loop_devices(machines)

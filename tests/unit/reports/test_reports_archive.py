@@ -135,3 +135,10 @@ def test_a_key_is_told_by_its_attributes_and_what_is_no_items_key_as_it_is() -> 
     assert key_in_words(key) == '"user-17", -2.5'
     assert key_in_words("4711") == "4711"
     assert key_in_words("no hex") == "no hex"
+
+
+def test_replicas_on_a_disk_that_could_not_be_read_are_not_known_to_agree():
+    replicas = [ScrubReplica(replica=n, node=f"s{n}", slot=1, digest="d") for n in range(3)]
+    scrub = Scrub(groups=[ScrubGroup(group="g", slot=1, replicas=replicas)])
+    assert replicas_agree.check(scrub, disks=[ScrubDisk(node="s0", bytes=1)]).result == "ok"
+    assert replicas_agree.check(scrub, disks=[ScrubDisk(node="s0", error="timed out")]).result == "unknown"

@@ -1,4 +1,4 @@
-"""Blackstart: game days for databases and what is built on them. The one name that it installs for others to import."""
+"""Blackstart: game days for databases and their applications. This is its only public package."""
 
 from importlib import import_module
 from typing import TYPE_CHECKING, Any

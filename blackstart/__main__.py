@@ -1,8 +1,8 @@
-"""The ``blackstart`` command: it finds the platform's own packages and hands over to them.
+"""The ``blackstart`` command: puts the internal packages on the import path and runs the CLI.
 
-A wheel carries them in ``blackstart/_inside``, out of sight, because their plain names (``cluster``, ``reports``) may
-be those of packages that a user has. Only this process and the ones that it starts see them; they come first there,
-whatever else has their names. In a checkout they lie beside this package.
+A wheel hides them in ``blackstart/_inside``, because their names (``cluster``, ``reports``) may collide with a user's
+packages. Only this process and its children can import them, and there they take precedence. In a checkout they are
+next to this package.
 """
 
 import os
@@ -24,7 +24,7 @@ def main() -> None:
     sys.path.insert(0, place)
     inherited = os.environ.get("PYTHONPATH")
     os.environ["PYTHONPATH"] = os.pathsep.join([place, inherited] if inherited else [place])
-    # `python -m` would look into the directory that it was called from before it looks here.
+    # Otherwise `python -m` would search the working directory first.
     os.environ["PYTHONSAFEPATH"] = "1"
     if sys.argv[1:2] == ["serve"]:
         from chaos.commands.serving import plainly, serve

@@ -1,4 +1,4 @@
-"""What leads AWS's SDKs and tools to one DynamoDB endpoint, whatever the environment and the shared files say."""
+"""Points AWS SDKs and tools at one DynamoDB endpoint, overriding the environment and shared config files."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ STRANGERS: Final = (
     "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN", "AWS_CREDENTIAL_EXPIRATION",
     "AWS_ACCOUNT_ID", "AWS_ACCOUNT_ID_ENDPOINT_MODE", "AWS_ENDPOINT_URL",
 )  # fmt: skip
-"""Variables that must not be there: no value of theirs is harmless."""
+"""Variables that must be unset, because no value is harmless."""
 
 
 def environment(endpoint: str, region: str, access_key: str, secret_key: str) -> dict[str, str]:
-    """Settings by which every AWS SDK and tool reaches ``endpoint`` for DynamoDB and never asks for credentials, as
-    long as there are no :data:`STRANGERS` beside them."""
+    """Variables that make AWS SDKs and tools use ``endpoint`` for DynamoDB without a credential lookup, provided that
+    :data:`STRANGERS` are unset."""
     direct = without_proxy(urlsplit(endpoint).hostname or "")
     return {
         "AWS_ENDPOINT_URL_DYNAMODB": endpoint,
@@ -37,7 +37,7 @@ def environment(endpoint: str, region: str, access_key: str, secret_key: str) ->
 
 
 def without_proxy(host: str) -> str:
-    """The hosts that are reached without a proxy, and this one."""
+    """The current ``no_proxy`` list with ``host`` added."""
     known = os.environ.get("no_proxy") or os.environ.get("NO_PROXY") or ""
     hosts = [each.strip() for each in known.split(",") if each.strip()]
     return ",".join(hosts if host in hosts or "*" in hosts else [*hosts, host])

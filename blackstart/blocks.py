@@ -1,4 +1,4 @@
-"""What is in force while a ``with`` block runs, and says so where there is no such block."""
+"""A context manager that warns if it is never entered."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ NOT_CALLERS = (f"{Path(__file__).parent}{os.sep}", contextlib.__file__)
 
 
 class NeverBegan(UserWarning):
-    """Something was to go wrong during a ``with`` block, and there was none."""
+    """A fault's context manager was created but never entered."""
 
 
 class Line(NamedTuple):
-    """A line of the caller's, at which a warning points."""
+    """The source line that a warning is attributed to."""
 
     file: str
     number: int
@@ -32,7 +32,7 @@ class Line(NamedTuple):
 
 
 def line_of_caller() -> Line:
-    """The innermost line that is neither this package's nor that of an ``ExitStack``."""
+    """The innermost calling line outside this package and ``contextlib``."""
     frame = sys._getframe(1)
     while frame.f_back is not None and frame.f_code.co_filename.startswith(NOT_CALLERS):
         frame = frame.f_back
@@ -40,8 +40,8 @@ def line_of_caller() -> Line:
 
 
 class Block(ContextDecorator, AbstractContextManager[T], Generic[T]):
-    """``begin`` is called when the block begins, ``end`` when it has ended, with what ``begin`` returned and whether
-    the block failed. Unlike a generator's, nothing of it runs when Python throws away a block that never ended."""
+    """Calls ``begin`` on entry, and ``end`` on exit with the result of ``begin`` and whether the block raised. Unlike a
+    generator-based context manager, it runs no cleanup when garbage-collected while open."""
 
     def __init__(self, words: str, begin: Callable[[], T], end: Callable[[T, bool], None]) -> None:
         self._words = words
@@ -50,7 +50,7 @@ class Block(ContextDecorator, AbstractContextManager[T], Generic[T]):
         self._line = line_of_caller()
         self._used = False
         self._given: list[T] = []
-        """One for each time that it was entered, as a decorated function may call itself."""
+        """A stack of ``begin`` results, because a decorated function may recurse."""
 
     def __enter__(self) -> T:
         self._used = True

@@ -1,6 +1,6 @@
-"""boto3's default session for each test: a new one, but for the descriptions of AWS's services.
+"""A new default boto3 session for each test. Only the AWS service models are shared.
 
-Reading those takes ten times as long as all else that a first client needs.
+Loading them takes ten times as long as the rest of creating a first client.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ def _descriptions() -> Any:
 
 
 def fresh_session() -> Any:
-    """A session that knows no earlier one's keys, settings or event handlers."""
+    """A session that inherits no credentials, settings or event handlers."""
     inner = botocore.session.get_session()
     inner.register_component("data_loader", _descriptions())
     session = boto3.Session(botocore_session=inner)

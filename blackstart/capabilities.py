@@ -1,4 +1,4 @@
-"""What a machine may offer beyond starting and stopping nodes.
+"""Optional capabilities of a machine, beyond starting and stopping nodes.
 
 Methods take sets of nodes, so that a machine can make a change atomic. Those that return a
 :class:`~blackstart.change.Change` only prepare it; a fault may call each of them once.
@@ -98,7 +98,7 @@ class DataFiles(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Damage:
-    """One change of bytes, decided and not yet made. ``old`` and ``new`` are fingerprints of the range."""
+    """A planned corruption of a byte range. ``old`` and ``new`` are fingerprints of the range."""
 
     id: str
     node: str
@@ -110,7 +110,7 @@ class Damage:
     old: str
     new: str
     data: str
-    """What to write there, in base64; for a truncation nothing, the file then ends at ``offset``."""
+    """The new bytes, in base64. Empty for a truncation, which ends the file at ``offset``."""
     live: bool
     what: str
     groups: tuple[str, ...]

@@ -26,7 +26,7 @@ class Node(NamedTuple):
 
 
 class Replaced(NamedTuple):
-    """What a key held just before a write; None if it held nothing."""
+    """A key's value just before a write; None if it had none."""
 
     value: str | None
 
@@ -65,8 +65,7 @@ class Client:
         raise NotImplementedError
 
     def write(self, key: str, value: str) -> Replaced | None:
-        """Set the value. Return what it replaced, if the system tells that atomically: the checkers then need no
-        search."""
+        """Set the value. Return the old one if the system reports it atomically, which saves the checkers a search."""
         raise NotImplementedError
 
     def compare_and_set(self, key: str, expected: str, value: str) -> bool:

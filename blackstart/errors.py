@@ -10,7 +10,7 @@ from enum import IntEnum
 
 
 class ExitCode(IntEnum):
-    """What ``blackstart`` tells the shell."""
+    """Exit codes of ``blackstart``."""
 
     PASSED = 0
     FAILED = 1
@@ -41,13 +41,13 @@ class InputError(BlackstartError):
 
 
 class Deviation(BlackstartError):
-    """What the run needed of the system was not so: it is ended, and says nothing about the database."""
+    """A precondition of the run did not hold. The run ends as inconclusive."""
 
     exit_code = ExitCode.INCONCLUSIVE
 
 
 class Interrupted(BlackstartError):
-    """A person ended the command before it was done."""
+    """The user interrupted the command."""
 
     exit_code = ExitCode.INCONCLUSIVE
 

@@ -24,7 +24,7 @@ Resource = Literal["process", "network", "peers", "clock"]
 """What a fault disturbs of its targets. ``peers`` is the network of the other nodes."""
 
 OPERATIONS: dict[str, Callable[..., Effect | None]] = {}
-"""Undo operations that are no methods of a machine. Each takes the machine as its first argument."""
+"""Undo operations that are not methods of a machine. Each takes the machine as its first argument."""
 
 
 class MachineNode(msgspec.Struct, frozen=True, kw_only=True):

@@ -32,13 +32,13 @@ class GroupView(NamedTuple):
 
 
 def select(selectors: Sequence[str], nodes: Iterable[NodeRef]) -> list[NodeRef]:
-    """The nodes that any of ``selectors`` means; within one selector every term must hold."""
+    """The nodes that match any of ``selectors``; within one selector every term must hold."""
     found = [node for node in nodes if any(matches(selector, node) for selector in selectors)]
     return sorted(found, key=lambda node: node.name)
 
 
 def matches(selector: str, node: NodeRef) -> bool:
-    """Whether one selector (``az=b,role=storage``, or ``all`` for every node of the cluster) means ``node``."""
+    """Whether one selector (``az=b,role=storage``, or ``all`` for every node of the cluster) matches ``node``."""
     if selector == "all":
         return node.role != CLIENT
     wanted: dict[str, set[str]] = {}

@@ -1,12 +1,12 @@
-"""For pytest: the fixture ``blackstart``, a database of the test's own on a cluster that can be broken.
+"""The pytest fixture ``blackstart``: a per-test database on a cluster with fault injection.
 
-Nothing happens in a test run that does not ask for it, by the fixture or in pytest's settings. With ``blackstart = on``
-there, every DynamoDB client comes here, also those that the application makes while it is imported::
+The plug-in is inactive unless a test uses the fixture or pytest's settings enable it. With ``blackstart = on``, every
+DynamoDB client is redirected, including those created while the application is imported::
 
     [tool.pytest.ini_options]
     blackstart = "on"
 
-Each worker of pytest-xdist has a server of its own, because a dark zone is dark for everybody on it.
+Each pytest-xdist worker has its own server, because a zone outage affects all tests on a server.
 """
 
 from __future__ import annotations
@@ -35,18 +35,18 @@ _server = pytest.StashKey["Server"]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addini(SETTING, "on: every DynamoDB client of this test run comes to a database of Blackstart's", default="")
+    parser.addini(SETTING, "on: every DynamoDB client of this test run connects to a Blackstart database", default="")
     parser.addini(TOPOLOGY, "a shipped topology or a file; small has the archive that backups need", default="lean")
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    """Before any conftest is imported, and with it the application."""
+    """Redirect clients before a conftest imports the application."""
     value = str(early_config.getini(SETTING)).strip().lower()
     if value in OFF:
         return
     if value not in ON:
-        raise pytest.UsageError(f"blackstart = {value}: this is on or off")
+        raise pytest.UsageError(f"blackstart = {value}: must be on or off")
     from blackstart.aws_environment import STRANGERS, environment
     from blackstart.testing import Server
 
@@ -60,18 +60,17 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 
 
 def topology_of(config: pytest.Config) -> str:
-    """A file is named from the project's root, wherever pytest was started."""
+    """The configured topology. A path is relative to pytest's rootdir."""
     named = str(config.getini(TOPOLOGY))
     return str(config.rootpath / named) if (config.rootpath / named).is_file() else named
 
 
 def only_starts_workers(config: pytest.Config) -> bool:
-    """Whether this process of pytest-xdist hands out tests and runs none."""
+    """Whether this is the pytest-xdist controller, which runs no tests."""
     return "PYTEST_XDIST_WORKER" not in os.environ and bool(getattr(config.known_args_namespace, "numprocesses", None))
 
 
 def free_port() -> int:
-    """One that nobody has right now."""
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port: int = probe.getsockname()[1]
@@ -92,7 +91,7 @@ def blackstart_server(pytestconfig: pytest.Config) -> Server:
     server = pytestconfig.stash.get(_server, None)
     if server is None:
         server = pytestconfig.stash[_server] = Server(topology=topology_of(pytestconfig))
-    with suppress(ImportError):  # not everybody has it; it loads while the server starts
+    with suppress(ImportError):  # boto3 is optional; it loads while the server starts
         import blackstart.boto3_session  # noqa: F401
     return server
 
@@ -101,8 +100,8 @@ def blackstart_server(pytestconfig: pytest.Config) -> Server:
 def blackstart(
     blackstart_server: Server, pytestconfig: pytest.Config, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Database]:
-    """A database of the test's own, empty when it begins. Clients that the application makes come to it, too: those of
-    this test, and with ``blackstart = on`` those that were there before."""
+    """An empty database for this test. Clients created during the test connect to it; with ``blackstart = on``, so do
+    clients created earlier."""
     from blackstart.aws_environment import STRANGERS
 
     for name in STRANGERS:
@@ -112,9 +111,9 @@ def blackstart(
         for name, value in database.environment.items():
             monkeypatch.setenv(name, value)
         if on:
-            database.clear()  # of what tests without this fixture left
+            database.clear()  # tests without this fixture may leave tables
         if "boto3" in sys.modules:
             from blackstart.boto3_session import fresh_session
 
-            monkeypatch.setattr("boto3.DEFAULT_SESSION", fresh_session())  # the last one knows an earlier test's keys
+            monkeypatch.setattr("boto3.DEFAULT_SESSION", fresh_session())  # the old one has an earlier test's keys
         yield database

@@ -9,7 +9,7 @@
         with database.dark("b"):
             orders.place("order-7")
 
-A :class:`Server` is a whole cluster in a process of its own: three zones, every write on three replicas. Each
+A :class:`Server` is a full cluster in a separate process: three zones, every write on three replicas. Each
 :class:`Database` is an account in it, empty at first, so that tests can use the same table names side by side. With
 pytest, the fixture ``blackstart`` is one (:mod:`blackstart.pytest_plugin`).
 
@@ -42,23 +42,23 @@ ANSWER_S: Final = 60.0
 STOP_S: Final = 10.0
 PROBLEMS_SHOWN: Final = 3
 LASTING: Final = "10m"
-"""A fault is lifted when its block ends; by itself only where the test process died."""
+"""Timeout of a fault, in case the test process dies before its block ends."""
 
 
 class BlackstartError(Exception):
-    """The server cannot do what it was asked; the text says why."""
+    """The server could not carry out a request."""
 
 
 class NotRight(AssertionError):
-    """What was done to the items is not what the application asked for; the text says what."""
+    """:meth:`Database.check` found a duplicate write, lost write or stale read."""
 
 
 class FaultLeftIn(UserWarning):
-    """A test ended while a fault was still in. It was lifted."""
+    """A test ended with an active fault, which was reverted."""
 
 
 class NothingHit(UserWarning):
-    """Bad answers were in force, and no request was made that they were for."""
+    """No request matched an API fault while it was active."""
 
 
 class NotChecked(UserWarning):
@@ -66,18 +66,18 @@ class NotChecked(UserWarning):
 
 
 class Standing(NamedTuple):
-    """Something that is in, and has to be lifted."""
+    """An active fault that must be reverted."""
 
     words: str
     path: str
-    """By which the server knows it."""
+    """Its path in the control API."""
     line: Line
-    """Who brought it in."""
+    """The line that injected it."""
 
 
 @dataclass
 class Hits:
-    """How many requests a rule was about, how many of those it chose, and how many it hit."""
+    """The number of requests that an API fault matched, selected and affected."""
 
     matched: int = 0
     chosen: int = 0
@@ -89,9 +89,9 @@ class Server:
     """A cluster in a process of its own. It ends with :meth:`close`, or when this process ends."""
 
     def __init__(self, port: int = 0, region_port: int = 0, topology: str = "lean") -> None:
-        """``port`` is zone a's on loopback; b and c have the next two. ``region_port`` leads to any zone that lives. 0
-        takes any that are free. ``topology`` is a shipped one or a file; backups need the archive of ``small``. The
-        cluster starts in the background: whatever needs it waits."""
+        """``port`` is zone a's loopback port; b and c use the next two. ``region_port`` routes to any available zone. 0
+        picks free ports. ``topology`` is a built-in name or a file; backups need the archive of ``small``. The cluster
+        starts in the background, and calls that need it wait."""
         self._home = tempfile.TemporaryDirectory(prefix="blackstart-")
         program = [sys.executable, "-m", "blackstart", "serve", "--json", "--with-parent"]
         program += ["--port", str(port), "--region-port", str(region_port), "--topology", topology]
@@ -113,28 +113,28 @@ class Server:
 
     @property
     def about(self) -> Mapping[str, Any]:
-        """What it said of itself when it was ready. Raises :class:`BlackstartError` where it never was."""
+        """The server's connection details. Raises :class:`BlackstartError` if it failed to start."""
         if self._about is None:
             assert self._process.stdout is not None
             line = self._process.stdout.readline()
             if not line:
                 _, said = self._process.communicate()
-                raise BlackstartError(f"the database did not start: {said.strip() or 'it said nothing'}")
+                raise BlackstartError(f"the database did not start: {said.strip() or 'no output'}")
             self._about = json.loads(line)
         return self._about
 
     def wait(self) -> None:
-        """Return once it serves. Raises :class:`BlackstartError`."""
+        """Wait until it is ready. Raises :class:`BlackstartError`."""
         _ = self.about
 
     @property
     def endpoints(self) -> dict[str, str]:
-        """The URL of each zone's own endpoint, which is dark when the zone is. Each reaches all data."""
+        """The URL of each zone's endpoint, which goes down with its zone. Each serves all data."""
         return dict(zip("abc", self.about["endpoints"], strict=False))
 
     @property
     def endpoint(self) -> str:
-        """The region's URL, as an application knows it: any zone that lives answers."""
+        """The regional URL, which routes to any available zone."""
         return str(self.about["endpoint"])
 
     @property
@@ -163,7 +163,7 @@ class Server:
         return told
 
     def close(self) -> None:
-        """End the process. Everything in it is gone."""
+        """Stop the server and discard its data."""
         for stream in (self._process.stdin, self._process.stdout, self._process.stderr):
             if stream is not None:
                 with suppress(OSError):
@@ -177,15 +177,15 @@ class Server:
 
 
 class Database:
-    """An account of a server: tables of its own, and a hand on what goes wrong. Faults of nodes, zones and the network
-    hit everybody on the server; bad answers (:meth:`answering`) only this account."""
+    """An account on a server, with its own tables and methods to inject faults. Node, zone and network faults affect
+    all accounts; API faults (:meth:`answering`) affect only this one."""
 
     def __init__(self, server: Server, access_key: str, secret_key: str) -> None:
         self.server = server
         self.access_key = access_key
         self.secret_key = secret_key
         self._standing: dict[str, Standing] = {}
-        """Faults and bad answers that are in, by id."""
+        """Active faults and API faults, by id."""
 
     def __enter__(self) -> Database:
         return self
@@ -195,18 +195,17 @@ class Database:
 
     @property
     def endpoint(self) -> str:
-        """The region's URL: it leads to any zone that lives."""
+        """The regional URL, which routes to any available zone."""
         return self.server.endpoint
 
     @property
     def environment(self) -> dict[str, str]:
-        """What AWS's SDKs and tools have to find in their environment to come here, and nowhere else. A profile
-        (``AWS_PROFILE``), a session's token or ``AWS_ENDPOINT_URL`` must not be there."""
+        """Environment variables that point AWS SDKs and tools at this database only. ``AWS_PROFILE``, session tokens
+        and ``AWS_ENDPOINT_URL`` must be unset."""
         return environment(self.endpoint, self.server.region, self.access_key, self.secret_key)
 
     def settings(self, az: str = "") -> dict[str, str]:
-        """What ``boto3.client`` and ``boto3.resource`` are to be given besides the service's name; with ``az`` to go by
-        way of that zone alone."""
+        """Keyword arguments for ``boto3.client`` and ``boto3.resource``. ``az`` selects that zone's endpoint."""
         if az and az not in self.server.endpoints:
             raise BlackstartError(f"there is no zone {az!r}; there are {', '.join(self.server.endpoints)}")
         return {
@@ -217,13 +216,13 @@ class Database:
         }
 
     def client(self, az: str = "", **more: Any) -> Any:
-        """A boto3 client, by way of any living zone or of one."""
+        """A boto3 client for the region, or for zone ``az``."""
         import boto3  # type: ignore[import-untyped, unused-ignore]
 
         return boto3.client("dynamodb", **{**self.settings(az), **more})
 
     def resource(self, az: str = "", **more: Any) -> Any:
-        """A boto3 resource, by way of any living zone or of one."""
+        """A boto3 resource for the region, or for zone ``az``."""
         import boto3  # type: ignore[import-untyped, unused-ignore]
 
         return boto3.resource("dynamodb", **{**self.settings(az), **more})
@@ -245,24 +244,24 @@ class Database:
         return str(done["id"])
 
     def end_fault(self, fault_id: str) -> None:
-        """Lift a fault."""
+        """Revert a fault."""
         self._standing.pop(fault_id, None)
         self.server.ask("DELETE", f"/faults/{fault_id}")
 
     def fault(self, action: str, select: str | Sequence[str] = "all", **more: Any) -> Block[str]:
-        """A fault that is in while the block runs, which is given its id."""
+        """Inject a fault for a ``with`` block, which receives its id."""
 
         def end(fault_id: str, failed: bool) -> None:
-            if fault_id in self._standing:  # the end of the database lifts it, too
+            if fault_id in self._standing:  # close() may have reverted it
                 self.end_fault(fault_id)
 
         return Block(f"the fault '{action}'", lambda: self.start_fault(action, select, **more), end)
 
     def dark(self, az: str) -> Block[str]:
-        """A zone without power: its machines are off, and what they had not synced is gone."""
+        """Power off a zone for a ``with`` block. Its unsynced writes are lost."""
         return self.fault("power-off", f"az={az}")
 
-    # Bad answers.
+    # API faults.
 
     def answering(
         self,
@@ -277,17 +276,17 @@ class Database:
         times: int = 0,
         seconds: float = 0.0,
     ) -> Block[Hits]:
-        """Answer this account's requests badly while the block runs.
+        """Inject an API fault for this account while the block runs.
 
         ``what`` is one of ``throttled``, ``over-limit``, ``error-before``, ``error-after``, ``cut-before``,
-        ``cut-after``, ``unavailable``, ``expired``, ``slow``, ``conflict``, ``unprocessed`` and ``stale``, as DynamoDB
-        words it; *after* means that the request was carried out. The rest says to which requests it happens: all that
-        fit, or a ``share`` of the calls, or ``times`` calls at each zone's endpoint. SDKs try again by themselves:
-        ``attempts=1`` hits only the first attempt of a call. ``seconds`` is how much ``slow`` answers are late, and how
-        old ``stale`` reads are. ``every=3, operations=WRITES`` is every third write.
+        ``cut-after``, ``unavailable``, ``expired``, ``slow``, ``conflict``, ``unprocessed`` and ``stale``. Errors use
+        DynamoDB's wording; *after* means that the request was executed. The other arguments select requests: all that
+        match, a ``share`` of the calls, or ``times`` calls per zone endpoint. SDKs retry automatically; ``attempts=1``
+        affects only a call's first attempt. ``seconds`` is the delay of ``slow`` responses or the age of ``stale``
+        reads. ``every=3, operations=WRITES`` is every third write.
 
-        The counts are in the object that the block is given, once it has ended. A rule that no request met is told
-        with a warning, as the test proved nothing then.
+        The block receives a :class:`Hits`, which is filled in on exit. Warns if no request matched, because the test
+        then proved nothing.
         """
         rule = {"tables": several(tables), "operations": several(operations), "keys": several(keys), "share": share}
         wanted = {"what": what, "access_key": self.access_key, **rule}
@@ -297,25 +296,25 @@ class Database:
         def begin() -> Hits:
             hits = Hits()
             hits.id = self.server.ask("POST", "/api-faults", wanted)["id"]
-            self._standing[hits.id] = Standing(f"the bad answer '{what}'", f"/api-faults/{hits.id}", line)
+            self._standing[hits.id] = Standing(f"the API fault '{what}'", f"/api-faults/{hits.id}", line)
             return hits
 
         def end(hits: Hits, failed: bool) -> None:
             if self._standing.pop(hits.id, None) is None:
-                return  # the end of the database has lifted it
+                return  # close() has reverted it
             told = self.server.ask("DELETE", f"/api-faults/{hits.id}")
             hits.matched, hits.chosen, hits.hit = told["matched"], told["chosen"], told["hit"]
             if failed:
                 return
             if hits.chosen and not hits.hit:
-                raise BlackstartError(f"'{what}' was to happen to {hits.chosen} requests, and happened to none")
+                raise BlackstartError(f"'{what}' selected {hits.chosen} requests but affected none")
             if not hits.matched:
-                line.warn(f"'{what}' met no request: this proved nothing", NothingHit)
+                line.warn(f"'{what}' matched no request: this proved nothing", NothingHit)
 
-        return Block(f"the bad answer '{what}'", begin, end)
+        return Block(f"the API fault '{what}'", begin, end)
 
     def throttled(self, **which: Any) -> Block[Hits]:
-        """Requests over the table's throughput. See :meth:`answering` for ``which``."""
+        """Throttle requests as over the table's throughput. See :meth:`answering` for ``which``."""
         return self.answering("throttled", **which)
 
     def answer_lost(self, **which: Any) -> Block[Hits]:
@@ -325,9 +324,9 @@ class Database:
     # End.
 
     def check(self) -> None:
-        """Judge all that this account's requests did so far. Raises :class:`NotRight` where a call did its work twice,
-        since its first answer got lost and the SDK sent it again; and where an acknowledged write is gone, or a strong
-        read was stale. Faults must be over."""
+        """Check this account's requests so far. Raises :class:`NotRight` if an SDK retry after a lost response applied
+        a call twice, an acknowledged write was lost, or a strongly consistent read was stale. No fault may be
+        active."""
         told = self.server.ask("POST", f"/accounts/{quote(self.access_key)}/check")
         if told["problems"]:
             first, more = told["problems"][:PROBLEMS_SHOWN], len(told["problems"]) - PROBLEMS_SHOWN
@@ -336,10 +335,10 @@ class Database:
             warnings.warn(f"not everything could be checked: {told['doubt']}", NotChecked, stacklevel=2)
 
     def close(self) -> None:
-        """Lift what is still in, with a warning that names it, and drop all tables."""
+        """Revert active faults, with a warning for each, and drop all tables."""
         while self._standing:
             _, (words, path, line) = self._standing.popitem()
-            line.warn(f"{words} was still in at the end, and was lifted", FaultLeftIn)
+            line.warn(f"{words} was still active at the end, and was reverted", FaultLeftIn)
             self.server.ask("DELETE", path)
         self.clear()
 
@@ -349,5 +348,5 @@ class Database:
 
 
 def several(names: str | Sequence[str | int]) -> list[str]:
-    """One name may stand for itself."""
+    """Convert one or more names to a list."""
     return [names] if isinstance(names, str) else [str(name) for name in names]

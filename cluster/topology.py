@@ -87,7 +87,7 @@ class Disks(Block):
 
     storage: Bytes = setting(512 << 20, ge=32 << 20, le=64 << 30, description="of each storage node")
     autoadmin: Bytes = setting(128 << 20, ge=32 << 20, le=64 << 30, description="of each autoadmin node")
-    archive: Bytes = setting(512 << 20, ge=32 << 20, le=64 << 30, description="of the archive, where it is a node")
+    archive: Bytes = setting(512 << 20, ge=32 << 20, le=64 << 30, description="of the archive, if it is a node")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -103,21 +103,19 @@ class ArchiveSpec(Block):
         "",
         pattern=r"^(|(https?|file)://.+|s3://[^/]+/?)$",
         description="an S3 bucket elsewhere (s3://bucket, https://s3.eu-west-1.amazonaws.com/bucket) or a directory "
-        "(file:///mnt/archive), instead of a node; AWS's usual settings have the keys",
+        "(file:///mnt/archive), instead of a node; credentials come from the AWS settings",
     )
     region: str = setting("", description="of the bucket")
     endpoint: str = setting(
-        "", pattern=r"^(|https?://[^/]+/?)$", description="of the service, for s3://, where it is not AWS"
+        "", pattern=r"^(|https?://[^/]+/?)$", description="of the service, for s3://, if it is not AWS"
     )
     spool: float = setting(
         0.5,
         ge=0,
         le=0.5,
-        description="the share of its disk in which a node keeps log while the archive is away",
+        description="the share of its disk in which a node spools log while the archive is down",
     )
-    hold: Bytes = setting(
-        32 << 20, ge=1 << 20, le=48 << 20, description="log that it keeps in memory once that is full"
-    )
+    hold: Bytes = setting(32 << 20, ge=1 << 20, le=48 << 20, description="log kept in memory once the spool is full")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -130,17 +128,17 @@ class ScrubSpec(Block):
 
 @dataclass(frozen=True, kw_only=True)
 class SlowSpec(Block):
-    """When a slow replica is replaced as a dead one is."""
+    """When to replace a slow replica as if it had failed."""
 
     factor: float = setting(
-        10.0, ge=2, le=1000, description="how many times as long as its peers' a slow disk or link takes"
+        10.0, ge=2, le=1000, description="latency, as a multiple of its peers', that makes a disk or link slow"
     )
     after: Seconds = setting(300.0, ge=1, le=86400, description="how long it must be slow before it is replaced")
 
 
 @dataclass(frozen=True, kw_only=True)
 class FailedSpec(Block):
-    """When a cluster that was started by hand gets a new node for one of any role."""
+    """When a manually started cluster replaces a failed node of any role."""
 
     after: Seconds = setting(
         300.0, ge=0, le=86400, description="how long a node must be silent before it is replaced; 0s: never"
@@ -149,7 +147,7 @@ class FailedSpec(Block):
 
 @dataclass(frozen=True, kw_only=True)
 class PartitionCapacity(Block):
-    """What one partition takes; DynamoDB's figures unless they are scaled down."""
+    """The limits of a partition; DynamoDB's figures unless they are scaled down."""
 
     reads: float = setting(PARTITION.reads, ge=1, le=1e6, description="read units a second")
     writes: float = setting(PARTITION.writes, ge=1, le=1e6, description="write units a second")
@@ -158,7 +156,7 @@ class PartitionCapacity(Block):
 
 @dataclass(frozen=True, kw_only=True)
 class NodeCapacity(Block):
-    """What a storage node of weight 1 takes."""
+    """The limits of a storage node of weight 1."""
 
     reads: float = setting(0, ge=0, le=1e7, description="read units a second; 0: no limit")
     writes: float = setting(0, ge=0, le=1e7, description="write units a second, as a follower too; 0: no limit")
@@ -172,20 +170,20 @@ class CapacitySpec(Block):
     partition: PartitionCapacity = setting(PartitionCapacity())
     node: NodeCapacity = setting(NodeCapacity())
     weights: dict[str, Annotated[float, limited(ge=0.1, le=100)]] = setting(
-        {}, description="storage nodes of another size: {storage-b2: 2} takes twice as much"
+        {}, description="storage nodes of another size: {storage-b2: 2} has twice the capacity"
     )
     burst: Seconds = setting(300.0, ge=2, le=3600, description="for how long unused capacity is saved")
     threshold: float = setting(
         0.8, ge=0.1, le=1, description="the share of its limits above which replicas move away from a node"
     )
     peak_after: Seconds = setting(
-        1800.0, ge=1, le=86400, description="from a new peak of an on-demand table until it takes twice that"
+        1800.0, ge=1, le=86400, description="from a new peak of an on-demand table until it accepts twice that"
     )
 
 
 @dataclass(frozen=True, kw_only=True)
 class LinkSpec(Block):
-    """The way between two regions."""
+    """The link between two regions."""
 
     between: list[str] = setting(min_length=2, max_length=2, description="the names of the two regions")
     latency: Seconds = setting(LATENCY_S, ge=0, le=0.5, description="in each direction")
@@ -200,7 +198,7 @@ def _are_engines(zones: dict[str, str]) -> dict[str, str]:
 
 @dataclass(frozen=True, kw_only=True)
 class EnginesSpec(Block):
-    """The Docker engines that have the zones, in the place of this machine's."""
+    """The Docker engines that run the zones, instead of the local one."""
 
     network: str = setting(
         "blackstart", pattern=r"^[a-zA-Z0-9][\w.-]*$", description="the attachable overlay that joins them"
@@ -241,19 +239,19 @@ class Topology(Block):
 
     version: Literal[1] = setting(1, description="of this format")
     name: str = setting(pattern=r"^[a-z0-9][a-z0-9-]{0,31}$", description="lower-case letters, digits and -")
-    description: str = setting("", description="for people")
+    description: str = setting("", description="free text")
     region: str = setting("local-1", pattern=r"^[a-z0-9][a-z0-9-]{0,31}$", description="what clients sign for")
     strict_region: bool = setting(
         False, description="whether requests signed for another region are refused, as AWS does"
     )
     any_credentials: bool = setting(
-        False, description="whether every access key is let in, each as an account of its own"
+        False, description="whether every access key is accepted, each as a separate account"
     )
     describe_wait: Seconds = setting(
         2.0,
         ge=0,
         le=2,
-        description="how long descriptions wait for the end of a change of their table; 0s: not at all, as AWS does",
+        description="how long describe calls wait for a table change to finish; 0s: not at all, as AWS does",
     )
     regions: dict[RegionName, list[str]] = setting(
         {},
@@ -270,7 +268,7 @@ class Topology(Block):
         {}, description="{archive: 1} for a node, in no zone, that takes the archived log"
     )
     added: list[str] = setting(
-        [], description="the rack of each storage node that came later; `cluster grow` notes them in its copy"
+        [], description="the rack of each storage node added later; `cluster grow` records them in its copy"
     )
     timing: Timing = setting(Timing())
     disks: Disks = setting(Disks())

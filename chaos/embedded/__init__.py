@@ -1,6 +1,6 @@
-"""A cluster in one process that people's own programs use, and that they may break while it runs."""
+"""A single-process cluster for users' applications, with fault injection at run time."""
 
 from typing import Final
 
 PROGRAM: Final = ("python", "-m", "chaos.embedded")
-"""Serves the cluster whose id follows; for :meth:`cluster.runtime.embedded.EmbeddedRuntime.up`."""
+"""Server command, without the cluster id; for :meth:`cluster.runtime.embedded.EmbeddedRuntime.up`."""

@@ -1,4 +1,4 @@
-"""Faults in an embedded cluster, brought in by hand or by a test; each ends at its time, or when it is told to."""
+"""Ad hoc faults in an embedded cluster. Each is reverted on request or when its duration expires."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ if TYPE_CHECKING:
 
 FIRST_VIEW_S: Final = 5.0
 SETTLE_S: Final = 10.0
-"""How long the end of a fault waits until the cluster serves, and the next fault until it is whole."""
+"""Maximum wait for availability after a revert, and for full replication before the next fault."""
 
 
 class FaultRequest(msgspec.Struct, forbid_unknown_fields=True, rename={"lasting": "for", "options": "with"}):
-    """A fault as it is asked for, in the words of playbooks."""
+    """A request for a fault, with playbook field names."""
 
     action: str
     select: list[str] = []
@@ -45,7 +45,7 @@ class FaultRequest(msgspec.Struct, forbid_unknown_fields=True, rename={"lasting"
 
 
 class InForce(msgspec.Struct):
-    """A fault that is in."""
+    """An active fault."""
 
     id: str
     action: str
@@ -53,11 +53,11 @@ class InForce(msgspec.Struct):
     state: str
     detail: str
     ends_in_s: float
-    """Until it lifts itself."""
+    """Time until it expires."""
 
 
 class ManualEntry(NamedTuple):
-    """What has to be known to end a fault, and to hold others against it."""
+    """An active fault with its deadline and the handle that reverts it."""
 
     fault: InForce
     ends_s: float
@@ -65,7 +65,7 @@ class ManualEntry(NamedTuple):
 
 
 class FaultsByHand:
-    """All faults of one embedded cluster. What is called here may let time pass."""
+    """All faults of one embedded cluster. Methods may advance the simulation."""
 
     def __init__(
         self,
@@ -87,10 +87,10 @@ class FaultsByHand:
         self._poller: asyncio.Task[None] | None = None
         self._standing: dict[str, ManualEntry] = {}
         self._ended = False
-        """Whether a fault ended since the last one came in."""
+        """Whether a fault ended since the last injection."""
 
     def include(self, added: Sequence[Peer]) -> None:
-        """Later faults may hit these nodes, too."""
+        """Make added nodes available as targets."""
         regions = {node.rack: node.region for node in self._nodes}
         nodes = [NodeRef(peer.name, peer.role, peer.az, peer.rack, peer.address, regions[peer.rack]) for peer in added]
         self._nodes += nodes
@@ -99,9 +99,8 @@ class FaultsByHand:
             self._watch.include(node)
 
     def inject(self, wanted: FaultRequest) -> InForce:
-        """Hold a fault against what the cluster can bear, bring it in, and see its effect. What earlier ones did is
-        made good first: else two zones that are dark one after the other would do what two at once do. Raises
-        :class:`~blackstart.errors.InputError`."""
+        """Check a fault's blast radius, inject it and verify it. First waits for recovery from earlier faults, or two
+        consecutive zone outages would act like simultaneous ones. Raises :class:`~blackstart.errors.InputError`."""
         options = msgspec.json.encode(wanted.options).decode()  # which is YAML as well
         playbook = one_action_playbook(
             wanted.action, wanted.select, wanted.mode, wanted.lasting, options, unsafe=wanted.unsafe
@@ -121,22 +120,22 @@ class FaultsByHand:
         return found
 
     def heal(self, fault_id: str) -> InForce:
-        """End a fault now, and return once the cluster serves. Raises :class:`InputError` for one that is not in."""
+        """Revert a fault and wait until the cluster is available. Raises :class:`InputError` if it is not active."""
         if fault_id not in self._standing:
-            raise InputError(f"there is no fault {fault_id}", hint=f"In are: {', '.join(self._standing) or 'none'}.")
+            raise InputError(f"there is no fault {fault_id}", hint=f"Active: {', '.join(self._standing) or 'none'}.")
         ended = self._end(fault_id)
         self._condition.wait_until_served(SETTLE_S, self._away())
         return ended
 
     def heal_all(self) -> list[InForce]:
-        """End every fault, the last one first, and return once the cluster serves."""
+        """Revert all faults, newest first, and wait until the cluster is available."""
         ended = [self._end(fault_id) for fault_id in reversed(list(self._standing))]
         if ended:
             self._condition.wait_until_served(SETTLE_S)
         return ended
 
     def heal_overdue(self) -> None:
-        """End those whose time is over."""
+        """Revert expired faults."""
         for fault_id, entry in list(self._standing.items()):
             if entry.ends_s <= self._sim.now:
                 self._end(fault_id)
@@ -148,15 +147,15 @@ class FaultsByHand:
         return entry.fault
 
     def _away(self) -> set[str]:
-        """Nodes of which nothing can be expected: a fault has them."""
+        """The targets of all active faults."""
         return {name for entry in self._standing.values() for name in entry.fault.targets}
 
     def next_end_s(self) -> float:
-        """When the next one lifts itself; infinite while none is in."""
+        """When the next fault expires; infinity if none is active."""
         return min((entry.ends_s for entry in self._standing.values()), default=float("inf"))
 
     def in_force(self) -> list[InForce]:
-        """Those that are in, the first one first."""
+        """The active faults, oldest first."""
         now = self._sim.now
         return [
             msgspec.structs.replace(entry.fault, ends_in_s=round(max(0.0, entry.ends_s - now), 3))
@@ -164,11 +163,11 @@ class FaultsByHand:
         ]
 
     def take_events(self) -> list[dict[str, Any]]:
-        """What was recorded since the last time; nothing else remembers it."""
+        """Return and clear the events recorded since the last call."""
         return self._watch.take_events()
 
     def _look(self) -> None:
-        """Have a view of the cluster; from the first fault on there always is a fresh one."""
+        """Start polling the cluster on first use, and wait until a node responds."""
         if self._poller is None:
             self._poller = self._sim.loop.create_task(self._watch.poll_forever(), context=self._sim.loop.harness.copy())
             if not self._watch.wait_for(lambda view: bool(view.answering), FIRST_VIEW_S):

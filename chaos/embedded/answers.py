@@ -1,7 +1,7 @@
-"""Bad answers for one account, in force before the request for them is answered: what a test needs.
+"""Per-account API faults for tests. A rule is active before the request that creates it returns.
 
-The same rules as in game days (:mod:`cluster.core.api_faults`), where a run waits until it has seen some hits. A test
-sends its requests only then, so that the proof comes at the end: rules that were to hit something, and did not.
+The rules are those of game days (:mod:`cluster.core.api_faults`), which wait for hits after the injection. A test sends
+its requests later, so the effect is verified from the hit counts when the rule is removed.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ COUNTS: Final = ("matched", "chosen", "hit")
 
 
 class WantedAnswer(msgspec.Struct, forbid_unknown_fields=True):
-    """Which requests are to be answered badly, and how; see 'Faults of the API' in ``docs/playbooks.md``."""
+    """Which requests get an API fault, and how; see 'Faults of the API' in ``docs/playbooks.md``."""
 
     what: str
     access_key: str = ""
-    """Whose requests; empty: everybody's."""
+    """The account to affect; all if empty."""
     tables: list[str] = []
     operations: list[str] = []
     keys: list[str] = []
@@ -41,7 +41,7 @@ class WantedAnswer(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class ActiveAnswers(msgspec.Struct):
-    """Bad answers that are in, and what came of them so far."""
+    """An active API fault and its request counts so far."""
 
     id: str
     what: str
@@ -49,18 +49,18 @@ class ActiveAnswers(msgspec.Struct):
     tables: list[str]
     operations: list[str]
     ends_in_s: float
-    """Until they end by themselves."""
+    """Time until it expires."""
     matched: int
     chosen: int
     hit: int
 
 
 class UnknownAnswer(InputError):
-    """There are no bad answers of that id."""
+    """No API fault has that id."""
 
 
 class BadRequests:
-    """The rules that are in at all routers of an embedded cluster."""
+    """The API fault rules on all routers of an embedded cluster."""
 
     def __init__(self, sim: Simulation, routers: list[str], access_key: str) -> None:
         """``access_key`` is the cluster's own."""
@@ -69,13 +69,13 @@ class BadRequests:
         self._own = access_key
         self._last = 0
         self._standing: dict[str, tuple[WantedAnswer, dict[str, Any], float]] = {}
-        """What was put in and not lifted, as routers know it, and when it ends by itself."""
+        """Rules not yet removed, by id: request, form sent to routers, and expiry time."""
 
     def begin(self, wanted: WantedAnswer) -> dict[str, Any]:
-        """Put a rule in; its id. Raises :class:`InputError` for one that cannot be."""
+        """Install a rule and return its id. Raises :class:`InputError` if it is invalid."""
         for name in ("attempts", "times"):
             if getattr(wanted, name) < 0:
-                raise InputError(f"'{name}' is at least 1, or 0 for no limit, not {getattr(wanted, name)}")
+                raise InputError(f"'{name}' must be at least 1, or 0 for no limit, not {getattr(wanted, name)}")
         self._last += 1
         rule = msgspec.to_builtins(wanted)
         key = rule.pop("access_key")
@@ -87,26 +87,25 @@ class BadRequests:
         return {"id": fault["id"]}
 
     def renew(self) -> None:
-        """Tell routers that were off of the rules that are in; the others know them and go on counting."""
+        """Resend the active rules for routers that restarted. The others keep their counts."""
         for _, fault, until in self._standing.values():
             for router in self._running() if until > self._sim.now else ():
-                with suppress(PlatformError):  # it has not begun yet
+                with suppress(PlatformError):  # it is still starting
                     self._call(router, "api-fault", {"fault": fault, "for_s": until - self._sim.now})
 
     def end(self, fault_id: str) -> dict[str, Any]:
-        """Lift a rule; how many requests it was about, how many it chose, and how many it hit. Raises
-        :class:`UnknownAnswer`."""
+        """Remove a rule and return its request counts. Raises :class:`UnknownAnswer`."""
         if self._standing.pop(fault_id, None) is None:
-            hint = f"In are: {', '.join(self._standing) or 'none'}."
-            raise UnknownAnswer(f"there is no fault of the API {fault_id}", hint=hint)
+            hint = f"Active: {', '.join(self._standing) or 'none'}."
+            raise UnknownAnswer(f"there is no API fault {fault_id}", hint=hint)
         return {"id": fault_id, **self._counts("api-fault-lift", [fault_id])[fault_id]}
 
     def end_all(self) -> list[dict[str, Any]]:
-        """Lift every rule; what came of each, the last one first."""
+        """Remove all rules, newest first, and return their counts."""
         return [self.end(fault_id) for fault_id in reversed(list(self._standing))]
 
     def in_force(self) -> list[ActiveAnswers]:
-        """The rules whose time is not over, the first one first."""
+        """The unexpired rules, oldest first."""
         now, counts = self._sim.now, self._counts("api-faults", None) if self._standing else {}
         return [
             ActiveAnswers(
@@ -118,7 +117,7 @@ class BadRequests:
         ]  # fmt: skip
 
     def _counts(self, method: str, params: Any) -> defaultdict[str, dict[str, int]]:
-        """What all routers together tell of each rule; nothing of one that they forgot as they started again."""
+        """Each rule's counts, summed over the routers. A router loses its counts when it restarts."""
         found: defaultdict[str, dict[str, int]] = defaultdict(lambda: dict.fromkeys(COUNTS, 0))
         for router in self._running():
             for told in self._call(router, method, params):

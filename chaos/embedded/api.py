@@ -1,4 +1,4 @@
-"""What an embedded cluster is asked over HTTP: which nodes it has, and which faults are to be in.
+"""The HTTP control API of an embedded cluster: its nodes and faults.
 
 ``docs/control-api.yaml`` describes it for other languages.
 """
@@ -32,7 +32,7 @@ ROUTES = (
 
 
 def respond(service: Service, asked: WaitingRequest) -> Answer:
-    """Carry a request out: the status and the body of its answer."""
+    """Handle a request. Returns the response status and body."""
     route = asked.path.strip("/").split("/")
     try:
         return _carry_out(service, asked.method, route, asked.body)
@@ -84,7 +84,7 @@ def _carry_out(service: Service, method: str, route: list[str], body: bytes) -> 
 
 
 def inject(faults: FaultsByHand, body: bytes) -> Answer:
-    """Bring in a fault that the cluster can bear."""
+    """Inject a fault; 409 if it exceeds the blast radius."""
     from chaos.embedded.ad_hoc import FaultRequest
     from chaos.nemesis.one_fault import by_hand
     from chaos.planning.guard import BeyondBudget

@@ -1,7 +1,7 @@
-"""The condition of an embedded cluster, seen from within its process: whether it serves, and whether it is whole.
+"""In-process checks of whether an embedded cluster is available and fully replicated.
 
-Whoever starts, breaks or mends the cluster waits here, as a person would who looks at ``blackstart cluster status``
-before the next step. ``away`` names nodes that a fault has, of which nothing can be expected.
+Startup, fault injection and fault reversal wait on these checks before their next step. ``away`` names the targets of
+active faults, which the checks ignore.
 """
 
 from __future__ import annotations
@@ -23,16 +23,16 @@ if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation
 
 LOOK_S: Final = 0.02
-"""Between two looks."""
+"""Polling interval."""
 UNSERVED: Final = (CREATING, RESTORING, FILLING, "DELETING")
-"""States of a table whose groups need nobody to lead them yet, or any more."""
+"""Table states in which groups need no leader."""
 
 LetRun = Callable[[float, Callable[[], bool]], None]
-"""``let_run(seconds, until)`` lets time pass."""
+"""``let_run(seconds, until)`` advances the simulation."""
 
 
 class Condition:
-    """Of the nodes ``running``, by name; one that is off has its last life there."""
+    """The health of the nodes in ``running``, which keeps the last incarnation of a stopped node."""
 
     def __init__(self, sim: Simulation, running: dict[str, Node], let_run: LetRun) -> None:
         self._sim = sim
@@ -41,16 +41,16 @@ class Condition:
         self._ready: dict[str, Node] = {}
 
     def begun(self, node: Node) -> None:
-        """A node's life has got so far that it serves."""
+        """Record that a node has finished starting."""
         self._ready[node.config.name] = node
 
     @property
     def regions(self) -> list[str]:
-        """What :meth:`acting` knows each region by; the first one's is empty."""
+        """Region names for :meth:`acting`; the first region's is empty."""
         return sorted({"", *(node.config.later_region for node in self._running.values())})
 
     def acting(self, region: str = "") -> tuple[str, AutoAdmin] | None:
-        """The node that acts as a region's control plane."""
+        """The leader of a region's control plane."""
         for name, role in self._up(region):
             if isinstance(role, ControlPlaneNode) and role.admin.state.catalog is not None:
                 system = role.host.replicas.get(SYSTEM_GROUP)
@@ -59,12 +59,13 @@ class Condition:
         return None
 
     def wait_until_served(self, limit_s: float, away: Collection[str] = ()) -> str:
-        """Let time pass until all nodes do their work and all groups have a leader that serves, but for what the nodes
-        ``away`` make impossible. Returns what is lacking at the limit; empty where nothing is."""
+        """Wait until all nodes are ready and all groups have a serving leader, as far as possible without the nodes
+        ``away``. Returns the unmet condition on timeout, otherwise an empty string."""
         return self._wait(lambda region: self._unserved(region, away), limit_s)
 
     def wait_until_whole(self, limit_s: float, away: Collection[str] = ()) -> str:
-        """The same until every replica also has what was decided when this was called, and may vote."""
+        """Like :meth:`wait_until_served`, but each replica must also catch up with current commits and be able to
+        vote."""
         decided: dict[tuple[str, str], int] = {}
         return self._wait(lambda region: self._unserved(region, away) or self._behind(region, away, decided), limit_s)
 
@@ -80,14 +81,14 @@ class Condition:
             machine = self._sim.nodes[name]
             if region not in (None, node.config.later_region):
                 continue
-            if machine.state == "running" and machine.world is node.world:  # and not begun anew since
+            if machine.state == "running" and machine.world is node.world:  # and has not restarted since
                 yield name, node.role
 
     def _unserved(self, region: str, away: Collection[str]) -> str:
         up = dict(self._up())
         for name, node in self._sim.nodes.items():
             if name not in up and name not in away and name != ARCHIVE and node.state != "exited":
-                return f"{name} has not begun"
+                return f"{name} has not started"
         for name, role in up.items():
             if isinstance(role, MemDS) and role.map.version < 0 and name not in away:
                 return f"{name} knows no tables"
@@ -109,7 +110,7 @@ class Condition:
         return {group: one for host in hosts for group, one in host.replicas.items() if one.leading and one.serving}
 
     def _behind(self, region: str, away: Collection[str], decided: dict[tuple[str, str], int]) -> str:
-        """Who lacks what, where groups are led. ``decided`` remembers up to where each was when it was first asked."""
+        """Describe the first lagging replica of a group with a leader. ``decided`` caches initial commit slots."""
         leaders, acting = self._leaders(region), self.acting(region)
         if acting is None or acting[1].state.catalog is None:
             return ""
@@ -131,14 +132,14 @@ class Condition:
         return ""
 
     def _is_quiet(self, name: str) -> bool:
-        """Whether a node still waits out what it may have promised in an earlier life."""
+        """Whether a node is waiting for leases from before its restart to expire."""
         node = self._running[name]
         host = node.role.host if isinstance(node.role, StorageNode | ControlPlaneNode) else None
         return host is not None and node.world.now() < host.liveness.quiet_until
 
 
 def served(catalog: Catalog) -> Iterator[tuple[str, list[str]]]:
-    """The groups of tables that can be used, with the nodes that are to hold them."""
+    """The groups of usable tables, each with its member nodes."""
     for table in catalog.tables.values():
         if table.status not in UNSERVED:
             for group in table.groups:
@@ -146,5 +147,5 @@ def served(catalog: Catalog) -> Iterator[tuple[str, list[str]]]:
 
 
 def most(members: Collection[str], away: Collection[str]) -> bool:
-    """Whether those of the members that are not away can decide."""
+    """Whether the members not in ``away`` form a majority."""
     return 2 * sum(name not in away for name in members) > len(members)

@@ -1,4 +1,4 @@
-"""A directory that an embedded cluster lives in beyond its process: who it is, and its nodes' disks::
+"""The data directory of a persistent embedded cluster: its identity and its nodes' disks::
 
 cluster.json    id, keys and topology; only its owner may read it
 disks/NODE/     log and pages, as on the disk of a real node
@@ -22,7 +22,7 @@ LOCK: Final = "lock"
 
 
 class KeptCluster(msgspec.Struct):
-    """Who lives here."""
+    """The content of ``cluster.json``."""
 
     id: str
     key: str
@@ -33,7 +33,7 @@ class KeptCluster(msgspec.Struct):
 
     @property
     def keys(self) -> dict[str, str]:
-        """As a cluster's record has them."""
+        """The key fields of a cluster record."""
         return {"key": self.key, "access_key": self.access_key, "secret_key": self.secret_key}
 
     def grown(self, topology: Topology) -> Topology:
@@ -42,7 +42,7 @@ class KeptCluster(msgspec.Struct):
 
 
 class Kept:
-    """Held by one process at a time. Raises :class:`InputError` where another one has it, or it is something else."""
+    """A locked data directory. Raises :class:`InputError` if it is in use or contains unrelated files."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -55,16 +55,14 @@ class Kept:
         except OSError as error:
             raise InputError(f"--data {path}: {error.strerror}") from error
         if self._lock is None:
-            raise InputError(
-                f"--data {path} has files of something else", hint="Give a directory that is new or empty."
-            )
+            raise InputError(f"--data {path} contains unrelated files", hint="Give a directory that is new or empty.")
         try:
             fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError:
             raise InputError(f"--data {path} is in use by another cluster") from None
 
     def close(self) -> None:
-        """Let another process have it."""
+        """Release the lock."""
         assert self._lock is not None
         self._lock.close()
 
@@ -74,12 +72,12 @@ class Kept:
         return self.path / "disks"
 
     def topology(self) -> Topology | None:
-        """That of whoever lives here. Letting anybody in is not part of it: that has to be asked for every time."""
+        """The stored topology, with ``any_credentials`` off: that must be requested at every start."""
         known = self._read()
         return None if known is None else Topology.from_data({**known.topology, "any_credentials": False})
 
     def known(self, topology: Topology) -> KeptCluster | None:
-        """Who lives here, if anybody does. Raises :class:`InputError` where it is a cluster of another topology."""
+        """The stored cluster, if any. Raises :class:`InputError` if its topology differs."""
         known = self._read()
         if known is None:
             return None
@@ -92,7 +90,7 @@ class Kept:
             )
         wanted = known.grown(topology)
         differing = [name for name, value in vars(made).items() if value != getattr(wanted, name)]
-        # No disk depends on the figures. Tables do on whether there are any: their warm throughput is scaled by it.
+        # Disks do not depend on the limits. Tables depend on their presence, which scales warm throughput.
         if "capacity" in differing and made.capacity is not None and wanted.capacity is not None:
             differing.remove("capacity")
         if differing:
@@ -106,7 +104,7 @@ class Kept:
         return known
 
     def keep(self, record: ClusterState) -> None:
-        """Remember who lives here."""
+        """Write ``cluster.json``."""
         topology = record.topology.as_data()
         known = KeptCluster(record.id, record.key, record.access_key, record.secret_key, topology)
         state.write_private(self.path / IDENTITY, msgspec.json.encode(known))
@@ -118,4 +116,4 @@ class Kept:
         except FileNotFoundError:
             return None
         except (OSError, msgspec.MsgspecError) as error:
-            raise InputError(f"{path} cannot be read: {error}", hint="It says whose disks these are.") from error
+            raise InputError(f"{path} cannot be read: {error}", hint="It identifies the cluster.") from error

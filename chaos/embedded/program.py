@@ -21,7 +21,7 @@ def serve(
     ended: Callable[[], bool] = lambda: False,
     wishes: Wishes = NO_WISHES,
 ) -> None:
-    """Serve a cluster until SIGTERM, Ctrl-C or ``ended``. ``serving`` is called once clients can come."""
+    """Serve a cluster until SIGTERM, Ctrl-C or ``ended``. ``serving`` is called once clients can connect."""
     planted = None
     if record.plant is not None and record.plant_path is not None:
         from chaos.plants import load_plant

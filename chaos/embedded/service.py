@@ -1,7 +1,7 @@
-"""An embedded cluster as a program: it serves clients and does what its controllers ask, until it is told to end.
+"""The server of an embedded cluster: handles client and control requests until it is stopped.
 
-Everything happens in one thread. While nobody asks for anything the simulation runs; a request that breaks or mends
-something is carried out between two of its steps, and lets time pass as it needs to.
+It is single-threaded. The simulation runs while no control request is pending. A request to inject or revert a fault is
+handled between two simulation steps, and may itself advance the simulation.
 """
 
 from __future__ import annotations
@@ -47,17 +47,17 @@ if TYPE_CHECKING:
 
 START_S: Final = 30.0
 DROP_S: Final = 20.0
-"""How long a dropped account's tables wait for a control plane that acts: longer than any election takes."""
+"""How long dropping an account waits for a control plane leader: longer than any election takes."""
 LOOK_S: Final = 0.5
-"""Between looks at what is overdue, and at what the nodes have said."""
+"""Interval for reverting expired faults and writing node events."""
 RESTART_S: Final = 1.0
 """Until a node that crashed is started again. Without a pause, one that crashes at its start would stop the clock."""
 IN_FLIGHT_S: Final = 0.001
-"""Before a fault, so that the first one finds syncs under way, too."""
+"""Delay before a fault, so that even the first finds syncs in flight."""
 SEED_BITS: Final = 32
 DROPS_PER_COLLECTION: Final = 16
-"""What is left of a dropped table is a few hundred kilobytes of garbage in cycles. By itself Python looks for it rarely
-here (:mod:`cluster.sim.collector`)."""
+"""A dropped table leaves a few hundred kilobytes of cyclic garbage, and automatic collections are rare here
+(:mod:`cluster.sim.collector`)."""
 LIMITS: Final = Limits(
     log_segment_bytes=2 << 20, checkpoint_log_bytes=1 << 20, tail_step_bytes=64 << 10, tail_steps=8
 )  # fmt: skip
@@ -67,19 +67,19 @@ _to_json = msgspec.json.Encoder(enc_hook=str).encode
 
 
 class Wishes(NamedTuple):
-    """What a cluster's record does not say of how it is to be served."""
+    """Server options that are not in the cluster record."""
 
     disks: Path | None = None
     """Where the nodes' disks are kept."""
     listen: str = LOOPBACK
-    """The address on which clients, and whoever has the token, are let in."""
+    """The bind address for clients and the control API."""
     control_port: int = 0
     region_port: int = 0
-    """For the endpoint that any living zone answers."""
+    """The port of the regional endpoint."""
     token: str = ""
-    """For requests about the cluster itself; empty: a new one."""
+    """The control API's token; generated if empty."""
     keep: Callable[[ClusterState], None] | None = None
-    """Is given the record when it has more nodes, before these have disks."""
+    """Called with the record when nodes are added, before they have disks."""
 
 
 NO_WISHES: Final = Wishes()
@@ -95,7 +95,7 @@ class Service:
         self._configs: list[NodeConfig] = []
         self._drops = 0
         self.ended = False
-        """Whether it is to end."""
+        """Set to stop the server."""
         self._planted = planted
         self._wishes = wishes
         self.sim = LiveSimulation(secrets.randbits(SEED_BITS), wishes.disks)
@@ -105,7 +105,7 @@ class Service:
         routers = [node.name for node in record.nodes.values() if node.role == "router"]
         self.requests = BadRequests(self.sim, routers, record.access_key)
         self.witness = Witness(self.sim, self.running, self._let_run) if record.topology.any_credentials else None
-        """Where accounts come and go, as for tests."""
+        """Only with ``any_credentials``, as in tests."""
         self.desk: Desk
 
     def __enter__(self) -> Service:
@@ -116,7 +116,7 @@ class Service:
 
     @property
     def faults(self) -> FaultsByHand:
-        """Its faults. What they need is loaded for the first one: most clusters in tests never have any."""
+        """The fault injector, imported on first use: most test clusters never need it."""
         if self._faults is None:
             from blackstart.nodes import NodeRef
             from chaos.embedded.ad_hoc import FaultsByHand
@@ -128,20 +128,20 @@ class Service:
         return self._faults
 
     def expect_faults(self) -> None:
-        """From now on syncs take time. It matters to faults alone, and waiting it out is a tenth of a put's work."""
+        """Enable sync latency. It matters only to faults, and adds a tenth to the cost of a put."""
         for node in self.sim.nodes.values():
             node.disk.time_syncs(True)
         self._let_run(IN_FLIGHT_S, lambda: False)
 
     def start(self) -> None:
-        """Return once the cluster serves; :mod:`cluster.runtime.embedded` says how it is reached."""
+        """Start the cluster and wait until it is available. See :mod:`cluster.runtime.embedded` for access."""
         record, sim = self.record, self.sim
         configs = [load(record.config_of(name).read_bytes()) for name in record.nodes]
         self._configs = [msgspec.structs.replace(config, limits=LIMITS) for config in configs]
         start(sim, self._run_node, self._configs)
         for node in sim.nodes.values():
             node.disk.time_syncs(False)
-        # Time jumps until it goes live, so nobody waits for elections, or for leases that an earlier process left.
+        # Time is virtual until go_live(), so elections and an earlier process's leases cause no real wait.
         if lacking := self.condition.wait_until_served(START_S):
             raise PlatformError(f"the cluster does not serve {START_S:g} s after its start: {lacking}")
         wishes = self._wishes
@@ -164,7 +164,7 @@ class Service:
         state.write_private(embedded.ways_of(record), msgspec.json.encode(ways))
 
     def start_added(self) -> list[str]:
-        """Start the nodes that have come into the record; their names."""
+        """Start the nodes added to the record; return their names."""
         self.record = state.load(self.record.id) or self.record
         added = [Peer(**it.as_added_peer()) for it in self.record.nodes.values() if it.name not in self.sim.nodes]
         if self._wishes.keep is not None:
@@ -175,7 +175,7 @@ class Service:
         return [peer.name for peer in added]
 
     def _publish(self, place: str, router: str, port: int) -> int:
-        """On the port that was chosen, or on another where somebody has taken it since, or none was."""
+        """Expose a router on ``port``, or on a free port if that is 0 or in use."""
         try:
             return self.sim.publish(place, router, port, self._wishes.listen)
         except OSError:
@@ -194,7 +194,7 @@ class Service:
     def run(
         self, respond: Callable[[Service, WaitingRequest], tuple[int, Any]], ended: Callable[[], bool] = lambda: False
     ) -> None:
-        """Serve until somebody asks for the end, or ``ended`` says so. ``respond`` answers the admin API."""
+        """Serve until stopped or until ``ended()`` is true. ``respond`` handles the admin API."""
         with rare_collections():
             while not (self.ended or ended()):
                 faults = self._faults
@@ -205,14 +205,14 @@ class Service:
                 if faults is not None:
                     faults.heal_overdue()
                 self._keep_events()
-            self._let_run(0.0)  # the last answer leaves
+            self._let_run(0.0)  # send the last response
 
     def _let_run(self, seconds: float, until: Callable[[], bool] | None = None) -> None:
-        """For so long at most, or until somebody asks for something, or for what is said."""
+        """Simulate up to ``seconds``, or until ``until()`` (by default, a control request)."""
         try:
             with contextlib.suppress(ConditionNotMet):
                 self.sim.run_until(until or self.desk.__bool__, seconds)
-        except NodeBug as bug:  # as for a process: it has ended, and whoever looks after the machine starts it again
+        except NodeBug as bug:  # treat it as a process crash, followed by a supervisor's restart
             print(f"{bug}", file=sys.stderr, flush=True)
             self.sim.crash(bug.node, lose_unsynced=False)
             lives = self.sim.nodes[bug.node].lives
@@ -223,7 +223,7 @@ class Service:
             self.sim.restart(name)
 
     def _keep_events(self) -> None:
-        """What nodes say goes to the files where other runtimes have it."""
+        """Append node events to the same files as other runtimes do."""
         lines: dict[str, list[bytes]] = {}
         for event in self.sim.take_events() if self._faults is None else self._faults.take_events():
             lines.setdefault(str(event["node"]), []).append(_to_json(event) + b"\n")
@@ -257,17 +257,17 @@ class Service:
         off = [name for name, node in self.sim.nodes.items() if node.state != "running"]
         raise PlatformError(
             f"the tables could not be dropped within {DROP_S:g} s: {problem}",
-            hint=f"End all faults first. Off are {', '.join(off)}." if off else "End all faults first.",
+            hint=f"End all faults first. Nodes down: {', '.join(off)}." if off else "End all faults first.",
         )
 
     def judge(self, access_key: str) -> dict[str, Any]:
-        """Whether all that was done to an access key's items is right. Raises :class:`PlatformError`."""
+        """Check the request history of an access key. Raises :class:`PlatformError`."""
         if self.witness is None:
-            raise InputError("nobody watches", hint="Start blackstart serve with --accept-any-credentials.")
+            raise InputError("requests are not recorded", hint="Start blackstart serve with --accept-any-credentials.")
         return self.witness.judge(access_key)._asdict()
 
     def archive(self) -> SimReader:
-        """For a scrub, which builds its own copy from the archived log."""
+        """A reader for scrubs, which rebuild a copy from the archived log."""
         if ROLE not in self.sim.nodes:
             raise InputError("this cluster has no archive", hint="The topology 'small' has one.")
         if self.sim.nodes[ROLE].state != "running":
@@ -275,10 +275,10 @@ class Service:
         return SimReader(self.sim)
 
     def metrics(self) -> bytes:
-        """Those of the nodes that run, for Prometheus."""
+        """Prometheus metrics of the running nodes."""
         return scraped(it for name, it in self._metrics.items() if self.sim.nodes[name].state == "running")
 
     def about(self) -> dict[str, Any]:
-        """What anybody may know."""
+        """Status that needs no token."""
         states = {name: node.state for name, node in self.sim.nodes.items()}
         return {"schema": 1, "cluster": self.record.id, "region": self.record.topology.region, "nodes": states}

@@ -1,15 +1,15 @@
-"""What an application's requests did to each item, as the leaders decided it, and whether all of it is right.
+"""Records at the leaders how an application's requests changed each item, and checks that history.
 
-Two questions are asked at the end of a test:
+Two checks run at the end of a test:
 
-* Did one call do its work twice? SDKs send a request again whose answer did not come, under the same id. Where both
+* Was a call applied twice? If a response is lost, SDKs retry the request under the same invocation id. If both
   attempts changed the item, the application did twice what it meant to do once. An application's own retry
-  has a new id and looks like new work, so it can only be named as a doubt.
-* Did the database keep its promises? The decisions and a closing read of each item are a history like that of a game
+  has a new id and looks like new work, so it can only be reported as a doubt.
+* Did the database keep its guarantees? The decisions and a final read of each item are a history like that of a game
   day, and the same checkers judge it.
 
-Routers mark each command with its call, in :attr:`Command.collection`, which means nothing to a leader. Leaders are
-watched from within this process.
+Routers tag each command with its call in :attr:`Command.collection`, which leaders ignore. Leaders are instrumented in
+this process.
 """
 
 from __future__ import annotations
@@ -41,24 +41,24 @@ if TYPE_CHECKING:
     from reports.rundir.history import Operation
 
 BYTES_MAX: Final = 128 << 20
-"""Of all images that are remembered. Beyond it, the account that has most of them is not judged."""
+"""Memory limit for recorded item images. Above it, the largest account is not checked."""
 DECISION_BYTES: Final = 500
-"""What a decision takes besides its images."""
+"""Size of a decision without its images."""
 SHOWN_MAX: Final = 200
 LOOK_S: Final = 0.1
-"""Between two looks for a leader, and how long it may take to answer."""
+"""Polling interval and request timeout when looking for a leader."""
 PATIENCE_S: Final = 10.0
-"""How long a closing read waits for a leader."""
+"""How long a final read waits for a leader."""
 CLOSING: Final = b"closing"
 READS: Final = ("get", "final")
 NUMBER: Final = "x-blackstart-request"
-"""The header in which a request keeps the number that the witness gave it."""
+"""The header that stores a request's sequence number."""
 CONDITION_FAILED: Final = (b"ConditionalCheckFailed", b"DuplicateItem")
 """Errors that tell the application the state of the item, so that it has no reason to try again."""
 
 
 class Origin(NamedTuple):
-    """Who asked for a command. Empty for what the database does by itself."""
+    """The client call behind a command. Empty for internal commands."""
 
     call: str = ""
     """The id that an SDK sends with all attempts of a call; without one, the number of the request."""
@@ -67,7 +67,7 @@ class Origin(NamedTuple):
 
 
 class WitnessedDecision(msgspec.Struct):
-    """What a leader made of one command. An image is None where there is no item."""
+    """A leader's result for one command. An image is None if there is no item."""
 
     kind: str
     """As in :class:`Command`; ``final``: a closing read; ``other``: no command, but a step of a transaction, or an item
@@ -81,12 +81,12 @@ class WitnessedDecision(msgspec.Struct):
     after: bytes | None
     ended_s: float = 0.0
     outcome: str = "unknown"
-    """``ok`` once it is committed, ``fail`` where it certainly did not happen."""
+    """``ok`` once it is committed, ``fail`` if it certainly did not happen."""
 
 
 @dataclass(slots=True)
 class WitnessedAccount:
-    """What is remembered of one account."""
+    """The recorded history of one account."""
 
     decisions: list[WitnessedDecision] = field(default_factory=list)
     transactions: dict[tuple[bytes, int], Origin] = field(default_factory=dict)
@@ -96,7 +96,7 @@ class WitnessedAccount:
 
 
 class WitnessVerdict(NamedTuple):
-    """``problems`` are in words; ``doubt`` says what could not be judged."""
+    """The violations found. ``doubt`` describes anything left unchecked."""
 
     decisions: int
     problems: list[str]
@@ -113,12 +113,12 @@ def shown(image: bytes | None) -> str:
 
 
 class Witness:
-    """Watches all nodes of an embedded cluster, for accounts that come and go."""
+    """Records per-account history on all nodes of an embedded cluster."""
 
     def __init__(
         self, sim: Simulation, running: dict[str, Node], let_run: Callable[[float, Callable[[], bool]], None]
     ) -> None:
-        """``let_run(seconds, until)`` lets time pass."""
+        """``let_run(seconds, until)`` advances the simulation."""
         self._sim = sim
         self._let_run = let_run
         self._running = running
@@ -129,14 +129,14 @@ class Witness:
         """Calls with writes whose result has not reached the application."""
 
     def watch(self, node: Node) -> None:
-        """Called for each life of a node, before it begins."""
+        """Instrument a node. Called before each start."""
         if isinstance(node.role, Router):
             self._watch_router(node.role)
         elif isinstance(node.role, StorageNode):
             node.role.host.on_replica.append(self._watch_replica)
 
     def forget(self, access_key: str) -> None:
-        """An account is gone."""
+        """Discard an account's history."""
         gone = self._accounts.pop(account_of(access_key), None)
         self._size -= gone.size if gone is not None else 0
 
@@ -150,7 +150,7 @@ class Witness:
         return Origin(headers.get("amz-sdk-invocation-id") or number, number, operation)
 
     def _mark(self, request: Request, command: Command) -> Command:
-        """A command that says which call it is for."""
+        """Tag a command with its client call."""
         origin = self._origin(request)
         if command.kind != "get":
             self._unanswered.add(origin.call)
@@ -176,7 +176,7 @@ class Witness:
         known = self._account(account)
         if known.too_large:
             return
-        size = DECISION_BYTES + len(decision.before or b"")  # what comes after it is before the next one
+        size = DECISION_BYTES + len(decision.before or b"")  # ``after`` is shared with the next ``before``
         known.decisions.append(decision)
         known.size += size
         self._size += size
@@ -200,11 +200,11 @@ class Witness:
         def watched(command: Command, done: Callable[[str, Any], None]) -> None:
             nonlocal deciding
             if replica.yielding:
-                execute(command, done)  # it comes here again once that is over
+                execute(command, done)  # resubmitted after the leadership transfer
                 return
             found = replica.proposer.gather((command.key,), lambda: watched(command, done))
             if found is None:
-                return  # it comes here again once the item was read from the disk
+                return  # called again once the item is read from disk
             if replica.proposer.locked:
                 execute(command, done)  # it is refused
                 return
@@ -233,13 +233,13 @@ class Witness:
         replica.proposer.stage = staged  # type: ignore[method-assign]
 
     def judge(self, access_key: str) -> WitnessVerdict:
-        """Read each item for the last time, then judge all that was done to them since the account began."""
+        """Do a final read of each item, then check the account's entire history."""
         from reports.checkers import durability, linearizability
         from reports.checkers.evidence import History
 
         known = self._accounts.get(account_of(access_key), WitnessedAccount())
         if known.too_large:
-            return WitnessVerdict(0, [], "there were more requests than can be remembered")
+            return WitnessVerdict(0, [], "there were too many requests to record")
         decisions, judged_count = known.decisions, len(known.decisions)
         items = {(one.group, one.key): own_name(one.table) for one in decisions}
         there = {item for item, table in items.items() if self._read(item, table)}
@@ -257,8 +257,8 @@ class Witness:
         return WitnessVerdict(judged_count, problems, "; ".join(doubts))
 
     def _read(self, item: tuple[str, bytes], table: str) -> bool:
-        """Have the leader read an item, which is noted like every decision. False where its table is gone. Raises
-        :class:`PlatformError` where nobody leads."""
+        """Read an item at its leader, which records the read. False if the table was dropped. Raises
+        :class:`PlatformError` if there is no leader."""
         group, key = item
         command = Command("get", table, key, consistent=True, collection=CLOSING)
         until = self._sim.now + PATIENCE_S
@@ -277,12 +277,12 @@ class Witness:
                         return True
             self._let_run(LOOK_S, lambda: False)
         raise PlatformError(
-            f"an item of {table} cannot be read: nobody leads its partition", hint="End all faults first."
+            f"an item of {table} cannot be read: its partition has no leader", hint="End all faults first."
         )
 
 
 def origin_of(command: Command) -> Origin:
-    """What :meth:`Witness._mark` put into a command."""
+    """Decode the tag set by :meth:`Witness._mark`."""
     if command.collection in (None, CLOSING):
         return Origin()
     return msgspec.json.decode(command.collection or b"", type=Origin)
@@ -346,7 +346,7 @@ def both_changes(earlier: WitnessedDecision, one: WitnessedDecision) -> str:
 
 
 def operations(decisions: list[WitnessedDecision]) -> Iterator[Operation]:
-    """The decisions as the checkers want them: each value is written once, and whoever writes names the one before."""
+    """The decisions as a history for the checkers: values are unique, and each write names the previous one."""
     from reports.rundir.history import NEVER_NS, Operation
 
     names: dict[tuple[str, bytes, int], str] = {}
@@ -384,7 +384,7 @@ def operations(decisions: list[WitnessedDecision]) -> Iterator[Operation]:
     met: set[tuple[str, bytes]] = set()
     for number, one in enumerate(decisions, start=1):
         item, before = (one.group, one.key), name(one, one.before)
-        if item not in met and before is not None:  # it was there before anybody watched
+        if item not in met and before is not None:  # it existed before recording began
             yield operation(0, msgspec.structs.replace(one, began_s=0.0), "put", before, None, "unknown")
         met.add(item)
         if one.outcome == "ok" and body(one.before) == body(one.after):

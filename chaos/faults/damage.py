@@ -1,8 +1,8 @@
-"""Where to damage a disk, and with what. Pure: it reads files through :class:`DataFiles` and writes nothing.
+"""Computes disk corruption. Pure: it reads files through :class:`DataFiles` and writes nothing.
 
-The modes are those in which disks really go wrong: ``bit-flip``; ``chunk-copy``: a sector holds what belongs elsewhere
-in the file (a misdirected write); ``old-chunk``: it holds what stood there before (a lost write); ``truncate``: the end
-of the file is gone; ``helix``: every copy of a group is damaged by a flipped bit, no two in the same place.
+The modes model real disk failures: ``bit-flip``; ``chunk-copy``: a sector has data from elsewhere in the file (a
+misdirected write); ``old-chunk``: it has its previous content (a lost write); ``truncate``: the end of the file is
+lost; ``helix``: each replica of a group has a flipped bit, no two in the same place.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ HASH_BYTES = 16
 
 @dataclass(frozen=True, slots=True)
 class DamageRequest:
-    """What a ``bit-rot`` action asks for."""
+    """The options of a ``bit-rot`` action."""
 
     place: Place
     mode: Mode
@@ -38,7 +38,7 @@ class DamageRequest:
 
 
 def fingerprint(data: bytes) -> str:
-    """By which ranges are compared (``hostops.damage`` has a copy: that file stands alone)."""
+    """Hash for comparing ranges. Duplicated in ``hostops.damage``, which is standalone."""
     return hashlib.blake2b(data, digest_size=HASH_BYTES).hexdigest()
 
 
@@ -56,7 +56,7 @@ def make(
     others: Iterable[Any],
     rng: random.Random,
 ) -> Damage:
-    """The bytes of one damage within an extent."""
+    """Plan one corruption within an extent."""
     if wanted.mode == "truncate":
         end = files.list()[extent.file]
         offset, length = extent.offset + extent.length // 2, end - extent.offset - extent.length // 2
@@ -77,7 +77,7 @@ def make(
 def changed(
     mode: str, before: bytes, extent: Any, start: int, files: DataFiles, others: Iterable[Any], rng: random.Random
 ) -> bytes:
-    """What a sector holds after the damage; a flipped bit where the mode's own change would change nothing."""
+    """A sector's corrupted content. Falls back to a bit flip if the mode would change nothing."""
     after = before
     if mode == "chunk-copy":
         for other in others:
@@ -86,7 +86,7 @@ def changed(
                 if after != before:
                     break
     elif mode == "old-chunk":
-        # Before a file grew to here there was nothing: what a lost write leaves is zeros.
+        # A lost write that extended the file leaves zeros.
         older = extent.older
         after = bytes(len(before)) if older is None else files.read(extent.file, older + start, len(before))
     if after != before:

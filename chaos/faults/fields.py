@@ -13,10 +13,10 @@ DURATION_MAX_S = 7 * 86_400.0
 
 
 def duration(value: Any) -> float:
-    """Seconds. Raises ValueError with what to write."""
+    """Parse a duration into seconds. Raises ValueError."""
     seconds = parse_duration(value)
     if not 0 <= seconds <= DURATION_MAX_S:
-        raise ValueError("a duration lies between 0 and 7 days")
+        raise ValueError("a duration must be between 0 and 7 days")
     return seconds
 
 
@@ -28,7 +28,7 @@ NAME_PATTERN = r"^[A-Za-z][A-Za-z0-9_-]{0,62}$"
 
 
 def as_selectors(value: Any) -> Any:
-    """One selector may stand without a list; spaces and letter case mean nothing in one."""
+    """Wrap a single selector in a list, and normalize spaces and letter case."""
     many = [value] if isinstance(value, str) else value
     if not isinstance(many, list):
         return many

@@ -1,6 +1,6 @@
-"""The keeper of a cluster that was started by hand: a process beside it, for as long as it lives.
+"""The supervisor process of a manually started cluster. It runs as long as the cluster exists.
 
-It gives the control plane new nodes for failed ones (:mod:`~chaos.keeper.replacing`) and is the parent of the programs
-of ``cluster up --observe`` (:mod:`~chaos.keeper.observers`). :mod:`~chaos.keeper.process` starts and ends it. A game
-day has none: there, a node that ends by itself is a finding.
+It replaces failed nodes (:mod:`~chaos.keeper.replacing`) and is the parent of the programs of ``cluster up --observe``
+(:mod:`~chaos.keeper.observers`). :mod:`~chaos.keeper.process` starts and stops it. A game day has no supervisor,
+because an unexpected node exit is a finding there.
 """

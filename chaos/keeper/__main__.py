@@ -1,6 +1,6 @@
-"""A cluster's keeper: it ends, with its observers, when it is told to, or when the cluster is gone.
+"""A cluster's supervisor. It exits, with its observers, on SIGTERM or when the cluster is removed.
 
-One observer's end leaves the others alone, because Prometheus is there to tell that the canaries have fallen silent.
+If one observer exits the others keep running, so that Prometheus can report that the canaries have stopped.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def keep(cluster_id: str, commands: Mapping[str, list[str]]) -> None:
     finally:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
         _end(list(children.values()))
-        if commands and not record.exists():  # they write as they end
+        if commands and not record.exists():  # observers write files on exit
             shutil.rmtree(directory.parent, ignore_errors=True)
 
 

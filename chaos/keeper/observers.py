@@ -26,7 +26,7 @@ from cluster.runtime.base import tail
 from cluster.runtime.embedded import LOOPBACK, EmbeddedCluster
 
 NAMES: Final = {"prometheus": ["prometheus"], "alertmanager": ["prometheus-alertmanager", "alertmanager"]}
-"""As Debian calls them, and as their makers do."""
+"""The executables' Debian and upstream names."""
 READY: Final = {"prometheus": "/-/ready", "alertmanager": "/-/ready", "canaries": "/metrics"}
 READY_S: Final = 120.0
 EVERY: Final = "5s"
@@ -53,7 +53,7 @@ def programs() -> dict[str, str]:
 
 
 def start(cluster: Cluster) -> None:
-    """Start the cluster's keeper with them, and return once all answer. Raises :class:`PlatformError`."""
+    """Start the supervisor and observers, and wait until all respond. Raises :class:`PlatformError`."""
     directory = directory_of(cluster.id)
     directory.mkdir()
     at = Addresses(*_free_addresses(len(READY)))
@@ -71,7 +71,7 @@ def start(cluster: Cluster) -> None:
 
 
 def commands(cluster: Cluster, directory: Path, at: Addresses) -> dict[str, list[str]]:
-    """What starts each observer."""
+    """Each observer's command line."""
     found = programs()
     return {
         "prometheus": [

@@ -1,4 +1,4 @@
-"""Start a cluster's keeper, find it again, end it."""
+"""Start, find and stop a cluster's supervisor."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ END_S: Final = 30.0
 
 
 class Keeper(msgspec.Struct, frozen=True):
-    """That of one cluster; it leads a session of its own. ``urls`` are those of its observers."""
+    """A cluster's supervisor process, a session leader. ``urls`` are those of its observers."""
 
     pid: int
     started: str
@@ -31,7 +31,7 @@ class Keeper(msgspec.Struct, frozen=True):
         return bool(self.started) and started_at(self.pid) == self.started
 
     def has_started(self, pid: int) -> bool:
-        """Whether a process is one of its own."""
+        """Whether a process is in the supervisor's session."""
         try:
             return os.getsid(pid) == self.pid
         except OSError:
@@ -39,12 +39,12 @@ class Keeper(msgspec.Struct, frozen=True):
 
 
 def directory_of(cluster_id: str) -> Path:
-    """Where its log is, and its observers' settings, data and logs."""
+    """The directory for the supervisor's log and its observers' files."""
     return state.clusters() / cluster_id / "keeper"
 
 
 def keeper_of(cluster_id: str) -> Keeper | None:
-    """The keeper of a cluster, where one runs."""
+    """The cluster's running supervisor, if any."""
     try:
         found = msgspec.json.decode((directory_of(cluster_id) / RECORD).read_bytes(), type=Keeper)
     except (OSError, msgspec.MsgspecError):
@@ -53,7 +53,7 @@ def keeper_of(cluster_id: str) -> Keeper | None:
 
 
 def start_keeper(cluster_id: str, commands: Mapping[str, list[str]], urls: Mapping[str, str]) -> Keeper:
-    """``commands`` start its observers, by name."""
+    """Start the supervisor. ``commands`` has each observer's command line."""
     directory = directory_of(cluster_id)
     directory.mkdir(exist_ok=True)
     with (directory / LOG).open("ab") as log:
@@ -67,6 +67,6 @@ def start_keeper(cluster_id: str, commands: Mapping[str, list[str]], urls: Mappi
 
 
 def end_keeper(cluster_id: str) -> None:
-    """End a cluster's keeper, if it has one, and its observers with it."""
+    """Stop a cluster's supervisor, if any, and its observers."""
     if (found := keeper_of(cluster_id)) is not None:
         end_process(found.pid, lambda: not found.running(), END_S)

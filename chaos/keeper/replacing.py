@@ -1,7 +1,7 @@
-"""New nodes for those that the control plane has given up (:mod:`cluster.node.control.failed_nodes`).
+"""Replaces nodes that the control plane has declared failed (:mod:`cluster.node.control.failed_nodes`).
 
 The control plane decides, and cannot start a machine; this does what a data centre would. The new node has the failed
-one's name, address and disk. Where its replicas were replaced meanwhile, the control plane removes the old ones.
+one's name, address and disk. If its replicas were replaced meanwhile, the control plane removes the old ones.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ CALL_S: Final = ASK_TIMEOUT_S + 2.0
 
 
 class Replacing:
-    """Asks the control plane of one cluster, :data:`LOOKS` times within the topology's ``failed.after``."""
+    """Polls the control plane of one cluster, :data:`LOOKS` times within the topology's ``failed.after``."""
 
     def __init__(self, record: ClusterState) -> None:
         self._record = record
@@ -34,7 +34,7 @@ class Replacing:
         self._due = time.monotonic() + self._every_s
 
     def look(self) -> None:
-        """Replace a node where that is due. What goes wrong is logged, and tried again."""
+        """Replace a failed node if a poll is due. Errors are logged and retried."""
         if not self._every_s or time.monotonic() < self._due:
             return
         self._due = time.monotonic() + self._every_s
@@ -46,12 +46,12 @@ class Replacing:
             _say(f"no node was replaced: {error}")
 
     def _under_fault(self) -> bool:
-        """What somebody broke on purpose stays broken for as long as they asked."""
+        """Whether a fault is active. Replacing a node must not end it early."""
         return bool(Journal(self._record.directory).entries())
 
     def _failed(self) -> str | None:
         for admin in self._admins:
-            with contextlib.suppress(ControlError):  # only one of each region acts
+            with contextlib.suppress(ControlError):  # only each region's leader answers
                 name: str | None = self._control.call(admin, "failed-node", self._record.topology.failed.after, CALL_S)
                 if name is not None:
                     return name

@@ -1,1 +1,1 @@
-"""Where nodes run, and what can be done to them there. Start with :mod:`chaos.machines.base`."""
+"""The built-in implementations of :class:`blackstart.machine.Machine`."""

@@ -1,4 +1,4 @@
-"""What all machines with a Linux kernel share: a privileged agent on each host (:mod:`cluster.runtime.hostops`)."""
+"""The base of Linux machines, which have a privileged agent on each host (:mod:`cluster.runtime.hostops`)."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class Victim:
     """Carries out privileged operations on its machine."""
     name: str
     tag: str
-    """The name for whatever this fault makes for this node: letters, digits and underscores."""
+    """The name of the resources that the fault creates for this node: letters, digits and underscores."""
     process: Sequence[int]
     """Id and start time of its first process."""
     network: Sequence[int] | None
@@ -55,7 +55,7 @@ class Victim:
     """The control group that holds it alone, if there is one."""
     data: str = ""
     peers: Sequence[str] | None = None
-    """The addresses that :meth:`Kind.peers` selects; None for everybody."""
+    """The addresses that :meth:`Kind.peers` selects; None for all traffic."""
     others: Sequence[tuple[str, int]] = ()
     """Running peers that may be probed: address, and a port that it listens on, or 0."""
     spared: tuple[str, int] | None = None
@@ -99,7 +99,7 @@ class Linux(Kill, Power, Network, Disk):
         return [] if process is None else [process.pid, process.started]
 
     def tag(self, lease: Lease, node: str) -> str:
-        """The name of whatever a fault creates for this node."""
+        """The name of the resources that a fault creates for this node."""
         return f"{self.id}_{lease.id}_{list(self.nodes).index(node)}"
 
     def extend(self, lease: Lease, node: str) -> bool:
@@ -157,7 +157,7 @@ class Linux(Kill, Power, Network, Disk):
         return Change(lambda: "; ".join(for_each(nodes, fill).values()), self.remove_filler(list(nodes), file))
 
     def _unless_dead(self, node: str, work: Callable[[], T]) -> T | None:
-        """A disk is reached through its node's process, so the end of that process explains an error."""
+        """Run ``work``. Returns None if it fails and the node, through which its disk is reached, has exited."""
         try:
             return work()
         except (HostError, FaultRefused):

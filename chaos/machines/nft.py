@@ -1,8 +1,8 @@
-"""The text of nftables transactions: what is cut on the host's bridge. Pure.
+"""Builds the nftables transactions that cut links on the host's bridge. Pure.
 
 Every fault has a table of its own in the bridge family, named after the cluster and the fault, so that undoing it
-cannot touch a rule of anybody else. One transaction is atomic: a whole zone is cut between one packet and the next.
-Elements carry a ``timeout``: the kernel lifts the fault by itself once nobody renews it.
+cannot touch any other rule. One transaction is atomic: a whole zone is cut between one packet and the next.
+Elements carry a ``timeout``: the kernel reverts the fault unless it is renewed.
 
 Sets are declared with ``typeof``. A set that nft 1.1.2 or newer has declared with ``type`` crashes every older nft on
 the machine, and the helper container's version need not be the host's.
@@ -25,7 +25,7 @@ AddressPair = tuple[str, str]
 
 
 def table_name(cluster: str, fault: str) -> str:
-    """The table of one fault. Raises ValueError for what nft would read as something else."""
+    """The name of one fault's table. Raises ValueError if nft could misparse it."""
     name = f"{cluster}_{fault}"
     if not _NAME.match(name):
         raise ValueError(f"'{name}' cannot name an nft table")
@@ -33,11 +33,11 @@ def table_name(cluster: str, fault: str) -> str:
 
 
 NEW_ONLY = "tcp flags & (syn | ack) == syn "
-"""The first packet of a connection: dropping it keeps new ones from coming about, and leaves those there are alone."""
+"""Matches the first packet of a connection. Dropping it blocks new connections but not established ones."""
 
 
 def cut_pairs(table: str, pairs: Iterable[AddressPair], timeout_s: float, *, new_only: bool = False) -> str:
-    """Drop what goes from the first to the second address of each pair; ``new_only``: what begins a connection."""
+    """Drop packets from the first to the second address of each pair; with ``new_only``, only initial SYNs."""
     return (
         replace_table(table)
         + f"""table bridge {table} {{
@@ -52,11 +52,10 @@ def cut_pairs(table: str, pairs: Iterable[AddressPair], timeout_s: float, *, new
 
 
 def reset_inside(table: str, arriving: Iterable[AddressPair], leaving: Iterable[AddressPair], timeout_s: float) -> str:
-    """For one node's own network namespace: answer what arrives, and what leaves, with a TCP reset.
+    """Rules for a node's network namespace that answer incoming and outgoing packets with a TCP reset.
 
-    The bridge family cannot reject. Loopback is left alone: the reset for a packet that never left comes back that way.
-    A reset is let through, or it would be met by the peer's own rule and nobody would hear it. What is not TCP is
-    dropped.
+    The bridge family cannot reject. Loopback is exempt, because the reset for an outgoing packet returns through it.
+    Resets are accepted, or the peer's rule would discard them. Non-TCP packets are dropped.
     """
     chains, sets = [], []
     for hook, interface, pairs in (("input", "iifname", list(arriving)), ("output", "oifname", list(leaving))):
@@ -102,18 +101,18 @@ def silence(table: str, addresses: Iterable[str], timeout_s: float) -> str:
 
 
 def renew_pairs(table: str, pairs: Iterable[AddressPair], timeout_s: float) -> str:
-    """Start the pairs' time again. Atomic: no packet passes in between, and elements that lapsed come back."""
+    """Restart the pairs' timeout. Atomic: no packet passes in between, and expired elements are restored."""
     return f"flush set bridge {table} cut\nadd element bridge {table} cut {{ {pair_elements(pairs, timeout_s)} }}\n"
 
 
 def renew_silence(table: str, addresses: Iterable[str], timeout_s: float) -> str:
-    """Start the addresses' time again, atomically."""
+    """Restart the addresses' timeout atomically."""
     elements = address_elements(addresses, timeout_s)
     return f"flush set bridge {table} dark\nadd element bridge {table} dark {{ {elements} }}\n"
 
 
 def replace_table(table: str, family: str = "bridge") -> str:
-    """Within a transaction: whatever the table held before is gone. Adding first makes the deletion safe."""
+    """Statements that delete a table. Adding it first avoids an error if it does not exist."""
     return f"add table {family} {table}\ndelete table {family} {table}\n"
 
 
@@ -143,7 +142,7 @@ def packets_dropped(listing: str) -> int:
 
 
 HOOKS = {"input": 150, "output": -150, "postrouting": 150}
-"""With priorities at which addresses and ports are the program's own, not what NAT makes of them."""
+"""Hook priorities at which rules see the program's own addresses and ports, unchanged by NAT."""
 
 
 def node_filter(

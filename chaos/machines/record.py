@@ -1,6 +1,6 @@
-"""What a target file resolved to: ``$XDG_STATE_HOME/blackstart/targets/<id>/targets.json``, beside the journal.
+"""A target file's resolved nodes: ``$XDG_STATE_HOME/blackstart/targets/<id>/targets.json``, beside the journal.
 
-Containers are kept by id. One that takes over a name or a label later is a stranger, and is never touched.
+Containers are recorded by id, so one that later takes over a name or label is never touched.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
     machine: str = ""
     """The name of the plug-in that has the nodes, if any."""
     digest: str = ""
-    """Of what the file said: with other variables it names other nodes."""
+    """Hash of the file's content, since other variables select other nodes."""
 
     @property
     def directory(self) -> Path:
@@ -40,7 +40,7 @@ class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
         return any(member.ssh for member in self.members)
 
     def identity(self, node: MachineNode) -> str:
-        """What is the same for one node in different target files."""
+        """A key that identifies a node across target files."""
         return node.container or node.ssh or f"{self.machine} {node.name} {node.address}"
 
     def save(self) -> None:
@@ -50,7 +50,7 @@ class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def home() -> Path:
-    """Apart from our own clusters, so that nothing that takes those down ever finds these."""
+    """The records' directory, separate from clusters so that cluster teardown never finds them."""
     return state.home() / KIND
 
 
@@ -63,7 +63,7 @@ def known_ids() -> list[str]:
 
 
 def load(record_id: str) -> TargetRecord | None:
-    """None where there is none. Raises :class:`~cluster.runtime.state.StateError` where it cannot be read."""
+    """The record, or None if absent. Raises :class:`~cluster.runtime.state.StateError` if unreadable."""
     if record_id not in known_ids():
         return None
     path = home() / record_id / RECORD

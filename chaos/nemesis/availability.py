@@ -1,6 +1,6 @@
-"""Which faults this machine has the mechanisms for; what a running cluster can do is each fault's preflight to say.
+"""Checks which faults this host supports. Each fault's preflight checks the running cluster.
 
-Whether the kernel really takes a rule or a mount is seen when a run asks it, before anything is touched.
+Whether the kernel accepts a rule or a mount is tested by the run, before anything is changed.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ def as_phrase(about: str) -> str:
 
 
 def which(tool: str) -> str | None:
-    """Where a program is, also where an ordinary user's PATH does not reach."""
+    """Find a program on the PATH or in the sbin directories."""
     return shutil.which(tool, path=f"{os.environ.get('PATH', os.defpath)}:{SYSTEM_PATH}")
 
 
@@ -71,7 +71,7 @@ def missing(fault: type[AnyFault]) -> str | None:
 
 
 def refuse_on_machines(actions: Sequence[Planned], *, here: bool = True) -> None:
-    """Raise :class:`InputError` that names each action which real nodes cannot have; ``here``: on this machine."""
+    """Raise :class:`InputError` listing the actions that real nodes cannot run. ``here``: check this host too."""
     found = []
     for number, action in enumerate(actions):
         why = clash(action, actions[:number])

@@ -1,8 +1,8 @@
 """The journal of faults: how to undo each, written durably before it is injected.
 
-One file per active fault, in the cluster's state directory, so that whoever comes later (the reaper, ``blackstart
-fault heal``, the next controller) can lift what a dead controller left. An entry says everything that its undo needs;
-undoing is idempotent. The entry goes when the undo has succeeded, so an empty directory means that none is active.
+There is one file per active fault in the cluster's state directory, so that another process (the reaper, ``blackstart
+fault heal``, the next controller) can revert a dead controller's faults. An entry is self-contained and its undo is
+idempotent. It is removed once the undo succeeds, so an empty directory means that no fault is active.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class JournalEntry:
     """A fault that is active, or about to be injected."""
 
     id: str
-    """Unique within the cluster; part of the names of what the fault makes on the host."""
+    """Unique within the cluster; part of the names of the fault's resources on the host."""
     cluster: str
     runtime: str
     kind: str
@@ -35,7 +35,7 @@ class JournalEntry:
     undo: dict[str, Any]
     lease_s: float
     expires_boot_s: float
-    """When the reaper lifts it, unless the controller renews it."""
+    """When the reaper reverts it, unless the controller renews it."""
     boot_id: str
     created_wall_s: float
 
@@ -45,7 +45,7 @@ class JournalEntry:
 
 
 def host_boot_id() -> str:
-    """Tells one boot of the host from the next."""
+    """An id that changes with each boot."""
     return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 
 
@@ -56,7 +56,7 @@ class Journal:
         self.directory = state_dir / DIRECTORY
 
     def exists(self) -> bool:
-        """Whether the cluster's state is still there at all."""
+        """Whether the cluster's state directory still exists."""
         return self.directory.parent.is_dir()
 
     @contextmanager
@@ -85,7 +85,7 @@ class Journal:
         self.sync()
 
     def remove(self, entry_id: str) -> None:
-        """The fault is undone. Idempotent."""
+        """Delete a reverted fault's entry. Idempotent."""
         self.path(entry_id).unlink(missing_ok=True)
         if self.directory.is_dir():
             self.sync()
@@ -118,7 +118,7 @@ class Journal:
 
 
 def read_entry(path: Path) -> JournalEntry | None:
-    """The entry in a file; None where the file has just been removed."""
+    """The entry in a file; None if the file has just been removed."""
     try:
         value = json.loads(path.read_bytes())
         if value.pop("schema") != 1:

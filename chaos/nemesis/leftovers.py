@@ -1,8 +1,8 @@
-"""What a run may leave on the host, looked at before it and after it.
+"""Detects leaked host resources by comparing snapshots before and after a run.
 
-A machine has other tenants, and their things come and go while we run. The container engine itself creates tables
-and interfaces on first use, and keeps them. So only things that bear one of our *marks* are listed: the cluster's id,
-which is in the name of everything we make, its address range, the ids of its containers.
+Other programs create and delete resources meanwhile, and the container engine creates tables and interfaces on first
+use and keeps them. So only resources with one of our *marks* are listed: the cluster's id, which is in the name of
+everything we create, its address range, or the ids of its containers.
 """
 
 from __future__ import annotations
@@ -23,18 +23,18 @@ _EXPIRES = re.compile(r" expires \S+")
 
 
 class OwnerMarks(NamedTuple):
-    """What tells our things from those of others."""
+    """Strings that identify a cluster's resources."""
 
     cluster: str
     others: tuple[str, ...] = ()
-    """Further strings that only our things contain: the address range, ids of containers."""
+    """Marks besides the cluster id: the address range and container ids."""
 
     def ours(self, line: str) -> bool:
-        """Whether a line is about a thing of ours."""
+        """Whether a line describes one of our resources."""
         return self.cluster in line or any(mark in line for mark in self.others)
 
     def foreign(self, line: str) -> bool:
-        """Whether a line is about another cluster's thing."""
+        """Whether a line contains another cluster's id."""
         return any(found != self.cluster for found in _OTHER_ID.findall(line))
 
 
@@ -43,17 +43,17 @@ Run = Callable[[Sequence[str]], str]
 
 
 def run_here(argv: Sequence[str]) -> str:
-    """Run a program in this process's own right."""
+    """Run a program with this process's privileges."""
     env = {**os.environ, "PATH": os.environ.get("PATH", os.defpath) + ":/usr/sbin:/sbin"}
     done = subprocess.run(argv, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, check=True, env=env)
     return done.stdout
 
 
 def collect(marks: OwnerMarks, *, engine: Any = None, run: Run | None = None) -> tuple[Snapshot, list[str]]:
-    """The host as it is: lines by kind, sorted; and a sentence for each kind that could not be read.
+    """List our resources as sorted lines by kind, with an error for each kind that could not be read.
 
-    ``engine`` is a docker client where the cluster is on containers. ``run`` runs a program with privilege where this
-    process has none; without it, and without root, the kinds that need privilege are left out.
+    ``engine`` is a docker client if the cluster uses containers. ``run`` runs a program with privileges. Without it or
+    root, the kinds that need privileges are omitted.
     """
     privileged = run or (run_here if os.geteuid() == 0 else None)
     kinds: dict[str, Callable[[], Iterable[str]]] = {
@@ -85,8 +85,8 @@ NETWORK_KINDS = ("links", "networks", "nft", "qdiscs")
 
 
 def set_apart(after: Snapshot, marks: OwnerMarks) -> tuple[Snapshot, Snapshot]:
-    """What is left, without what belongs to a network of ours that the engine keeps; and that. The network's bridge and
-    rules go when the engine counts anew, which it does when it starts; whatever else is left is our own doing."""
+    """Split leftovers into our own leaks and the resources of a network that the engine retains. That network's bridge
+    and rules can go only after the engine restarts and recounts its endpoints."""
     of_fault = f"{marks.cluster}_"
     kept = {kind: [it for it in after.get(kind, ()) if marks.ours(it) and of_fault not in it] for kind in NETWORK_KINDS}
     left = {kind: [thing for thing in things if thing not in kept.get(kind, ())] for kind, things in after.items()}
@@ -124,7 +124,7 @@ def qdiscs() -> Iterable[str]:
 
 
 def mounts() -> Iterable[str]:
-    """Mounts in this mount namespace, but for container engines' overlays, whose owners come and go."""
+    """Mounts in this mount namespace, except container engines' overlays, whose owners come and go."""
     for line in Path("/proc/self/mountinfo").read_text().splitlines():
         before, _, after = line.partition(" - ")
         point = before.split()[4]
@@ -165,7 +165,7 @@ def cgroups(marks: OwnerMarks) -> Iterable[str]:
 
 
 def processes(marks: OwnerMarks) -> Iterable[str]:
-    """Processes whose command line or cgroup bears a mark, but for this one and its ancestors."""
+    """Processes whose command line or cgroup bears a mark, except this one and its ancestors."""
     mine = ancestors(os.getpid())
     return (text for pid, text in process_texts() if pid not in mine and marks.ours(text))
 
@@ -181,7 +181,7 @@ def process_texts() -> Iterable[tuple[int, str]]:
 
 
 def ancestors(pid: int) -> set[int]:
-    """The process and everyone above it."""
+    """The ids of a process and its ancestors."""
     found: set[int] = set()
     while pid > 0 and pid not in found:
         found.add(pid)
@@ -194,7 +194,7 @@ def ancestors(pid: int) -> set[int]:
 
 
 def difference(before: Snapshot, after: Snapshot) -> list[str]:
-    """What is there now and was not, and what was there and is gone, for a person."""
+    """One readable line for each resource that was added or removed."""
     lines = []
     for kind in sorted(before.keys() & after.keys()):
         lines += [f"left behind: {kind}: {line}" for line in sorted(set(after[kind]) - set(before[kind]))]

@@ -1,7 +1,7 @@
-"""The lock of ``blackstart stop``: while its file is there, no fault comes into a real node.
+"""The lock of ``blackstart stop``: while its file exists, no fault is injected into a real node.
 
-The lock is made before journals are read, and a controller looks for it again after it has injected. So a fault that
-comes in at the same moment is lifted by one of the two.
+The lock is created before journals are read, and a controller checks it again after injecting. So one of the two
+reverts a fault that is injected concurrently.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from blackstart.errors import InputError
 from cluster.runtime import claims, state
 
 EVERYONE = Path("/run/blackstart.stopped")
-"""Only root can make it, and a reboot ends it."""
+"""The lock for all users. Only root can create it; a reboot removes it."""
 
 
 class LockedOut(InputError):
-    """Somebody has stopped all faults."""
+    """``blackstart stop`` has disabled faults."""
 
 
 def lock_file(*, everyone: bool) -> Path:

@@ -36,7 +36,7 @@ REVERT_WAIT_S = 5.0
 
 
 class FaultListener(Protocol):
-    """Is told what faults do to nodes, to distinguish that from what happens to them otherwise."""
+    """Is notified of the effects of faults on nodes, to distinguish them from unexpected failures."""
 
     def ending(self, names: Iterable[str]) -> None: ...
 
@@ -77,7 +77,7 @@ class Nemesis:
         return faults()[kind]
 
     def _guarded(self, kind: str, spec: Spec) -> AnyFault:
-        """These checks are repeated at the injection: containers and mounts come and go during a game day."""
+        """Create the fault and check its safety. Repeated at injection, because containers and mounts change."""
         machine, fault = self.machine, self._type(kind)(spec.options)
         simulated = isinstance(machine, SimulatedMachine)
         if why := fault.refusal(simulated=simulated):
@@ -97,7 +97,7 @@ class Nemesis:
         return fault
 
     def _await_room(self, fault: type[AnyFault], spec: Spec) -> None:
-        """A second fault would mistake the state that the first one caused for the state to restore."""
+        """Wait for conflicting faults to end, or this one would record their effect as the state to restore."""
         if self.journal is None or not fault.occupies or (fault.overrides and not self.machine.external):
             return
         deadline = time.monotonic() + REVERT_WAIT_S
@@ -108,7 +108,7 @@ class Nemesis:
             time.sleep(0.1)
 
     def active_harm(self) -> list[Disturbance]:
-        """What each active fault disturbs, whoever injected it. The corruption ledger accounts for damage."""
+        """The disturbance of each active fault, from any process. The corruption ledger accounts for damage."""
         if self.journal is None:
             return [it.spec.harm or NOTHING for it in self.active.values() if not it.damage]
         return [self._harm_of(entry) for entry in self.journal.entries() if not entry.undo.get("damage")]
@@ -166,7 +166,7 @@ class PreparedFault:
 
     def entry(self) -> JournalEntry:
         """Its journal entry, with a lease that begins now."""
-        # These are no fields of the entry, because the reaper of an older release would refuse the whole journal.
+        # These are not fields of the entry, because the reaper of an older release would refuse the whole journal.
         undo = {"steps": self._change.undo, "occupies": self._fault.occupies, "harm": self.spec.harm}
         return JournalEntry(
             id=self._lease.id,

@@ -1,4 +1,4 @@
-"""One fault as a playbook: the same checks, and the same words, as for any other."""
+"""Wraps an ad hoc fault in a playbook, to reuse its validation and error messages."""
 
 from __future__ import annotations
 
@@ -27,20 +27,20 @@ WHO = "who"
 def one_action_playbook(
     kind: str, select: list[str], mode: str, lasting: str, options: str, *, unsafe: bool
 ) -> Playbook:
-    """The same checks, and the same words, as for a playbook. Raises :class:`InputError`. Only an API fault needs no
-    ``select``: it is all routers' then."""
+    """Build and validate a playbook for one fault. Raises :class:`InputError`. ``select`` is optional only for an API
+    fault, which defaults to all routers."""
 
     single = list(faults())
     if kind in SERIES:
-        raise InputError(f"'{kind}' is a series of faults, for playbooks", hint=f"By hand: {', '.join(single)}.")
+        raise InputError(f"'{kind}' is a series of faults, for playbooks", hint=f"Single faults: {', '.join(single)}.")
     if kind not in single:
         raise InputError(f"there is no fault '{kind}'{suggest(kind, single)}")
     if not select and kind != API_FAULT:
-        raise InputError("--select is missing: who is to be hit?", hint="Such as az=b.")
+        raise InputError("--select is missing: name the targets", hint="Such as az=b.")
     action: dict[str, Any] = {"action": kind, "targets": WHO}
     if not faults()[kind].permanent:
         action["for"] = lasting
-    if (given := options_in(options, kind)) or kind == API_FAULT:  # which cannot do without
+    if (given := options_in(options, kind)) or kind == API_FAULT:  # an API fault has required options
         action["with"] = given
     value = {
         "title": "by hand",
@@ -76,7 +76,7 @@ def options_in(text: str, kind: str) -> dict[str, Any]:
 
 
 def as_options(text: str, known: Sequence[str]) -> str:
-    """How options are written: what was meant by ``NAME=VALUE``, else which there are."""
+    """A syntax hint for ``--with``: ``NAME=VALUE`` as YAML, or else the option names."""
     name, equals, value = text.partition("=")
     if equals and name in known:
         return f"Write --with '{{{name}: {value}}}'."
@@ -98,29 +98,29 @@ FLAGS = {
     "method[0].for": "--for",
     "method[0].with": "--with",
 }
-"""What stands in the playbook of :func:`one_action_playbook`, and the flag it comes from."""
+"""The flag that sets each field in the playbook of :func:`one_action_playbook`."""
 
 
 def in_flags(problem: str) -> str:
-    """A mistake in a playbook that nobody wrote, as one in the flags that it was made of."""
+    """Reword an error in the generated playbook in terms of command-line flags."""
     text = re.sub(r"^line \d+: ", "", problem)
     for place, flag in FLAGS.items():
         if text.startswith(place):
             # ".cut: unknown field" is about the option of that name, "[0]: ..." about one of the flag's values.
             rest = re.sub(r"^\[\d+\]", "", text.removeprefix(place))
             return f"{flag} {rest[1:]}" if rest.startswith(".") else f"{flag}{rest}"
-    return f"--with: {text}"  # the only one that is YAML of the user's own
+    return f"--with: {text}"  # the only flag that takes YAML
 
 
 def by_hand(text: str) -> str:
-    """What the guard says of a playbook's budget, for somebody who wrote none."""
-    text = text.replace("beyond the playbook's budget", "more than a fault by hand may break")
+    """Reword a blast-radius error for an ad hoc fault, which has no playbook."""
+    text = text.replace("beyond the playbook's budget", "more than an ad hoc fault may break")
     return re.sub(r"safety\.budget\.\S+ is (\w+)", r"the limit is \1", text)
 
 
 @contextmanager
 def errors_as_flags(playbook: Playbook, nodes: Sequence[NodeRef]) -> Iterator[None]:
-    """While the targets are looked for: that there are none is told of the flags, and with what there is."""
+    """Reword errors about an empty target set in terms of flags, listing the valid values."""
     try:
         yield
     except InputError as error:
@@ -134,11 +134,11 @@ def errors_as_flags(playbook: Playbook, nodes: Sequence[NodeRef]) -> Iterator[No
 
 
 def nobody(selectors: Sequence[str], mode: str, nodes: Sequence[NodeRef]) -> str:
-    """Why nobody was selected: the first name that does not exist, and what was probably meant."""
+    """Explain an empty selection: the first unknown name, with a suggested correction."""
 
     there = [node for node in nodes if node.role != CLIENT]
     if found := select(selectors, there):
-        return f"--mode {mode} means none of {', '.join(node.name for node in found)}"
+        return f"--mode {mode} selects none of {', '.join(node.name for node in found)}"
     fields = {"az": ("zone", "az"), "node": ("node", "name")}
     for selector in selectors:
         for key, _, value in (term.partition("=") for term in selector.split(",") if "=" in term):
@@ -146,4 +146,4 @@ def nobody(selectors: Sequence[str], mode: str, nodes: Sequence[NodeRef]) -> str
             known = sorted({getattr(node, attribute) for node in there} - {""})
             if value not in known:
                 return f"{selector}: there is no {what} '{value}'{suggest(value, known)}"
-    return f"{' '.join(selectors)}: no node is all of that; there are {', '.join(n.name for n in there)}"
+    return f"{' '.join(selectors)}: no node matches all terms; there are {', '.join(n.name for n in there)}"

@@ -1,8 +1,8 @@
-"""The reaper: lifts faults whose controller died.
+"""The reaper: reverts faults whose controller died.
 
-One detached process per run, started before the first fault and independent of the controller: a session of its own, no
-terminal, no pipe to anyone. It holds no fault itself; it watches the journal's leases, and heals what has expired. It
-ends by itself when the cluster is gone, or when the journal is empty and its controller is no more.
+One detached process per run, started before the first fault. It has its own session, and no terminal or pipes. It
+injects nothing; it watches the journal and reverts faults whose lease has expired. It exits when the cluster is
+removed, or when the journal is empty and the controller has exited.
 
 ``python -m chaos.nemesis.reaper CLUSTER CONTROLLER_PID CONTROLLER_STARTED``
 """
@@ -36,7 +36,7 @@ READY = "reaper.ready"
 
 
 def start(cluster: str, state_dir: Path) -> subprocess.Popen[bytes]:
-    """Start a cluster's reaper and return once it watches. Raises TimeoutError where it does not come up."""
+    """Start a cluster's reaper and wait until it is ready. Raises TimeoutError if it fails to start."""
 
     me = os.getpid()
     ready = state_dir / READY
@@ -73,7 +73,7 @@ def watch(cluster_id: str, controller: tuple[int, int]) -> None:
         entries = journal.entries()
         controller_lives = start_time(controller[0]) == controller[1]
         if not entries and not controller_lives:
-            say("the controller is gone and no fault is in: done")
+            say("the controller is gone and no fault is active: done")
             forget_targets(machine)
             return
         now = boot_s()
@@ -83,7 +83,10 @@ def watch(cluster_id: str, controller: tuple[int, int]) -> None:
             with closing(again):
                 done = heal_all(again, journal, expired_only=True)
             for healed in done:
-                say(f"lifted {healed.entry.kind} '{healed.entry.name}'" + (f": {healed.error}" if healed.error else ""))
+                say(
+                    f"reverted {healed.entry.kind} '{healed.entry.name}'"
+                    + (f": {healed.error}" if healed.error else "")
+                )
                 if healed.error:
                     not_before = boot_s() + RETRY_S
         time.sleep(POLL_S)
@@ -101,12 +104,11 @@ def forget_targets(machine: Machine) -> None:
 
 
 def say(text: str) -> None:
-    """One line in the log."""
+    """Log a timestamped line."""
     print(f"{time.strftime('%FT%TZ', time.gmtime())} {text}", flush=True)
 
 
 def main(argv: list[str]) -> int:
-    """The process."""
     cluster, pid, started = argv
     try:
         watch(cluster, (int(pid), int(started)))

@@ -19,7 +19,7 @@ KIND = "grow"
 
 
 def added_by(action: GrowAction, name: str, nodes: Sequence[NodeRef]) -> list[Added]:
-    """Raises :class:`InputError` where there is no such place, or no room in it."""
+    """The nodes to add. Raises :class:`InputError` if a zone or rack is unknown or full."""
     places = action.with_.in_ or sorted({node.az for node in nodes if node.role == "storage"})
     try:
         return plan_growth(nodes, places * action.with_.storage)
@@ -38,7 +38,7 @@ def with_added(nodes: Sequence[NodeRef], actions: Iterable[Planned]) -> list[Nod
 
 
 def refuse_overlap(actions: Sequence[Planned]) -> None:
-    """Nodes get their names in the order in which they come, so that must be known. ``actions`` are in order."""
+    """Refuse overlapping grows (nodes are named in order) and deployments after one. ``actions`` must be sorted."""
     for first, second in pairwise(action for action in actions if action.kind == KIND):
         if second.start_s < first.end_s:
             hint = "Let it begin later, or add all nodes in one action: with: {in: [a, b]}."

@@ -1,8 +1,8 @@
-"""The budget guard: what a set of faults would break, held against the live membership. Pure.
+"""The blast-radius guard: computes the impact of a set of faults from the live membership. Pure.
 
-A group keeps its write quorum while some member that is up can talk, in both directions, to a majority of the voters
-(itself included) that spans two zones, where the configuration does. It loses every copy when no voter is up with a
-disk that nobody damaged. No group may have two damaged replicas at once: mending one needs a copy that is whole.
+A group keeps its write quorum while some running member can reach, in both directions, a majority of the voters (itself
+included) that spans two zones, if the configuration does. It loses every copy when no running voter has an undamaged
+disk. No group may have two damaged replicas at once, because a repair needs an intact copy.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from chaos.playbook.model import Budget
 
 
 class Impact(NamedTuple):
-    """What a disturbance costs."""
+    """The zones and groups that a disturbance affects."""
 
     zones: tuple[str, ...]
     quorum_lost: tuple[str, ...]
@@ -27,7 +27,7 @@ class Impact(NamedTuple):
 
 
 def assess(disturbance: Disturbance, groups: Sequence[GroupView], nodes: Mapping[str, NodeRef]) -> Impact:
-    """Which groups would lose what."""
+    """Find the groups that would lose quorum or copies."""
     quorum_lost = []
     all_lost = []
     hurt_twice = []
@@ -62,7 +62,7 @@ def can_lead(
 
 
 def over_budget(impact: Impact, budget: Budget) -> list[str]:
-    """Why the budget forbids this; empty where it does not."""
+    """One message for each limit that the impact exceeds."""
     reasons = []
     if len(impact.zones) > budget.az:
         reasons.append(
@@ -83,11 +83,11 @@ def over_budget(impact: Impact, budget: Budget) -> list[str]:
 
 
 class BeyondBudget(InputError):
-    """What was asked for is not allowed at this moment."""
+    """The fault would exceed the blast radius or conflict with an active one."""
 
 
 def enforce(what: str, impact: Impact, budget: Budget, *, unsafe: bool) -> list[str]:
-    """Raise :class:`BeyondBudget` beyond the budget; with ``unsafe`` return what was overridden instead."""
+    """Raise :class:`BeyondBudget` if limits are exceeded; with ``unsafe``, return the violations instead."""
     reasons = over_budget(impact, budget)
     if reasons and not unsafe:
         raise BeyondBudget(
@@ -98,7 +98,7 @@ def enforce(what: str, impact: Impact, budget: Budget, *, unsafe: bool) -> list[
 
 
 def hurt(found: Sequence[Damage], *, healable: bool) -> Disturbance:
-    """What the damage means for the guard: free space and archived copies hurt no replica."""
+    """The replicas that the damage affects. Free space and archived copies do not count."""
     replicas = [
         Hurt(one.node, group, one.place)
         for one in found

@@ -1,7 +1,7 @@
 """From a playbook to an absolute schedule: every action, its targets, its times and its undo. Pure.
 
-The plan is printed, and written to ``plan.json``, before anything is touched. What cannot be known yet (which node
-leads a table) is said to be *late* and is resolved at the moment of injection.
+The plan is printed and written to ``plan.json`` before anything is changed. Targets that cannot be known yet (a table's
+leader) are marked *late* and resolved at injection.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from chaos.playbook.units import format_duration
 
 
 class RunPlan(NamedTuple):
-    """What a run will do."""
+    """The schedule of a run."""
 
     title: str
     seed: int
@@ -78,7 +78,7 @@ def make_plan(playbook: Playbook, nodes: Sequence[NodeRef], seed: int, groups: S
 
 
 def plan_action(index: int, playbook: Playbook, nodes: Sequence[NodeRef], seed: int, end_s: float) -> Planned:
-    """Decide what can be decided about one action."""
+    """Resolve one action's times, targets and undo."""
     action = playbook.method[index]
     name = action.name or f"{action.action} {index + 1}"
     if isinstance(action, HumanAction):
@@ -101,8 +101,8 @@ def plan_action(index: int, playbook: Playbook, nodes: Sequence[NodeRef], seed: 
     spec = playbook.targets[action.targets]
     late = needs_live_cluster(spec)
     if late and isinstance(action, DeployAction):
-        raise InputError(f"'{name}': a deployment moves leaders, so its targets cannot be chosen by who leads")
-    # A late set is resolved here too, against no groups, only so far as the topology goes: a typo is found now.
+        raise InputError(f"'{name}': a deployment moves leaders, so its targets cannot be chosen by leadership")
+    # Resolve a late set against the topology alone, to catch typos now.
     if late:
         broad = spec.model_copy(update={"mode": "all"})
         resolve(action.targets, broad, nodes, seed)
@@ -152,7 +152,7 @@ def refuse_double_power_off(actions: Sequence[Planned]) -> None:
 def resolve_late(
     planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], seed: int, groups: Sequence[GroupView]
 ) -> Planned:
-    """The same action with its targets decided, now that the cluster can be asked who leads."""
+    """Resolve an action's late targets from the current leaders."""
     if not planned.late:
         return planned
     chosen = resolve(planned.target_set, playbook.targets[planned.target_set], nodes, seed, groups)
@@ -172,7 +172,7 @@ def pairs_of(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], see
 
 
 def are_ours(nodes: Sequence[NodeRef]) -> bool:
-    """Whether roles mean what they do in our own database, which alone has clients among its nodes."""
+    """Whether these are nodes of the built-in database, the only system with client nodes."""
     return any(node.role == CLIENT for node in nodes)
 
 
@@ -204,13 +204,13 @@ def at_once(plan: RunPlan, playbook: Playbook, nodes: Sequence[NodeRef]) -> list
 
 
 def patience_of(action: Planned, playbook: Playbook) -> float:
-    """For how long an action waits where it would be beyond the budget at its time."""
+    """How long an action may wait if it would exceed the blast radius."""
     return float(getattr(playbook.method[action.number], "patience", 0.0))
 
 
 def to_guard(plan: RunPlan, playbook: Playbook, nodes: Sequence[NodeRef]) -> list[tuple[Planned, Disturbance]]:
-    """What the budget is held against before anything is touched: as :func:`at_once`, but an action with patience
-    counts by itself, because it waits until the others leave it room."""
+    """The disturbances to check before the run. Like :func:`at_once`, but an action with patience counts alone, because
+    it waits for the others to end."""
     nodes = growth.with_added(nodes, plan.actions)
     return [
         (action, disturbance(action, playbook, nodes, plan.seed) if patience_of(action, playbook) else total)

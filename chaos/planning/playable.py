@@ -1,4 +1,4 @@
-"""Faults for which a runtime has no means: they are refused by name before anything starts."""
+"""Rejects actions that a runtime does not support, before anything starts."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ def check_runtime(name: str | None) -> None:
 
 
 def lacking(kind: str, options: Mapping[str, Any]) -> str | None:
-    """What the simulator's machines and network cannot do of a fault; None if they can do it all."""
+    """Why the simulator cannot inject a fault; None if it can."""
     return faults()[kind](options).refusal(simulated=True) if kind in faults() else None
 
 
 def refuse_unprobeable(playbook: Playbook, runtime: str | None) -> None:
-    """Raise :class:`InputError` for a probe that cannot be asked while a cluster of ours plays."""
+    """Raise :class:`InputError` for a probe that cannot run against a built-in cluster."""
     for probe in playbook.steady_state_hypothesis.probes:
         if probe.node is not None:
             raise InputError(f"the probe '{probe.name}' names a node of a target file", hint="Give it with --targets.")
@@ -36,7 +36,7 @@ def refuse_unprobeable(playbook: Playbook, runtime: str | None) -> None:
 
 
 def refuse_on_engines(playbook: Playbook, actions: Iterable[Planned]) -> None:
-    """Raise :class:`InputError` that names what would need other nodes than those that the engines began with."""
+    """Raise :class:`InputError` for ``deploy``, ``grow`` and ``release``: a multi-engine cluster's nodes are fixed."""
     found = [f"'{action.name}' ({action.kind})" for action in actions if action.kind in ("deploy", "grow")]
     if playbook.release is not None:
         found.append("a 'release'")

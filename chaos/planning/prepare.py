@@ -1,4 +1,4 @@
-"""From a playbook's name to all that is decided before anything is touched: text, topology, seed and plan."""
+"""Prepares a run without changing anything: resolves the playbook, topology, seed and plan."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class ExternalTarget:
-    """A system that a target file names, in words; :mod:`chaos.systems.external` knows more of it."""
+    """A summary of the system in a target file. See :mod:`chaos.systems.external`."""
 
     name: str
     client: str | None
@@ -53,20 +53,20 @@ class Prepared:
     path: Path
     subject: Topology | ExternalTarget
     topology_path: Path
-    """The file that describes the subject."""
+    """The topology or target file."""
     seed: int
     drawn: bool
-    """Whether the seed came from chance: the next time it is another."""
+    """Whether the seed was chosen at random."""
     plan: RunPlan
     warnings: tuple[str, ...]
     variables: Mapping[str, str]
-    """The playbook's and the topology's, as they were put in."""
+    """The values substituted into the playbook and topology."""
     unworkable: tuple[str, ...] = ()
-    """Why the run would be invalid whatever happened; it is not played then."""
+    """Reasons why the run could never be valid. If any, it does not start."""
 
     @property
     def topology(self) -> Topology:
-        """Of a cluster of ours."""
+        """Only for a built-in cluster."""
         assert not isinstance(self.subject, ExternalTarget)
         return self.subject
 
@@ -89,11 +89,11 @@ def prepare(
     running: Topology | None = None,
     nodes: Sequence[NodeRef] = (),
 ) -> Prepared:
-    """Read, check and plan a playbook, with ``values`` (``NAME=VALUE``) for its variables before those of the
-    environment. Raises errors with exit code 2 for whatever is wrong with it.
+    """Read, validate and plan a playbook. ``values`` (``NAME=VALUE``) set its variables and override the environment.
+    Invalid input raises an error with exit code 2.
 
-    ``shared``: the values are for other playbooks, too. ``running``: the topology to take in place of the playbook's,
-    and ``nodes`` those that its cluster has by now.
+    ``shared``: the values also apply to other playbooks. ``running`` and ``nodes``: the topology and current nodes of a
+    running cluster, used instead of the playbook's topology.
     """
 
     variables = Variables(os.environ, settings(values))
@@ -139,8 +139,7 @@ def planned(
 
 
 def fragile(topology: Topology) -> list[str]:
-    """What a region that can serve lacks before a game day may break it: every group is to be whole, the control
-    plane's, too."""
+    """Report a region with too few autoadmin nodes: a game day needs a fully replicated control plane."""
     zones = [node.az for node in topology.nodes() if node.role == "autoadmin"]
     admins = min(sum(az in own for az in zones) for own in topology.zones_by_region.values())
     wanted = min(REPLICAS, len(topology.azs))
@@ -159,7 +158,7 @@ def alarms_of(playbook: Playbook) -> list[str]:
 
 
 def check_alarms(playbook: Playbook, zones: Sequence[str]) -> None:
-    """Refuse promises about the alarms of zones that no canary tries."""
+    """Reject references to the alarms of zones that have no canary."""
     for name in alarms_of(playbook):
         zone = name.removeprefix("cfa-zone-")
         if zone != name and zone not in zones:
@@ -176,7 +175,7 @@ def topology_nodes(topology: Topology) -> list[NodeRef]:
 
 
 def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> list[str]:
-    """What the guard can already say without a cluster: the number of zones. Groups are judged against live membership.
+    """Check the limit on zones, which needs no cluster. Groups are checked later, against live membership.
 
     Raises :class:`blackstart.errors.InputError` when the plan is beyond the playbook's budget of zones.
     """
@@ -194,9 +193,9 @@ def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> 
 
 
 def waiting(action: Planned, plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> list[str]:
-    """What becomes of an action with patience, as far as the plan tells; empty where it need not wait.
+    """Warn if an action with patience will be delayed or skipped, according to the plan.
 
-    Raises :class:`blackstart.errors.InputError` where it would wait in vain, and the run be aborted.
+    Raises :class:`blackstart.errors.InputError` if the wait would time out and abort the run.
     """
     by_name = {node.name: node for node in nodes}
     own = disturbance(action, playbook, nodes, plan.seed)

@@ -1,4 +1,4 @@
-"""What a game day cannot have where its topology has several regions, and the load's table is global."""
+"""Rejects features that are unsupported with several regions, where the load's table is global."""
 
 from __future__ import annotations
 

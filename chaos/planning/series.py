@@ -1,7 +1,7 @@
-"""Actions that are written as one and played as many: rolling restarts, restart loops, random power-offs. Pure.
+"""Actions that expand into many: rolling restarts, restart loops, random power-offs. Pure.
 
-A series is unrolled into ordinary actions, each with a name, a target and times of its own, before anything is planned:
-what the run directory keeps as the resolved playbook says every one of them, and plays them again as they stand.
+Before planning, a series is unrolled into ordinary actions, each with its own name, target and times. The resolved
+playbook in the run directory lists them all, so a replay repeats them exactly.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from chaos.playbook.actions import (
 from chaos.playbook.model import Playbook, TargetSpec
 
 RETURN_S = 4.0
-"""A node that boots is counted as dark for so much longer: it is not of use at once."""
+"""A booting node counts as down for this long, because it cannot serve at once."""
 RETURNS_APART_S = 0.5
 ACTIONS_MAX = 500
 TRIES_MAX = 20
@@ -33,7 +33,7 @@ START_PATIENCE_S = 30.0
 
 
 class PlannedOutage(NamedTuple):
-    """One node without power, from a moment in seconds after the beginning of the series."""
+    """One node's power outage. ``at_s`` is relative to the start of the series."""
 
     node: str
     at_s: float
@@ -47,17 +47,16 @@ class PlannedOutage(NamedTuple):
 def random_outages(
     nodes: Sequence[NodeRef], options: RandomPowerOffOptions, length_s: float, zones_max: int, rng: random.Random
 ) -> list[PlannedOutage]:
-    """A schedule in the order of time: arrivals as of a Poisson process, nodes drawn among those that may go.
+    """A chronological schedule of outages: Poisson arrivals, each on a random eligible node.
 
-    At no time are more than ``options.at_once`` nodes dark, nor nodes of more than ``zones_max`` zones (those that are
-    just booting count as dark); no two return within half a second of each other; all have returned by the end. An
-    arrival at which nobody may go is left out.
+    At most ``options.at_once`` nodes in at most ``zones_max`` zones are down or booting at a time. No two return within
+    half a second of each other, and all return by the end. An arrival with no eligible node is skipped.
     """
     found: list[PlannedOutage] = []
     arrival = rng.expovariate(1 / options.every)
     zone_of = {node.name: node.az for node in nodes}
     while arrival + options.shortest <= length_s and len(found) < ACTIONS_MAX:
-        at = round(arrival, 3)  # as it will be played: judged a fraction later, it could meet a node that still boots
+        at = round(arrival, 3)  # round before checking, or the outage could overlap a node's boot
         dark = {outage.node for outage in found if outage.end_s + RETURN_S > at}
         zones = {zone_of[name] for name in dark}
         may = [n for n in nodes if n.name not in dark and len(zones | {n.az}) <= zones_max]
@@ -71,7 +70,7 @@ def random_outages(
 def staggered(
     found: Iterable[PlannedOutage], at: float, options: RandomPowerOffOptions, length_s: float, rng: random.Random
 ) -> float | None:
-    """How long an outage from ``at`` lasts, so that its node returns apart from all others; None where that fails."""
+    """A random duration for an outage at ``at`` that ends apart from all others; None if none is found."""
     returns = [outage.end_s for outage in found]
     for _ in range(TRIES_MAX):
         lasting = round(rng.uniform(options.shortest, min(options.longest, length_s - at)), 3)
@@ -81,7 +80,7 @@ def staggered(
 
 
 def unroll(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> Playbook:
-    """The playbook with every series replaced by its actions; the same one where there is none."""
+    """The playbook with every series replaced by its actions; unchanged if there is none."""
     if not any(isinstance(action, SeriesAction) for action in playbook.method):
         return playbook
     targets = dict(playbook.targets)
@@ -115,7 +114,7 @@ def members_of(name: str, playbook: Playbook, nodes: Sequence[NodeRef], seed: in
         )
     members = resolve(name, spec, nodes, seed)
     if hidden := sorted({node.name for node in members} & playbook.targets.keys()):
-        raise InputError(f"target set '{hidden[0]}' has the name of a node that a series means", hint="Rename the set.")
+        raise InputError(f"target set '{hidden[0]}' has the name of a node in a series", hint="Rename the set.")
     return members
 
 
@@ -145,7 +144,7 @@ def random_power(
     outages = random_outages(members, action.with_, action.for_ or 0.0, zones_max, rng)
     if not outages:
         raise InputError(
-            f"'{name}' powers nobody off: {len(members)} nodes, {action.for_:g} s, one about every "
+            f"'{name}' powers off no node: {len(members)} nodes, {action.for_:g} s, one about every "
             f"{action.with_.every:g} s, {zones_max} zones at most",
             hint="Let it last longer, or cut more often ('every').",
         )

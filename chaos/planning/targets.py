@@ -46,7 +46,7 @@ def resolve(
     if not chosen and spec.on_empty == "fail":
         regions = f"regions {known(nodes, 'region')}, " if any("region=" in one for one in spec.select) else ""
         raise InputError(
-            f"target set '{name}' ({', '.join(spec.select)}; mode {spec.mode}) means nobody in this topology",
+            f"target set '{name}' ({', '.join(spec.select)}; mode {spec.mode}) matches no node in this topology",
             hint=f"There are {regions}zones {known(nodes, 'az')}, racks {known(nodes, 'rack')}, "
             f"roles {known(nodes, 'role')}. Say 'on-empty: skip' if it may be empty.",
         )

@@ -1,4 +1,4 @@
-"""Faults of the API that no request of the load can meet: the run would prove nothing about them."""
+"""Warns of API faults that match no request of the load, and so would go untested."""
 
 from __future__ import annotations
 

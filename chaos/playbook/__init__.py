@@ -1,4 +1,4 @@
-"""Playbooks: what a game day does, as checked data.
+"""Playbooks: validated definitions of game days.
 
 :func:`load` reads a file and reports every mistake in it at once, each with its line; :func:`json_schema` is what
 editors use. Nothing here touches a cluster.

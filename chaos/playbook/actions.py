@@ -24,14 +24,14 @@ from chaos.playbook.units import Duration
 
 
 class _Action(Strict):
-    name: str = Field(default="", max_length=100, description="what the report calls it")
+    name: str = Field(default="", max_length=100, description="its name in the report")
     at: Duration = Field(default=0.0, description="from the start of the method")
 
 
 Patience = Annotated[
     Duration,
     Field(
-        description="how long it waits where it would be beyond the budget; after that the run is aborted, and a "
+        description="how long it waits if it would exceed the budget; after that the run is aborted, and a "
         "power-off left out"
     ),
 ]
@@ -42,13 +42,13 @@ class _Targeted(_Action):
 
 
 class LastingAction(_Targeted):
-    for_: Duration | None = Field(default=None, description="how long; to the end of the method where absent")
+    for_: Duration | None = Field(default=None, description="how long; to the end of the method by default")
 
     @field_validator("for_")
     @classmethod
     def some_time(cls, value: float | None) -> float | None:
         if value is not None and value <= 0:
-            raise ValueError("a fault lasts longer than 0s; leave 'for' out to keep it to the end of the method")
+            raise ValueError("a fault must last longer than 0s; leave 'for' out to keep it to the end of the method")
         return value
 
 
@@ -95,7 +95,7 @@ class RestartLoopOptions(Strict):
     @model_validator(mode="after")
     def some_life(self) -> RestartLoopOptions:
         if self.down >= self.every:
-            raise ValueError("'down' is shorter than 'every', or the targets would never start")
+            raise ValueError("'down' must be shorter than 'every', or the targets would never start")
         return self
 
 
@@ -135,9 +135,9 @@ class RandomPowerOffOptions(Strict):
     @model_validator(mode="after")
     def some_range(self) -> RandomPowerOffOptions:
         if not 0 < self.shortest <= self.longest:
-            raise ValueError("a node stays down for more than 0s: 'shortest' is not above 'longest'")
+            raise ValueError("'shortest' must be more than 0s and at most 'longest'")
         if self.every <= 0:
-            raise ValueError("'every' is more than 0s")
+            raise ValueError("'every' must be more than 0s")
         return self
 
 
@@ -164,12 +164,12 @@ class SurgeAction(_Action):
     @model_validator(mode="after")
     def long_enough(self) -> SurgeAction:
         if self.for_ < max(3.0, self.with_.ramp):
-            raise ValueError("a surge lasts at least 3s, and as long as its ramp")
+            raise ValueError("a surge must last at least 3s, and as long as its ramp")
         return self
 
 
 class DeployAction(_Action):
-    """A release goes to the targets wave by wave, and back where customers suffer. It takes as long as it needs."""
+    """Deploys a release to the targets in waves, and rolls it back if clients are affected. Its duration varies."""
 
     action: Literal["deploy"]
     targets: str = Field(pattern=NAME_PATTERN, description="a name from 'targets'")
@@ -185,7 +185,7 @@ class GrowAction(_Action):
 
 
 class RestoreAction(_Action):
-    """Restores the load's table into a new one, whose items are held against the load's history."""
+    """Restores the load's table into a new one, whose items are checked against the load's history."""
 
     action: Literal["restore"]
     for_: Duration = Field(description="how soon the new table must serve; at least 1s")
@@ -204,12 +204,12 @@ class HumanAction(_Action):
     """Asks a person at the terminal; skipped with --no-human."""
 
     action: Literal["human"]
-    prompt: str = Field(min_length=1, max_length=500, description="what the person reads; 'no' aborts the run")
+    prompt: str = Field(min_length=1, max_length=500, description="the text to show; 'no' aborts the run")
     timeout: Duration = Field(default=120.0, description="without an answer the run then goes on")
 
 
 SeriesAction = RestartLoopAction | RollingRestartAction | RandomPowerOffAction
-"""Written as one action and played as many: see :mod:`chaos.planning.series`."""
+"""Actions that expand into many: see :mod:`chaos.planning.series`."""
 SERIES = {
     "restart-loop": (RestartLoopAction, "crash"),
     "rolling-restart": (RollingRestartAction, "restart"),

@@ -1,4 +1,4 @@
-"""What playbooks say about capacity: provisioned tables, surges of traffic, added nodes, promises about throttling."""
+"""Playbook models for capacity: provisioned tables, traffic surges, added nodes and throttling expectations."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SURGE_PROFILES: list[Any] = sorted(name for name, profile in PROFILES.items() if
 class Provisioned(Strict):
     """The throughput of a table that is not on demand."""
 
-    reads: int = Field(ge=1, le=40_000, description="read units a second; the table is on demand where both are absent")
+    reads: int = Field(ge=1, le=40_000, description="read units a second; the table is on demand if both are absent")
     writes: int = Field(ge=1, le=40_000, description="write units a second")
 
 
@@ -40,7 +40,7 @@ class SurgeOptions(Strict):
     """How much traffic, and where."""
 
     rate: float = Field(gt=0, le=100_000, description="operations a second on top of the load's")
-    ramp: Duration = Field(default=0.0, description="how long it takes to grow from nothing to that")
+    ramp: Duration = Field(default=0.0, description="time to rise from zero to the full rate")
     table: TableName = Field(default=TABLE, description="load, or one of load.neighbours")
     partition: int | None = Field(
         default=None,
@@ -67,7 +67,7 @@ class GrowOptions(Strict):
     """How many nodes, and where."""
 
     storage: int = Field(default=1, ge=1, le=16, description="storage nodes for each of the places")
-    in_: list[str] = Field(default=[], max_length=16, description="zones or racks, as [a, b2]; every zone where absent")
+    in_: list[str] = Field(default=[], max_length=16, description="zones or racks, as [a, b2]; every zone by default")
 
 
 class ThrottlePromise(Strict):
@@ -75,14 +75,14 @@ class ThrottlePromise(Strict):
 
     table: TableName = Field(default=TABLE, description="load, or one of load.neighbours")
     from_: Duration = Field(default=0.0, description="from the start of the method")
-    until: Duration | None = Field(default=None, description="the end of the load where absent")
+    until: Duration | None = Field(default=None, description="the end of the load by default")
     at_least: float = Field(default=0, ge=0, le=1, description="the share of its operations that must be throttled")
     at_most: float = Field(default=1, ge=0, le=1, description="the share that may be")
 
     @model_validator(mode="after")
     def can_fail_and_hold(self) -> ThrottlePromise:
         if (self.at_least, self.at_most) == (0, 1):
-            raise ValueError("this promises nothing: give 'at-most' or 'at-least', a share such as 0.01")
+            raise ValueError("this checks nothing: give 'at-most' or 'at-least', a share such as 0.01")
         if self.at_least > self.at_most:
             raise ValueError("'at-least' is above 'at-most'")
         if self.until is not None and self.until <= self.from_:

@@ -15,18 +15,18 @@ LABEL_PATTERN: Final = r"^[\w.:+/@-]{0,60}$"
 
 
 class RolloutPace(Strict):
-    """How fast a release goes out, and what takes it back."""
+    """The pace of a rollout and its rollback thresholds."""
 
     batch: Literal["node", "rack", "zone"] = Field(default="rack", description="what is restarted together")
     bake: Duration = Field(default=30.0, description="how long the release is watched after each wave")
     node_bake: Duration | None = Field(default=None, description="the same after the first node; as 'bake' if absent")
     error_rate: float = Field(default=0.005, ge=0, le=1, description="share of server errors at a router, at most")
     latency: Duration = Field(default=0.25, description="95th percentile of single-item requests, at most")
-    patience: Duration = Field(default=120.0, description="how long it waits for a cluster that is not whole")
+    patience: Duration = Field(default=120.0, description="how long it waits for an under-replicated cluster")
 
 
 class DeployOptions(RolloutPace):
-    """Which release goes out, how fast, and what is to come of it."""
+    """The release to deploy, its pace, and the expected outcome."""
 
     release: str = Field(
         default=INSTALLED, min_length=1, description="a wheel, a git reference, an image, or this installation's code"
@@ -42,14 +42,14 @@ class DeployOptions(RolloutPace):
         min_length=1,
         description="a deployment's name: this one is planned at its time, and held up until that is over",
     )
-    outcome: Literal["done", "rolled-back", "superseded"] = Field(default="done", description="how it has to end")
+    outcome: Literal["done", "rolled-back", "superseded"] = Field(default="done", description="expected outcome")
     client_errors: int = Field(
-        default=0, ge=0, description="requests that may fail during one that is done, while no other fault is in"
+        default=0, ge=0, description="requests that may fail in a successful deployment, while no fault is active"
     )
 
 
 def mistakes(deployments: Mapping[int, tuple[str, DeployOptions]]) -> Iterator[tuple[int, str]]:
-    """What is wrong among the deployments of one method, each with its name by its place."""
+    """Yield index and message for each duplicate name, unknown ``after`` or cycle."""
     after = {name: options.after for name, options in deployments.values()}
     names = [name for name, _ in deployments.values()]
     for place, (name, options) in deployments.items():

@@ -1,4 +1,4 @@
-"""Reading a playbook: find the file, check it, and say everything that is wrong with it at once."""
+"""Finds and validates a playbook, and reports all its errors at once."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from cluster.documents.variables import Variables
 PLAYBOOKS = Path(__file__).resolve().parents[2] / "playbooks"
 HINT = "'blackstart schema --fields' lists every field, 'blackstart schema --example' prints a playbook."
 SELECTOR = "is not understood: write az=b, rack=b1, role=storage, node=storage-a1, terms joined by commas, or all"
-ALARM = "is no alarm: the alarms are cfa-availability and one for each zone, cfa-zone-a"
+ALARM = "is not an alarm: the alarms are cfa-availability and one for each zone, cfa-zone-a"
 KIND = DocumentKind(
     name="playbook",
     model=Playbook,
@@ -74,8 +74,8 @@ def load(name: str, variables: Variables | None = None, *, own_topology: bool = 
 
 
 def parse(text: str, name: str, variables: Variables | None = None, beside: Path | None = None) -> Playbook:
-    """Check the text of a playbook, and its selectors against its topology where ``beside`` says from which directory
-    that is named. Raises :class:`FileProblems` with every mistake and its line."""
+    """Validate a playbook's text. Given its directory ``beside``, also check its selectors against its topology. Raises
+    :class:`FileProblems` with every error and its line."""
     try:
         playbook, document = KIND.read(text, name, variables)
     except DocumentError as error:
@@ -92,8 +92,8 @@ def parse(text: str, name: str, variables: Variables | None = None, beside: Path
 
 
 def unknown_targets(document: Document) -> list[str]:
-    """Target sets that are named but not there, or there but not used; asked of the raw file, so that it is said
-    together with the errors of single fields."""
+    """Report undefined and unused target sets. Uses the raw document, so that these are reported together with field
+    errors."""
     raw = document.value if isinstance(document.value, dict) else {}
     method, targets = raw.get("method"), raw.get("targets", {})
     if not isinstance(method, list) or not isinstance(targets, dict):
@@ -115,7 +115,7 @@ def unknown_targets(document: Document) -> list[str]:
 
 
 def cross_checks(playbook: Playbook, document: Document) -> list[str]:
-    """Mistakes that no single field shows."""
+    """Errors that involve several fields."""
     problems: list[str] = []
     end = playbook.safety.max_duration
     for index, action in enumerate(playbook.method):
@@ -136,14 +136,14 @@ def cross_checks(playbook: Playbook, document: Document) -> list[str]:
         where = f"line {document.line_of(('targets', name, 'mode'))}: targets.{name}.mode"
         kind, argument = parse_mode(spec.mode)
         if kind in ("count", "random") and int(argument) < 1:
-            problems.append(f"{where}: {spec.mode} selects nobody")
+            problems.append(f"{where}: {spec.mode} selects no node")
         if kind == "percent" and not 1 <= int(argument) <= 100:
             problems.append(f"{where}: {spec.mode} is not between 1 and 100")
     return problems
 
 
 def probe_problems(playbook: Playbook, document: Document) -> list[str]:
-    """Probes that could never fail, and stop conditions that name none."""
+    """Probes that could never fail, and stop conditions that name an unknown probe."""
     probes = playbook.steady_state_hypothesis.probes
     names = [probe.name for probe in probes]
     problems: list[str] = []
@@ -159,7 +159,7 @@ def probe_problems(playbook: Playbook, document: Document) -> list[str]:
 
 
 def alarm_problems(playbook: Playbook, document: Document) -> list[str]:
-    """Promises about alarms that contradict one another, or that nobody could keep."""
+    """Alarm expectations that contradict one another or cannot be met."""
     expect = playbook.expect
     named = {promise.name for promise in expect.alarms}
     problems: list[str] = []

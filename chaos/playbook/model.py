@@ -49,7 +49,7 @@ class LoadSpec(Strict):
     )
     workers: int = Field(default=1, ge=1, le=64, description="Locust worker processes in each zone")
     retries: int = Field(
-        default=0, ge=0, le=10, description="further attempts at what failed, where they cannot do it twice"
+        default=0, ge=0, le=10, description="retries of a failed request, if it cannot be applied twice"
     )
     provisioned: Provisioned | None = None
     neighbours: dict[TableName, TableSpec] = Field(default={}, max_length=8)
@@ -95,14 +95,14 @@ class CanarySpec(Strict):
     @classmethod
     def interval_bounds(cls, value: float) -> float:
         if not 0.1 <= value <= 600.0:
-            raise ValueError("a canary's interval lies between 100ms and 10m")
+            raise ValueError("a canary's interval must be between 100ms and 10m")
         return value
 
     @field_validator("timeout")
     @classmethod
     def timeout_bounds(cls, value: float) -> float:
         if not 0.1 <= value <= 60.0:
-            raise ValueError("a canary's timeout lies between 100ms and 1m")
+            raise ValueError("a canary's timeout must be between 100ms and 1m")
         return value
 
     @model_validator(mode="after")
@@ -123,7 +123,7 @@ class TargetSpec(Strict):
         default="all", pattern=MODE_PATTERN, description="all, one, count(2), percent(50), random(2), leader-of(TABLE)"
     )
     on_empty: Literal["fail", "skip"] = Field(
-        default="fail", description="whether a set that means nobody is a mistake"
+        default="fail", description="whether a set that matches no node is an error"
     )
 
     @field_validator("mode", mode="before")
@@ -148,7 +148,7 @@ Allowed = Annotated[Literal["none", "any"] | int, BeforeValidator(as_allowed)]
 
 
 class Budget(Strict):
-    """How much a plan may break at one time, held against live membership before each injection."""
+    """The blast radius: limits on simultaneous faults, checked against live membership before each injection."""
 
     az: int = Field(default=1, ge=0, le=26, description="zones with a node down or cut off")
     quorum_loss: Allowed = Field(default="none", description="groups that may lose their write quorum: none, any, N")
@@ -159,7 +159,7 @@ class Safety(Strict):
     """Limits of the run."""
 
     max_duration: Duration = Field(default=600.0, description="the whole run, at most")
-    lease: Duration = Field(default=15.0, description="a fault outlives a dead controller by no more")
+    lease: Duration = Field(default=15.0, description="how long a fault may outlive a dead controller")
     budget: Budget = Budget()
     stop_conditions: list[StopCondition] = Field(default=[])
     unsafe: bool = Field(default=False, description="the only override of the budget")
@@ -168,12 +168,12 @@ class Safety(Strict):
     @classmethod
     def lease_bounds(cls, value: float) -> float:
         if not 2.0 <= value <= 600.0:
-            raise ValueError("a lease lies between 2s and 10m")
+            raise ValueError("a lease must be between 2s and 10m")
         return value
 
 
 class RecoveryPromises(Strict):
-    """Promises about time, from the injection of each fault."""
+    """Limits on recovery time, from the injection of each fault."""
 
     writes: Duration | None = Field(default=None, description="the longest time without any acknowledged write")
     redundancy: Duration | None = Field(
@@ -183,14 +183,13 @@ class RecoveryPromises(Strict):
 
 
 class DataPromise(Strict):
-    """What may be lost of what was acknowledged: nothing."""
+    """No acknowledged write may be lost."""
 
     lost: Literal[0] = Field(default=0, description="acknowledged writes that may be lost")
 
 
 class AlarmPromise(Strict):
-    """An alarm that must tell of the faults: fired ``within`` of the first injection, cleared ``clears-within`` of the
-    last heal."""
+    """An alarm that must fire ``within`` of the first injection, and clear ``clears-within`` of the last revert."""
 
     name: AlarmName = Field(description="cfa-availability, or cfa-zone-b for a zone")
     within: Duration = Field(default=60.0, description="from the first fault's injection until it fires")
@@ -199,35 +198,35 @@ class AlarmPromise(Strict):
     @model_validator(mode="before")
     @classmethod
     def by_name(cls, value: Any) -> Any:
-        """An alarm may stand as its name alone."""
+        """Accept a bare alarm name."""
         return {"name": value} if isinstance(value, str) else value
 
 
 def or_name(schema: dict[str, Any]) -> None:
-    """The JSON Schema of a list of promises about alarms, each of which may be its alarm's name."""
+    """Let the JSON Schema of a list of alarm expectations accept bare names."""
     schema["items"] = {"anyOf": [schema["items"], {"type": "string", "pattern": ALARM_PATTERN}]}
 
 
 class Expect(Strict):
-    """Promises of the product that this run grades."""
+    """Expectations that this run checks."""
 
     recovery: RecoveryPromises = RecoveryPromises()
     data: DataPromise = DataPromise()
     alarms: list[AlarmPromise] = Field(
-        default=[], description="alarms that must tell of the faults", json_schema_extra=or_name
+        default=[], description="alarms that the faults must trigger", json_schema_extra=or_name
     )
     quiet: list[AlarmName] = Field(default=[], description="alarms that must not fire at any time")
     throttled: list[ThrottlePromise] = Field(default=[])
 
 
 class Rollbacks(Strict):
-    """What becomes of faults at the end."""
+    """Handling of faults at the end of a run."""
 
     strategy: Literal["always"] = Field(default="always", description="faults are undone whatever happens")
 
 
 class Verify(Strict):
-    """What is checked at the end; the verdict says what was left out."""
+    """Checks at the end of a run. The verdict lists those skipped."""
 
     logical: Literal["all", "none"] = Field(default="all", description="the clients' histories")
     scrub: Literal["full", "none"] = Field(
@@ -243,7 +242,7 @@ class Verify(Strict):
 
 
 class ReportSpec(Strict):
-    """So that the timeline shows what normal is."""
+    """Fault-free periods, as the timeline's baseline."""
 
     before: Duration = Field(default=10.0, description="quiet running before the first fault")
     after: Duration = Field(default=20.0, description="and after the last heal")
@@ -258,9 +257,9 @@ class Playbook(Strict):
     tags: list[Annotated[str, Field(pattern=NAME_PATTERN)]] = Field(default=[], description="words to find it by")
     topology: str = Field(default="small", min_length=1, description="a name in playbooks/topologies, or a path")
     release: str | None = Field(
-        default=None, min_length=1, description="what the cluster begins with, as in 'deploy'; this code where absent"
+        default=None, min_length=1, description="the initial release, as in 'deploy'; the installed code by default"
     )
-    seed: int | None = Field(default=None, ge=0, lt=1 << 63, description="chosen and printed where absent")
+    seed: int | None = Field(default=None, ge=0, lt=1 << 63, description="chosen and printed if absent")
     load: LoadSpec = LoadSpec()
     canaries: CanarySpec = CanarySpec()
     steady_state_hypothesis: Hypothesis = Hypothesis()

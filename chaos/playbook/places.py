@@ -1,7 +1,7 @@
-"""Selectors that mean nobody, held against the topology: each with its line, together with all other mistakes.
+"""Reports selectors that match no node of the topology, each with its line, together with all other errors.
 
-They are read from the raw file, as other fields of it may be wrong, too. A set that means somebody is none of these,
-whatever else it names: one playbook may be meant for several topologies.
+They are read from the raw document, because other fields may be invalid. A set that matches any node is accepted even
+if it has unknown names, because one playbook may serve several topologies.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from cluster.documents.tree import Document
 from cluster.documents.variables import Variables
 
 Node = dict[str, str]
-"""The terms that hold for a node."""
+"""A node's value for each selector key."""
 
 
 def misplaced(document: Document, beside: Path, variables: Variables | None) -> list[str]:
-    """What is wrong with the selectors of a playbook that lies in ``beside``. Nothing where its topology cannot be
-    read: that is told when it is needed."""
+    """Selector errors of a playbook in the directory ``beside``. Empty if its topology cannot be read, which is
+    reported later."""
     raw = document.value if isinstance(document.value, dict) else {}
     try:
         name = raw.get("topology") or Playbook.model_fields["topology"].default
@@ -34,13 +34,13 @@ def misplaced(document: Document, beside: Path, variables: Variables | None) -> 
         return []
     nodes = [{"az": it.az, "rack": it.rack, "role": it.role, "node": it.name} for it in topology.nodes()]
     nodes = [{**node, "region": node["az"] and topology.region_of(node["az"])} for node in nodes]
-    # The zones' load drivers, which a cut can mean.
+    # The zones' load drivers, which a partition can select.
     nodes += [{"region": "", "az": az, "rack": "", "role": "client", "node": f"client-{az}"} for az in topology.azs]
     return [problem for place, value in _selections(raw) for problem in _check(document, place, value, nodes)]
 
 
 def _selections(raw: dict[str, Any]) -> Iterator[tuple[Place, Any]]:
-    """Every selection that must mean somebody, and where it stands."""
+    """The path and value of each selection that must match a node."""
     targets, method = raw.get("targets"), raw.get("method")
     for name, spec in targets.items() if isinstance(targets, dict) else ():
         if isinstance(spec, dict) and spec.get("on-empty") != "skip":
@@ -56,7 +56,7 @@ def _check(document: Document, place: Place, value: Any, nodes: Sequence[Node]) 
     if not isinstance(selectors, list) or not all(
         isinstance(one, str) and re.fullmatch(SELECT_PATTERN, one) for one in selectors
     ):
-        return []  # said by the field itself
+        return []  # reported by field validation
     wanted = [[] if one == "all" else [term.split("=") for term in one.split(",")] for one in selectors]
     if any(_means(terms, node) for terms in wanted for node in nodes):
         return []
@@ -71,11 +71,11 @@ def _check(document: Document, place: Place, value: Any, nodes: Sequence[Node]) 
             problems.append(
                 f"{where}: there is no {'zone' if key == 'az' else key} '{name}' in this topology; {there}{meant}"
             )
-    return problems or [f"{where}: {', '.join(selectors)} means nobody in this topology, though each name is there"]
+    return problems or [f"{where}: {', '.join(selectors)} matches no node in this topology, though each name exists"]
 
 
 def _means(terms: Sequence[Sequence[str]], node: Node) -> bool:
-    """Whether a node is one that a selector wants: of each key any of the names that stand there."""
+    """Whether a node matches a selector: for each key, any of the listed values."""
     wanted: dict[str, set[str]] = {}
     for key, name in terms:
         wanted.setdefault(key, set()).add(name)

@@ -1,4 +1,4 @@
-"""What a playbook measures: its steady state and its stop conditions."""
+"""A playbook's steady-state probes and stop conditions."""
 
 from __future__ import annotations
 
@@ -48,13 +48,13 @@ class Tolerance(NamedTuple):
 
 
 def holds(value: float | None, tolerance: str) -> bool:
-    """Whether a value satisfies ``>= 0.999``. No data is not good."""
+    """Whether a value satisfies ``>= 0.999``. False without data."""
     wanted = Tolerance.of(tolerance)
     return value is not None and wanted.compare(value, wanted.limit)
 
 
 def outcomes(query: str, comparison: str) -> set[bool]:
-    """What a comparison can come out as, given what its query can measure. Raises ValueError for the wrong form."""
+    """The possible results of a comparison over its query's range. Raises ValueError for the wrong form."""
     wanted = Tolerance.of(comparison)
     if query == "latency" and not (wanted.quantile and wanted.unit):
         raise ValueError("latency is compared like 'p99 <= 200ms'")
@@ -66,7 +66,7 @@ def outcomes(query: str, comparison: str) -> set[bool]:
 
 
 def in_shares(query: str, comparison: str) -> str:
-    """Why a comparison always comes out the same, and what was probably meant."""
+    """Explain why a comparison is constant, and suggest a correction."""
     if query == "operations-per-second":
         return "operations a second are never below 0"
     if query == "latency":
@@ -77,19 +77,19 @@ def in_shares(query: str, comparison: str) -> str:
 
 
 class SteadyStateProbe(Question):
-    """One measured promise."""
+    """One steady-state check."""
 
-    name: str = Field(pattern=NAME_PATTERN, description="what the report calls it")
-    query: Query | None = Field(default=None, description="what is measured of the load or the nodes")
+    name: str = Field(pattern=NAME_PATTERN, description="its name in the report")
+    query: Query | None = Field(default=None, description="a metric of the load or the nodes")
     promql: str | None = Field(default=None, description="a query whose every series must be within the tolerance")
-    prometheus: Url | None = Field(default=None, description="who answers 'promql'")
-    alarm: AlarmName | None = Field(default=None, description="an alarm of the canaries that is to be off")
-    node: str | None = Field(default=None, description="of a target file: who is asked, and where a command runs")
+    prometheus: Url | None = Field(default=None, description="the server for 'promql'")
+    alarm: AlarmName | None = Field(default=None, description="a canary alarm that must not be firing")
+    node: str | None = Field(default=None, description="the target file's node to probe or run the command on")
     tolerance: str | None = Field(
         default=None, pattern=TOLERANCE_PATTERN, description="of 'query' and 'promql': '>= 0.95', 'p99 <= 200ms'"
     )
     mode: Literal["edge", "continuous", "during"] = Field(
-        default="edge", description="edge: before and after; continuous: always; during: while faults are in"
+        default="edge", description="edge: before and after; continuous: always; during: while faults are active"
     )
 
     def ways(self) -> dict[str, object]:
@@ -97,7 +97,7 @@ class SteadyStateProbe(Question):
 
     @property
     def outside(self) -> bool:
-        """Whether it asks something outside the controller, which takes real time."""
+        """Whether it queries something outside the controller, which takes real time."""
         return self.query is None and self.alarm is None
 
     def asks(self) -> str:
@@ -105,7 +105,7 @@ class SteadyStateProbe(Question):
         return f"{asked} on {self.node}" if self.node else asked
 
     def wants(self) -> str:
-        """What holds when all is well, for a person."""
+        """The expected result, for display."""
         return self.tolerance or ("off" if self.alarm else "ok")
 
     @field_validator("tolerance")
@@ -123,14 +123,14 @@ class SteadyStateProbe(Question):
         if (self.promql is None) != (self.prometheus is None):
             raise ValueError("'promql' and 'prometheus' go together")
         if self.node is None and (self.tcp or ADDRESS in super().asks()):
-            raise ValueError("whose address is meant? Say it with 'node'")
+            raise ValueError("this probe needs an address: set 'node'")
         if self.node is not None and not (self.http or self.tcp or self.command):
             raise ValueError("'node' belongs to 'http', 'tcp' and 'command'")
         return self
 
 
 class Hypothesis(Strict):
-    """What holds when all is well, and is expected to hold again."""
+    """The steady state: probes that must hold before and after faults."""
 
     probes: list[SteadyStateProbe] = Field(default=[])
 
@@ -144,14 +144,14 @@ class Hypothesis(Strict):
 
 
 class StopCondition(Strict):
-    """Aborts the run, and heals everything, once it has held for a while."""
+    """Aborts the run and reverts all faults once it has held for ``for``."""
 
-    name: str = Field(pattern=NAME_PATTERN, description="what the report calls it")
+    name: str = Field(pattern=NAME_PATTERN, description="its name in the report")
     query: Query | None = Field(default=None, description="what is measured")
     when: str | None = Field(
         default=None, pattern=TOLERANCE_PATTERN, description="what aborts the run, such as '< 0.5'"
     )
-    alarm: AlarmName | None = Field(default=None, description="in place of both: this alarm is on")
+    alarm: AlarmName | None = Field(default=None, description="or: this alarm is firing")
     probe: str | None = Field(default=None, description="or: the steady state's probe of this name does not hold")
     for_: Duration = Field(default=5.0, description="how long it must hold")
 

@@ -1,4 +1,4 @@
-"""A question with the answer yes or no, put to a system from outside: over HTTP, over TCP, or by a command."""
+"""An external pass/fail probe of a system: over HTTP, over TCP, or by a command."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from blackstart.options import Strict
 from chaos.playbook.units import Duration
 
 ADDRESS = "{address}"
-"""Stands for the address of the node that is asked."""
+"""Placeholder for the address of the probed node."""
 TIMEOUT_S = 2.0
 TIMEOUT_MAX_S = 60.0
 
@@ -21,16 +21,16 @@ TIMEOUT_MAX_S = 60.0
 def as_url(value: str) -> str:
     parts = urlsplit(value)
     if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0:
-        raise ValueError(f"'{value}' is no URL: write one like http://{ADDRESS}:8080/health")
+        raise ValueError(f"'{value}' is not a URL: write one like http://{ADDRESS}:8080/health")
     if "{" in parts.netloc.replace(ADDRESS, ""):
-        raise ValueError(f"'{parts.hostname}' is no host: only {ADDRESS} is filled in")
+        raise ValueError(f"'{parts.hostname}' is not a host: only {ADDRESS} is filled in")
     if parts.username is not None:
-        raise ValueError("a password in a URL would stand in the report: use 'authorization-file'")
+        raise ValueError("a password in a URL would appear in the report: use 'authorization-file'")
     return value
 
 
 def as_words(value: Any) -> Any:
-    """A command may be one text; it is split as a shell would, but no shell runs."""
+    """Split a command string as a shell would, without running a shell."""
     return shlex.split(value) if isinstance(value, str) else value
 
 
@@ -51,7 +51,7 @@ class Question(Strict):
     command: Words | None = Field(default=None, description="a program and its arguments, without a shell")
     status: int | None = Field(default=None, ge=0, le=599, description="HTTP status or exit code; 2xx or 0 if absent")
     body: str | None = Field(default=None, description="a regular expression to be found in the answer or output")
-    timeout: Duration | None = Field(default=None, description="a later answer counts as no; 2s if absent")
+    timeout: Duration | None = Field(default=None, description="a slower response fails; 2s if absent")
     authorization_file: str | None = Field(default=None, description="a file with the Authorization header's value")
 
     def ways(self) -> dict[str, object]:
@@ -64,14 +64,14 @@ class Question(Strict):
         try:
             re.compile(value or "")
         except re.error as error:
-            raise ValueError(f"is no regular expression: {error}") from None
+            raise ValueError(f"is not a regular expression: {error}") from None
         return value
 
     @field_validator("timeout")
     @classmethod
     def timeout_bounds(cls, value: float | None) -> float | None:
         if value is not None and not 0 < value <= TIMEOUT_MAX_S:
-            raise ValueError("a timeout is longer than 0s and at most 1m")
+            raise ValueError("a timeout must be longer than 0s and at most 1m")
         return value
 
     @model_validator(mode="after")
@@ -83,7 +83,7 @@ class Question(Strict):
         return self
 
     def asks(self) -> str:
-        """What is asked, for a person."""
+        """Describe the probe for display."""
         return f"GET {self.http}" if self.http else shlex.join(self.command) if self.command else f"port {self.tcp}"
 
     def port(self) -> int:

@@ -31,27 +31,23 @@ _WRITTEN: dict[str, tuple[str, Callable[[Any], str]]] = {
     SIZE_PATTERN: ("size", format_size),
     SHARE_PATTERN: ("share", str),
 }
-"""Forms that have a name of their own, and how a default is written in them."""
+"""The type name and the formatter of defaults for each known pattern."""
 _FIELDS = ["| Field | Takes | Default | |", "| --- | --- | --- | --- |"]
 
 
 def topology_tables() -> dict[str, list[str]]:
-    """The same of a topology, which has one table."""
     return {"Topologies": table_of(TOPOLOGY.schema)}
 
 
 def notify_tables() -> dict[str, list[str]]:
-    """The same of a notify file."""
     return {"Notify files": table_of(NOTIFY.schema)}
 
 
 def rules_tables() -> dict[str, list[str]]:
-    """The same of a rules file."""
     return {"Rules files": table_of(RULES.schema)}
 
 
 def watch_tables() -> dict[str, list[str]]:
-    """The same of a watch file."""
     return {"Watch files": table_of(WATCH.schema)}
 
 
@@ -92,7 +88,7 @@ def _rows(schema: Schema, shape: Shape, above: str, without: set[str]) -> Iterat
 
 
 def _block(schema: Schema, shapes: list[Shape]) -> tuple[Shape | None, str]:
-    """The fields that stand below a field, and what follows its name: one of a list, or of names of one's own."""
+    """A field's nested schema, and the suffix for its name: ``[]`` for a list, ``.NAME`` for a mapping."""
     for shape in shapes:
         if "properties" in shape:
             return shape, ""

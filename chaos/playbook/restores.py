@@ -1,4 +1,4 @@
-"""What playbooks say about getting the load's table back."""
+"""Playbook options for restoring the load's table."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from chaos.playbook.units import Duration
 
 
 class RestoreOptions(Strict):
-    """From what a table is restored."""
+    """The point in time to restore."""
 
     to: Duration | None = Field(
         default=None,
-        description="the last whole second up to this time of the method; where absent, a backup is made and restored",
+        description="the last whole second up to this time of the method; if absent, a backup is made and restored",
     )

@@ -1,4 +1,4 @@
-"""The JSON Schema of playbooks and topologies, with which editors complete and check."""
+"""The JSON Schema of playbooks and topologies, for completion and validation in editors."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def json_schema(kind: DocumentKind[Any] = KIND) -> dict[str, Any]:
 
 
 def with_variables(shape: Any) -> Any:
-    """A copy of a schema in which every value that is no free text may be a variable, too."""
+    """A copy of a schema in which every value except free text may be a variable, too."""
     if isinstance(shape, list):
         return [with_variables(one) for one in shape]
     if not isinstance(shape, dict):
@@ -39,7 +39,7 @@ def with_variables(shape: Any) -> Any:
 
 
 def is_narrow(shape: Any) -> bool:
-    """Whether a schema is of a single value that cannot be any text. What tells shapes apart stays as it is."""
+    """Whether a schema is a scalar other than free text. Discriminators (``const``) are excluded."""
     if not isinstance(shape, dict) or "const" in shape:
         return False
     kind = shape.get("type")

@@ -1,4 +1,4 @@
-"""A playbook's surges as load drivers take them, and what can be wrong between them and its tables."""
+"""Converts a playbook's surges for the load drivers, and validates them against its tables."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from loadgen.surges import EVERYWHERE, Surge, is_within
 
 
 def surges_of(playbook: Playbook) -> list[Surge]:
-    """Drivers know their schedule beforehand; they begin ``report.before`` ahead of the method."""
+    """The surge schedule for the drivers, which start ``report.before`` ahead of the method."""
     found, before_s = [], playbook.report.before
     for number, action in enumerate(playbook.method, 1):
         if isinstance(action, SurgeAction):
@@ -30,7 +30,7 @@ def _span(action: SurgeAction, load: LoadSpec) -> tuple[float, float]:
 
 
 def surge_problems(playbook: Playbook, document: Document) -> Iterator[str]:
-    """Tables, partitions and times that surges and promises name, and that do not exist."""
+    """Report surges and expectations that name a nonexistent table, partition or time."""
     load, names = playbook.load, set()
     for index, action in enumerate(playbook.method):
         if not isinstance(action, SurgeAction):

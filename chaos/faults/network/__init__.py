@@ -1,1 +1,1 @@
-"""Faults of a network. Each lives in its victim's own network namespace."""
+"""Network faults. Each is applied in its target's network namespace."""

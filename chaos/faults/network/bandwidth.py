@@ -1,4 +1,4 @@
-"""A narrow link. The proof is how long a connection from the victim waits behind a burst of known size."""
+"""Bandwidth limit. Verified by how long a connection from the target waits behind a burst of known size."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ BURST_S = 0.2
 
 
 class BandwidthOptions(Between):
-    """How narrow."""
+    """The bandwidth limit."""
 
     mbit: float = Field(default=1, ge=0.05, le=100, description="megabits a second that each target can send")
 
 
 class Bandwidth(Queued[BandwidthOptions]):
-    """The targets can send only so much a second."""
+    """The targets' outgoing bandwidth is limited."""
 
     name = "bandwidth"
     takes = BandwidthOptions

@@ -1,4 +1,4 @@
-"""A dependency cut by name. The rules are the victim's alone, so the dependency need not be ours to touch."""
+"""Blocks a named dependency. The rules are on the target only, so no access to the dependency is needed."""
 
 from __future__ import annotations
 
@@ -24,19 +24,19 @@ HOST_PATTERN = r"^[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*\.?$"
 
 
 class DependencyCutOptions(Strict):
-    """What cannot be reached."""
+    """The dependency to block."""
 
     name: str | None = Field(default=None, pattern=NAME_PATTERN, description="a role or a node, such as memds")
     host: str | None = Field(
-        default=None, pattern=HOST_PATTERN, description="or an IPv4 address, or a name as the target resolves it then"
+        default=None, pattern=HOST_PATTERN, description="or an IPv4 address, or a name that the target resolves"
     )
-    port: int | None = Field(default=None, ge=1, le=65535, description="this port of it only")
+    port: int | None = Field(default=None, ge=1, le=65535, description="block only this port")
     how: Literal["drop", "reset"] = Field(default="drop", description="silence, or a TCP reset")
 
     @model_validator(mode="after")
     def one_dependency(self) -> DependencyCutOptions:
         if (self.name is None) == (self.host is None):
-            raise ValueError("say what is cut: either 'name' (a role or a node) or 'host'")
+            raise ValueError("give either 'name' (a role or a node) or 'host'")
         return self
 
 
@@ -68,7 +68,7 @@ class DependencyCut(Filter[DependencyCutOptions]):
         return self._resolved or victim.peers
 
     def baseline(self, victim: Victim) -> None:
-        """Without asking it: no packet of ours reaches a dependency. The probe ends at our own rule."""
+        """Choose the probe address without contacting it. Our own rule stops the later probe."""
         self.witness = ((self.addresses(victim) or ())[0], self.options.port or CLOSED_PORT)
 
     def rules(self) -> Mapping[str, Sequence[str]]:

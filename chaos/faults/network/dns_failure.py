@@ -15,7 +15,7 @@ from chaos.machines.linux import Victim
 
 
 class DnsFailureOptions(Strict):
-    """How it fails."""
+    """The failure mode."""
 
     how: Literal["timeout", "refuse"] = Field(default="timeout", description="no answer comes, or an error at once")
 
@@ -37,7 +37,7 @@ class DnsFailure(Filter[DnsFailureOptions]):
     def rules(self) -> Mapping[str, Sequence[str]]:
         if self.options.how == "refuse":
             return {"output": ["udp dport 53 reject", "tcp dport 53 reject with tcp reset"]}
-        # The answers, because whoever's datagram is dropped on its way out is told so.
+        # Drop the replies, because the kernel reports a dropped outgoing datagram to its sender.
         return {"input": ["udp sport 53 drop", "tcp sport 53 drop"]}
 
     def verify(self, victim: Victim) -> Effect:

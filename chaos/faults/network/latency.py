@@ -1,4 +1,4 @@
-"""Latency and jitter. The proof is the time that a connection from the victim takes."""
+"""Latency and jitter. Verified by timing a connection from the target."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ if TYPE_CHECKING:
 
 
 class LatencyOptions(Between):
-    """How late."""
+    """The added delay."""
 
     delay: Duration = Field(default=0.05, ge=0.001, le=10, description="added to each packet that a target sends")
-    jitter: Duration = Field(default=0.0, le=10, description="and up to so much more; packets keep their order")
+    jitter: Duration = Field(default=0.0, le=10, description="maximum extra delay; packets keep their order")
 
 
 class Latency(Queued[LatencyOptions]):
-    """What the targets send arrives late."""
+    """Packets from the targets are delayed."""
 
     name = "latency"
     takes = LatencyOptions

@@ -1,4 +1,4 @@
-"""What faults of links have in common: the other side, somebody to probe, and the simulator's links."""
+"""Shared code of link faults: peer selection, probing, and simulated links."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ if TYPE_CHECKING:
 
 CLOSED_PORT = 9
 PROBE = "probe"
-"""In the simulator: a peer that is sent to, and does not listen."""
+"""A simulated peer that is sent probes and does not listen."""
 UNWITNESSED = Effect("not-confirmed", "none of its peers answered before the fault, so nothing could be compared")
 
 
 class Between(Strict):
-    peers: Selectors | None = Field(default=None, description="the other side; everybody where absent")
+    peers: Selectors | None = Field(default=None, description="the other side; all peers by default")
 
 
 class LinkFault(Kind[OptionsT]):
-    """A fault between the victim and its peers."""
+    """A fault between the target and its peers."""
 
     witness: tuple[str, int] | None = None
     """An address and a port that answered just before the fault."""
@@ -37,7 +37,7 @@ class LinkFault(Kind[OptionsT]):
         return self.options.peers if isinstance(self.options, Between) else None
 
     def candidates(self, victim: Victim) -> list[tuple[str, int]]:
-        """Who may become the witness, the best first."""
+        """Addresses and ports to probe, best first."""
         return [(address, port or CLOSED_PORT) for address, port in victim.others]
 
     def baseline(self, victim: Victim) -> None:
@@ -48,13 +48,13 @@ class LinkFault(Kind[OptionsT]):
         self.witness = None
 
     def reach(self, victim: Victim, **how: Any) -> Any:
-        """What comes of a connection from the victim to the witness."""
+        """Connect from the target to :attr:`witness`; return the result."""
         assert self.witness is not None
         return victim.host.call("reach", network=victim.network, address=self.witness[0], port=self.witness[1], **how)
 
 
 def worsen(sim: Simulation, links: Sequence[tuple[str, str]], **by: float) -> Callable[[], None]:
-    """Add to the profiles of simulated links; returns what takes that back. Several faults add up."""
+    """Add to the profiles of simulated links and return the undo. Several faults add up."""
 
     def add(sign: int) -> None:
         for link in links:
@@ -67,7 +67,7 @@ def worsen(sim: Simulation, links: Sequence[tuple[str, str]], **by: float) -> Ca
 
 
 def plausible(hits: int, packets: int, percent: float, what: str) -> Effect:
-    """Whether chance explains so many hits: within five standard deviations, and not none."""
+    """Confirmed if ``hits`` is nonzero and within five standard deviations of the mean."""
     expected, told = packets * percent / 100, f"{hits} of {packets} packets were {what}"
     if abs(hits - expected) > 5 * expected**0.5 + 3:
         return Effect("mismatch", told)
@@ -75,5 +75,5 @@ def plausible(hits: int, packets: int, percent: float, what: str) -> Effect:
 
 
 def sample_size(percent: float) -> int:
-    """So many packets that forty are hit on average."""
+    """The packet count that gives forty hits on average."""
     return round(4000 / percent)

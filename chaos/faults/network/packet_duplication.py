@@ -1,4 +1,4 @@
-"""Duplicated packets. The proof counts the copies as they leave, not the decisions to make them. IPv4 only."""
+"""Duplicated packets. Verification counts the copies as they leave, not the decisions to make them. IPv4 only."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ COPY = 0x0800_0000
 
 
 class PacketDuplicationOptions(Between):
-    """How many."""
+    """The duplication rate."""
 
     percent: float = Field(default=10, ge=0.5, le=100, description="of the packets that a target sends")
 

@@ -35,7 +35,7 @@ class PartitionOptions(Strict):
         description="isolate: the targets, as one set, from the others; isolate-each: each from every other node; "
         "zones: their zones from one another; the rest as in Jepsen, among the targets",
     )
-    from_: Selectors | None = Field(default=None, description="the other side of isolate; everybody else where absent")
+    from_: Selectors | None = Field(default=None, description="the other side of isolate; all other nodes by default")
     direction: Literal["both", "inbound", "outbound"] = Field(default="both", description="as seen from the targets")
     how: Literal["drop", "reset", "new"] = Field(
         default="drop",

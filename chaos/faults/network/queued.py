@@ -1,4 +1,4 @@
-"""Faults that hold back what the victim sends (:mod:`cluster.runtime.victimops.queue`). IPv4 only."""
+"""Faults that delay the target's outgoing packets (:mod:`cluster.runtime.victimops.queue`). IPv4 only."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ NFQUEUE = Mechanism(
 
 
 class Queued(LinkFault[OptionsT]):
-    """Write :meth:`link` and ``verify``."""
+    """Subclasses implement :meth:`link` and ``verify``."""
 
     undone = "delete its iptables chain and end the program that holds packets (without which they pass, too)"
     needs = (NFQUEUE,)

@@ -22,14 +22,14 @@ def by_chance(percent: float) -> str:
 
 
 class Filter(LinkFault[OptionsT]):
-    """Write :meth:`rules` and ``verify``. Rules see only what is exchanged with the victim's peers, never the
+    """Subclasses implement :meth:`rules` and ``verify``. Rules see only traffic with the target's peers, never the
     controller's SSH connection. They may use the counters ``seen`` and ``hit``."""
 
     undone = "delete its nft table in the targets' networks (the rules lapse by themselves, too)"
     needs: ClassVar[tuple[Mechanism, ...]] = (REJECT,)
     family = "inet"
     loopback = False
-    """Whether the rules also see what the victim sends to itself."""
+    """Whether the rules also apply to loopback traffic."""
 
     @abstractmethod
     def rules(self) -> Mapping[str, Sequence[str]]:
@@ -60,7 +60,7 @@ class Filter(LinkFault[OptionsT]):
         )
 
     def counters(self, victim: Victim) -> Mapping[str, int]:
-        """The counters, once something was hit or a moment has passed."""
+        """The counters, after waiting briefly for the first hit."""
         deadline = time.monotonic() + TRAFFIC_WAIT_S
         while True:
             found: Mapping[str, int] = victim.host.call("counters", network=victim.network, table=self.table(victim))
@@ -69,7 +69,7 @@ class Filter(LinkFault[OptionsT]):
             time.sleep(0.1)
 
     def stopped(self, victim: Victim, expected: str, *, talk: bool = False) -> Effect:
-        """A connection to the witness must end as expected, and our rules must be why."""
+        """Verify that a probe connection ends as ``expected`` and that it hit our rules."""
         told = ""
         if self.witness is not None and not (talk and self.witness[1] == CLOSED_PORT):
             result = self.reach(victim, timeout_s=0.6, talk=talk)["result"]
@@ -80,7 +80,7 @@ class Filter(LinkFault[OptionsT]):
         return Effect("confirmed" if hits else "not-confirmed", f"{told}packets stopped so far: {hits}")
 
     def sampled(self, victim: Victim, percent: float, what: str) -> Effect:
-        """Make traffic; of all that was ``seen``, about so many percent must be ``hit``."""
+        """Send traffic, and verify that about ``percent`` of ``seen`` packets are ``hit``."""
         if self.witness is not None:
             victim.host.call("knock", network=victim.network, address=self.witness[0], times=sample_size(percent))
         counted = self.counters(victim)

@@ -44,11 +44,11 @@ class BitRotOptions(Strict):
     )
     mode: Literal["bit-flip", "chunk-copy", "old-chunk", "truncate", "helix"] = Field(
         default="bit-flip",
-        description="chunk-copy: a sector holds what belongs elsewhere; old-chunk: what stood there before; helix: "
+        description="chunk-copy: a sector gets data from elsewhere; old-chunk: its previous content; helix: "
         "every replica of one group, no two in the same place",
     )
-    of: str | None = Field(default=None, max_length=128, description="a table or a group; any where absent")
-    space: Literal["live", "free"] = Field(default="live", description="free: bytes that nothing need ever read")
+    of: str | None = Field(default=None, max_length=128, description="a table or a group; any by default")
+    space: Literal["live", "free"] = Field(default="live", description="free: unused bytes")
     count: int = Field(default=1, ge=1, le=64, description="places on each target")
 
     @model_validator(mode="after")
@@ -86,7 +86,7 @@ class BitRot(Fault[BitRotOptions, Disk]):
     def _pattern(self, machine: Machine, node: str) -> str:
         patterns, place = machine.nodes[node].settings.get("files", {"btree": "*"}), self.options.place
         if place not in patterns:
-            hint = f"Say so in the target file: files: {{{place}: 'PATTERN'}}"
+            hint = f"Add to the target file: files: {{{place}: 'PATTERN'}}"
             raise FaultRefused(f"bit-rot: which files are the {place} of {node}?", hint=hint)
         return str(patterns[place])
 

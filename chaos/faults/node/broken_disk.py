@@ -1,4 +1,4 @@
-"""Faults after which a real file system works only when it is mounted again, which takes the end of its user."""
+"""Faults after which a real file system must be remounted, which requires stopping the node."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ if TYPE_CHECKING:
 
 
 class BrokenDisk(Kind[OptionsT]):
-    """Write :meth:`breakage` and :meth:`switch`."""
+    """Subclasses implement :meth:`breakage` and :meth:`switch`."""
 
     undone = "let the disks work as before; real nodes are killed and started, to mount them again"
     needs_disk = True
     ends_process = True
     occupies = "process"
     errors: ClassVar[tuple[str, ...]]
-    """What a write and its sync may end with."""
+    """The errors expected from a write and sync."""
     _error: str | None = None
-    """What they did end with, right after the injection."""
+    """The error observed right after the injection."""
 
     @abstractmethod
     def breakage(self, victim: Victim) -> Step:

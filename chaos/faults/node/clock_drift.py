@@ -1,4 +1,4 @@
-"""A clock that runs fast or slow. The proof is that the victim's error grows between two readings."""
+"""Clock drift. Verified by the growth of the target's clock offset between two readings."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ TICK_S = 0.05
 
 
 class ClockDriftOptions(Strict):
-    """How fast."""
+    """The drift rate."""
 
-    percent: float = Field(default=10, ge=1, le=100, description="what the clock gains or loses of each second")
+    percent: float = Field(default=10, ge=1, le=100, description="rate at which the clock gains or loses time")
     direction: Literal["ahead", "back"] = Field(default="ahead", description="ahead: it gains")
 
 

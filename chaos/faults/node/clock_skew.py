@@ -1,4 +1,4 @@
-"""A clock that jumps. The proof is the time that the victim tells."""
+"""A clock jump. Verified by reading the target's clock."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class ClockSkewOptions(Strict):
-    """How far."""
+    """The clock offset."""
 
     by: Duration = Field(default=60.0, gt=0, description="from 15m on, routers refuse signatures")
     direction: Literal["ahead", "back"] = Field(default="ahead", description="of the jump")

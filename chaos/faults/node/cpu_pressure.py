@@ -1,4 +1,4 @@
-"""A processor that is used up: a quota, so that nobody else on the machine feels it."""
+"""CPU pressure, implemented as a quota so that the rest of the host is unaffected."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ PROBE_S = 0.6
 
 
 class CpuPressureOptions(Strict):
-    """How much is left."""
+    """The CPU quota."""
 
     left_percent: int = Field(default=10, ge=2, le=80, description="of one core, for each target")
 

@@ -1,7 +1,7 @@
 """A disk that fails with EIO.
 
 For ``writes`` the file system is shut down. For ``syncs`` the loop device below it shrinks to one block: the page cache
-takes writes as ever, and only writing them back fails.
+still accepts writes, and only writing them back fails.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from chaos.machines.linux import Victim
 
 
 class DiskErrorOptions(Strict):
-    """What fails."""
+    """The operation that fails."""
 
-    fails: Literal["writes", "syncs"] = Field(default="writes", description="what ends with an I/O error")
+    fails: Literal["writes", "syncs"] = Field(default="writes", description="operations that fail with EIO")
 
 
 class DiskError(BrokenDisk[DiskErrorOptions]):

@@ -14,7 +14,7 @@ SLACK_BYTES = 1 << 20
 
 
 class DiskFullOptions(Strict):
-    """How full."""
+    """The space left free."""
 
     left_mib: int = Field(
         default=0, ge=0, le=1 << 20, description="MiB that stay free; a node steps aside when a sixteenth is left"

@@ -1,4 +1,4 @@
-"""File descriptors that are used up: each process's own limit is lowered, and the machine's table stays free."""
+"""File descriptor exhaustion: lowers each process's limit, leaving the host's file table unaffected."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ CLOSED_MEANWHILE_MAX = 16
 
 
 class FdExhaustionOptions(Strict):
-    """How many are left."""
+    """The descriptors left free."""
 
     left: int = Field(default=0, ge=0, le=10_000, description="descriptors that each process can still open")
 
@@ -58,7 +58,7 @@ class FdExhaustion(Kind[FdExhaustionOptions]):
         return "it does not count descriptors: leave out 'left'" if simulated and self.options.left else None
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        """It can make no file and no connection. Files that exist can still be opened."""
+        """Block new files and connections. Existing files can still be opened."""
         life_of(sim, node)
         disk = sim.nodes[node].disk.memory
         if disk.no_descriptors:

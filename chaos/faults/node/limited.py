@@ -1,4 +1,4 @@
-"""Faults that are a limit in the victim's control group (:mod:`cluster.runtime.victimops.limits`)."""
+"""Faults that set a limit on the target's control group (:mod:`cluster.runtime.victimops.limits`)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from chaos.machines.linux import Victim
 
 
 class Limited(Kind[OptionsT]):
-    """Write :meth:`limits` and ``verify``."""
+    """Subclasses implement :meth:`limits` and ``verify``."""
 
     undone = "take the limit off the targets' control groups"
     controller: ClassVar[str]
@@ -20,7 +20,7 @@ class Limited(Kind[OptionsT]):
 
     @abstractmethod
     def limits(self, victim: Victim) -> dict[str, tuple[str, str]]:
-        """For each file of ``group``, what it is to hold, and what it holds now. A group of v1 is yet to be made."""
+        """The new and the current value of each cgroup file. With cgroup v1, ``group`` does not exist yet."""
 
     def setting(self, victim: Victim, name: str) -> str:
         return str(victim.host.call("read_setting", path=self.group["path"], name=name))

@@ -1,4 +1,4 @@
-"""Memory that is used up: a limit just above what the victim has. Beyond it, it loses its cache, then its life."""
+"""Memory pressure: a limit just above the target's usage. At the limit it loses its cache, then is OOM-killed."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from chaos.machines.linux import Victim
 
 
 class MemoryPressureOptions(Strict):
-    """How much is left."""
+    """The memory left free."""
 
-    left_mib: int = Field(default=16, ge=4, le=1024, description="MiB that each target can take beyond what it has")
+    left_mib: int = Field(default=16, ge=4, le=1024, description="MiB that each target can still allocate")
 
 
 class MemoryPressure(Limited[MemoryPressureOptions]):
@@ -27,7 +27,7 @@ class MemoryPressure(Limited[MemoryPressureOptions]):
 
     def limits(self, victim: Victim) -> dict[str, tuple[str, str]]:
         left = self.options.left_mib << 20
-        if self.group["v1"]:  # what it has stays charged to the group that it leaves
+        if self.group["v1"]:  # current usage stays charged to its previous cgroup
             return {"memory.limit_in_bytes": (str(left), "-1")}
         before, limit = self.setting(victim, "memory.max"), int(self.setting(victim, "memory.current")) + left
         return {"memory.max": (str(limit if before == "max" else min(limit, int(before))), before)}

@@ -1,4 +1,4 @@
-"""What a fault of a process needs of a simulated node."""
+"""Access to a simulated node's process, for faults."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def life_of(sim: Simulation, node: str) -> Life:
-    """Raises :class:`FaultRefused` unless its code runs."""
+    """The node's current incarnation. Raises :class:`FaultRefused` unless it is running."""
     it = sim.nodes[node]
     if node == ROLE:
         raise FaultRefused("the simulated object store is no process")

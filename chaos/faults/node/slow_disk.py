@@ -1,4 +1,4 @@
-"""A slow disk. A real one is throttled to one write per lag, for the victim's control group alone."""
+"""A slow disk. A real one is throttled to one write per lag, for the target's control group alone."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ PROBE_S = 0.8
 
 
 class SlowDiskOptions(Strict):
-    """How slow."""
+    """The added sync latency."""
 
     lag: Duration = Field(default=0.05, gt=0, le=60, description="how much longer each sync takes")
 

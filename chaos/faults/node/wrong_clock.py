@@ -1,4 +1,4 @@
-"""Faults of a victim's wall clock (:mod:`cluster.runtime.victimops.clocks`). Monotonic clocks stay right."""
+"""Faults of a target's wall clock (:mod:`cluster.runtime.victimops.clocks`). Monotonic clocks stay right."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ FILE = "FAKETIME_TIMESTAMP_FILE"
 PRELOAD = f"""Install libfaketime beside it, and start it with:
   LD_PRELOAD=/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1    # with jemalloc, as in Redis, add :libc.so.6
   {FILE}=/tmp/faketime FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1"""
-UNTOLD = Effect("not-confirmed", "it did not tell its time (others' programs need 'date' beside them)")
+UNTOLD = Effect("not-confirmed", "its clock could not be read (external nodes need 'date' installed)")
 
 
 class WrongClock(Kind[OptionsT]):
-    """Write ``inject`` and ``verify``."""
+    """Subclasses implement ``inject`` and ``verify``."""
 
     undone = "set the clocks right again"
     occupies = "clock"
     clock: dict[str, Any]
-    """The arguments by which operations find the victim's clock."""
+    """Arguments that identify the target's clock to the agent."""
     _env: dict[str, str]
 
     def harm(self) -> Harm:
@@ -51,7 +51,7 @@ class WrongClock(Kind[OptionsT]):
         return self._env[FILE]
 
     def offset(self, victim: Victim) -> Sequence[float] | None:
-        """At least and at most how many seconds the victim is ahead, by the time that it tells."""
+        """Lower and upper bounds on how many seconds the target's clock is ahead."""
         found: Sequence[float] | None
         if victim.clock_file:
             found = victim.host.call("node_offset", process=victim.process, file=victim.clock_file)

@@ -1,6 +1,6 @@
-"""A fault is refused where it would reach a container that it is not aimed at, unless the target file allows that.
+"""Refuses a fault that would affect a container other than its targets, unless the target file allows that.
 
-Who else uses a data volume is the concern of :mod:`chaos.machines.docker.own_disk`, and can never be allowed.
+Shared data volumes are checked by :mod:`chaos.machines.docker.own_disk`, and can never be allowed.
 """
 
 from __future__ import annotations

@@ -42,7 +42,7 @@ def networks_of(container: Inspected) -> dict[str, str]:
 
 
 def health_of(container: Inspected) -> HealthCheck | None:
-    """What its ``HEALTHCHECK`` says; None if it has none."""
+    """Its ``HEALTHCHECK`` result; None if it has none."""
     config = container["Config"].get("Healthcheck") or {}
     if (config.get("Test") or ["NONE"])[0] == "NONE":
         return None
@@ -58,7 +58,7 @@ def health_of(container: Inspected) -> HealthCheck | None:
 
 
 def mounts_of(pid: int | str) -> list[own_disk.Mount]:
-    """Empty where they cannot be read."""
+    """A process's mounts; empty if unreadable."""
     try:
         return own_disk.mounts_in(Path(f"/proc/{pid}/mountinfo").read_text(errors="replace"))
     except OSError:
@@ -66,7 +66,7 @@ def mounts_of(pid: int | str) -> list[own_disk.Mount]:
 
 
 def disk_of(api: Any, container: Inspected, data: str) -> tuple[str, str]:
-    """The device that the container has to itself at ``data``, and why there is none: one of the two is empty."""
+    """``(device, "")`` if the container has a dedicated device at ``data``, otherwise ``("", reason)``."""
     if not data:
         return "", "the target file does not say where its data is ('data: /PATH', or 'data: none')"
     if not container["State"]["Pid"]:
@@ -86,7 +86,7 @@ def disk_of(api: Any, container: Inspected, data: str) -> tuple[str, str]:
 
 
 def _holder_of(device: str) -> str:
-    """A mount namespace that was made while the container ran may have kept a copy of its mount."""
+    """Name a process whose mount namespace kept a copy of the container's mount, for an error message."""
     for pid in pids() if device else ():
         if any(mount.source == device for mount in mounts_of(pid)):
             return f": process {pid} has it in its mount namespace, and must end or unmount it"
@@ -94,7 +94,7 @@ def _holder_of(device: str) -> str:
 
 
 class Containers(Machine):
-    """The containers of a record. One that its owner has removed counts as off for good."""
+    """The containers of a record. One that its owner has removed counts as permanently down."""
 
     name = "containers"
 
@@ -108,7 +108,7 @@ class Containers(Machine):
         self._executing: dict[tuple[str, ...], Future[tuple[int, str]]] = {}
 
     def inspect(self, node: str) -> Inspected | None:
-        """None where the container is gone."""
+        """None if the container is gone."""
         with self._container(node, "inspected") as container:
             return dict(self.api.inspect_container(container))
         return None  # type: ignore[unreachable]
@@ -123,7 +123,7 @@ class Containers(Machine):
 
     @contextlib.contextmanager
     def _container(self, node: str, verb: str) -> Iterator[str]:
-        """The container's id, for requests that have nothing to do if it is gone."""
+        """Yield the container's id, and ignore "no such container" errors."""
         try:
             yield self.nodes[node].container
         except docker.errors.APIError as error:
@@ -144,11 +144,11 @@ class Containers(Machine):
         return self._known[node]
 
     def networks(self, node: str) -> dict[str, str]:
-        """Its address in each network. A container that is off has none: they may be a stranger's by now."""
+        """Its address in each network. A stopped container has none: they may have been reassigned."""
         return self._networks[node] if self.process(node) is not None else {}
 
     def unbridged(self, node: str) -> str:
-        """Why some of its packets would pass an IPv4 rule on the host's bridges; empty where none would."""
+        """Why some of its packets would bypass an IPv4 rule on the host's bridges; empty if none would."""
         found = self.inspect(node)
         for network, it in found["NetworkSettings"]["Networks"].items() if found else ():
             if (driver := self.api.inspect_network(network)["Driver"]) != "bridge":
@@ -158,7 +158,7 @@ class Containers(Machine):
         return ""
 
     def shared_disk(self, node: str) -> str:
-        """Asks the kernel each time: somebody may have mounted the device since the plan was made."""
+        """Not cached: the device may have been mounted elsewhere since planning."""
         found = self.inspect(node)
         if found is None:
             return "its container is gone"
@@ -178,7 +178,7 @@ class Containers(Machine):
         return {} if found is None else dict(found["HostConfig"]["RestartPolicy"])
 
     def set_restart_policy(self, node: str, policy: Mapping[str, Any]) -> None:
-        """The engine refuses while a process has ended and it has not noticed yet, as after a start that fails."""
+        """Retries, because the engine refuses until it notices that a process has exited, as after a failed start."""
         deadline = time.monotonic() + STOPPED_TIMEOUT_S
         with self._container(node, "given another restart policy") as container:
             while True:
@@ -202,14 +202,14 @@ class Containers(Machine):
                 self.api.start(container)
 
     def mark_disk_broken(self, node: str) -> None:
-        """Call it before its file system is shut down. Whoever starts it then waits until that is unmounted."""
+        """Call before shutting down the node's file system. Its next start then waits for the unmount."""
         self._broken_mark(node).touch()
 
     def _broken_mark(self, node: str) -> Path:
         return self._directory / f"{node}.broken-disk"
 
     def wait_released(self, nodes: Sequence[str]) -> None:
-        """Until the engine has noticed that they are dead, and has let go of their networks and broken disks."""
+        """Wait until the engine has noticed the nodes' exit and released their networks and broken disks."""
         deadline = time.monotonic() + STOPPED_TIMEOUT_S
         for node in nodes:
             while held := self._held(node):
@@ -238,7 +238,7 @@ class Containers(Machine):
         engine.at_once(stop, nodes)
 
     def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
-        """The engine cannot end such a program. One that hangs is waited for again, so that they do not pile up."""
+        """The engine cannot kill an exec. A hung command is awaited again, not rerun, so that none pile up."""
         key = (node, *argv)
         result = self._executing.get(key)
         if result is None or result.done():

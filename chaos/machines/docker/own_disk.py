@@ -23,10 +23,10 @@ class Mount(NamedTuple):
 
 
 class Volume(NamedTuple):
-    """What the engine says of the volume at a container's data directory."""
+    """The engine's description of the volume at a container's data directory."""
 
     point: str
-    """Where the engine has it on the host."""
+    """Its mount point on the host."""
     mounted_by_engine: bool
     """The engine mounts a device when the container starts and unmounts it at its end."""
     other_users: tuple[str, ...] = ()
@@ -43,7 +43,7 @@ def mounts_in(mountinfo: str) -> list[Mount]:
 
 
 def objection(data: str, inside: Sequence[Mount], host: Sequence[Mount], volume: Volume | None) -> str:
-    """Why the file system at ``data`` may not be broken; empty where it is the container's alone."""
+    """Why the file system at ``data`` must not be broken; empty if only this container uses it."""
     # Only a mount point will do. A path below one could be a symbolic link, which the host resolves from its own root.
     there = [mount for mount in inside if mount.point == data]
     if len(there) != 1:
@@ -72,7 +72,7 @@ def objection(data: str, inside: Sequence[Mount], host: Sequence[Mount], volume:
 
 
 def definition(name: str, data: str) -> str:
-    """How to give a Compose service a volume that passes."""
+    """Instructions for giving a Compose service its own file system."""
     return f"""Give each such node a volume with a file system of its own. For {name}:
   truncate -s 1G {name}.img && mkfs.ext4 -q {name}.img
   sudo losetup --find --show {name}.img    # prints the device, such as /dev/loop7

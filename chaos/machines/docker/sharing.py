@@ -1,4 +1,4 @@
-"""What another container shares with a target, so that the target's faults would reach it, too. Pure."""
+"""Finds containers that share a resource with a target, and so would be affected by its faults. Pure."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import PurePosixPath
 from typing import Any
 
 Inspected = Mapping[str, Any]
-"""What ``docker inspect`` says of a container."""
+"""A container's ``docker inspect`` output."""
 PROJECT, SERVICE = "com.docker.compose.project", "com.docker.compose.service"
 NAMESPACES = {"network": "NetworkMode", "processes": "PidMode"}
 
@@ -17,14 +17,14 @@ def name_of(container: Inspected) -> str:
 
 
 def names_beside(target: Inspected, other: Inspected) -> list[str]:
-    """What a target file may call the other one: its service, within the target's project, and its own name."""
+    """Names for ``other`` in a target file: its service, if in the target's project, and its container name."""
     ours, theirs = (it["Config"]["Labels"] or {} for it in (target, other))
     in_project = SERVICE in theirs and theirs.get(PROJECT) == ours.get(PROJECT)
     return [theirs[SERVICE], name_of(other)] if in_project else [name_of(other)]
 
 
 def joined(target: Inspected, others: list[Inspected], namespace: str) -> list[Inspected]:
-    """Those that live in one of the target's :data:`NAMESPACES`, also by way of another one that does."""
+    """The containers that joined one of the target's :data:`NAMESPACES`, directly or transitively."""
     inside = [target]
     for owner in inside:
         inside += [it for it in others if it not in inside and _joins(it["HostConfig"][NAMESPACES[namespace]], owner)]
@@ -38,9 +38,9 @@ def _joins(mode: str, owner: Inspected) -> bool:
 
 
 def mounting(target: Inspected, others: list[Inspected], path: str) -> list[Inspected]:
-    """Those that have mounted what the target has at ``path``, or a part of it.
+    """The containers that mount all or part of the target's ``path``.
 
-    One that only reads a directory above the whole volume, as monitors do with the host's root, is no user of it.
+    A read-only mount of a directory above the volume, such as a monitor's of the host's root, does not count.
     """
     inside = PurePosixPath(path)
     mounts = [it for it in target["Mounts"] if inside.is_relative_to(it["Destination"])]

@@ -1,5 +1,5 @@
-"""An SSH connection as ``ssh`` would make it: its configuration, known hosts, keys and agent. It never asks, and never
-accepts a host key that is not known, whatever ``StrictHostKeyChecking`` says."""
+"""Connects with the configuration, known hosts, keys and agent of ``ssh``. Never prompts, and never accepts an unknown
+host key, regardless of ``StrictHostKeyChecking``."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
 
 class SshSettings:
-    """What ``ssh -G`` says of a host; ``config`` is a file in the place of ``~/.ssh/config``."""
+    """A host's settings from ``ssh -G``. ``config`` is a file to use instead of ``~/.ssh/config``."""
 
     def __init__(self, host: str, config: str = "") -> None:
         self.host = host
@@ -75,7 +75,7 @@ def dial(settings: SshSettings) -> socket.socket:
         direct.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return direct
     ours, theirs = socket.socketpair()
-    with theirs:  # It ends with our end. In a session of its own, because after Ctrl-C we heal through it.
+    with theirs:  # The proxy exits with our socket. It has its own session, to revert faults after Ctrl-C.
         subprocess.Popen(argv, stdin=theirs.fileno(), stdout=theirs.fileno(), start_new_session=True)
     return ours
 
@@ -121,7 +121,7 @@ def connect(settings: SshSettings) -> paramiko.Transport:
             if (key.get_name(), key.get_base64()) not in known:
                 raise RuntimeUnusable(
                     f"{settings.host} shows the host key {key.fingerprint}, which is not the known one; "
-                    f"where that stands, and how to replace it, is told by: {try_it}"
+                    f"to locate and replace the known key, run: {try_it}"
                 )
             for identity in identities(settings):
                 with contextlib.suppress(paramiko.AuthenticationException):

@@ -40,7 +40,7 @@ class SshSession:
             self._channel = self._transport.open_session(timeout=CONNECT_TIMEOUT_S)
             self._channel.exec_command(AGENT)
             threading.Thread(target=self._listen, name=f"ssh {settings.host}", daemon=True).start()
-            with contextlib.suppress(OSError):  # it has ended, and its last words say why
+            with contextlib.suppress(OSError):  # the agent has exited; its stderr has the reason
                 self._channel.sendall(first_line("serve_controller"))
             told = greeting.result(2 * CONNECT_TIMEOUT_S)["ok"]
             if told["python"] < PYTHON_MIN or len(told["ssh"]) != 4:
@@ -55,7 +55,7 @@ class SshSession:
         with contextlib.suppress(ValueError, *LOST):
             for line in self._channel.makefile("rb"):
                 number, mark, rest = line.partition(b' {"')
-                if mark and (waiting := self._waiting.get(number)) is not None:  # else a login shell is talking
+                if mark and (waiting := self._waiting.get(number)) is not None:  # else it is login shell output
                     waiting.set_result(json.loads(mark + rest))
                     del self._waiting[number]
             self._last_words = self._channel.recv_stderr(4096).decode(errors="replace").strip()[-300:]
@@ -85,7 +85,7 @@ class SshSession:
         return answer.result(ANSWER_TIMEOUT_S + args.get("timeout_s", 0.0))
 
     def close(self) -> None:
-        """The agent then lifts what is still armed."""
+        """Disconnect. The agent then runs any pending undo."""
         self.ended = True
         self._transport.close()
 

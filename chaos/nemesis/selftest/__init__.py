@@ -1,8 +1,7 @@
-"""The self-test: every fault is brought in by a controller that is then killed, and must go without a trace.
+"""The self-test: a controller injects each fault and is killed; the fault must then be fully reverted.
 
-A few storage nodes are the victims, each with another fault at the same time. Nobody but the reaper lifts anything.
-Victims and host are compared with how they were before, while the cluster still runs: taking it down would hide most
-of what a fault can leave.
+Several storage nodes each get a different fault at the same time, and only the reaper reverts them. The targets and the
+host are compared with their earlier state while the cluster still runs, because teardown would hide most leftovers.
 """
 
 from __future__ import annotations
@@ -40,7 +39,7 @@ zones: {a: {a1: {storage: 6}}, b: {b1: {storage: 1}}}
 disks: {storage: 128M, autoadmin: 128M}
 """
 WITNESS = "storage-b1"
-"""The peer of all victims; nothing is done to it."""
+"""The peer of all targets; it gets no fault."""
 REAPED_WITHIN_S = 45.0
 HOST = "host"
 DOCKER_DNS = "127.0.0.11"
@@ -48,7 +47,7 @@ DOCKER_DNS = "127.0.0.11"
 
 
 class SelftestOutcome(NamedTuple):
-    """What became of one kind, or of the host: ``passed``, ``failed``, or ``unavailable`` on this machine."""
+    """The result for one fault or for the host: ``passed``, ``failed``, or ``unavailable`` on this machine."""
 
     kind: str
     result: str
@@ -65,7 +64,7 @@ def testable() -> list[str]:
 
 
 def selftest(runtime: Runtime, wanted: Sequence[str], progress: Callable[[str], object]) -> Iterator[SelftestOutcome]:
-    """An outcome for each kind as it is known, and last one for the host."""
+    """Yield each fault's outcome, and finally the host's."""
     refuse_if_locked()
     marks = OwnerMarks(f"bs{secrets.token_hex(3)}")
     before, _ = collect(marks)
@@ -90,7 +89,7 @@ def selftest(runtime: Runtime, wanted: Sequence[str], progress: Callable[[str], 
 
 
 def play_round(cluster: Cluster, faults: Mapping[str, str]) -> Iterator[SelftestOutcome]:
-    """``faults`` says which node gets which."""
+    """Test one fault per node. ``faults`` maps node to fault."""
     before, made_before = for_each(faults, lambda name: condition(cluster, name)), made_by_faults(cluster)
     argv = [sys.executable, "-P", "-m", "chaos.nemesis.selftest", cluster.id, json.dumps(faults)]
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as controller:
@@ -100,13 +99,13 @@ def play_round(cluster: Cluster, faults: Mapping[str, str]) -> Iterator[Selftest
         finally:
             controller.kill()
     if not told:
-        raise PlatformError(f"the controller ended before {', '.join(faults.values())} were in")
+        raise PlatformError(f"the controller ended before {', '.join(faults.values())} were injected")
     journal = Journal(cluster.state_dir)
     wait_until(lambda: not journal.entries(), REAPED_WITHIN_S)
     stuck = {entry.kind for entry in journal.entries()}
     after = for_each(faults, lambda name: condition(cluster, name))
     for name, (state, detail) in json.loads(told).items():
-        wrong = difference(before[name], after[name]) + ["the reaper did not lift it"] * (faults[name] in stuck)
+        wrong = difference(before[name], after[name]) + ["the reaper did not revert it"] * (faults[name] in stuck)
         if wrong or state not in ("confirmed", "unavailable"):
             yield SelftestOutcome(faults[name], "failed", "; ".join(wrong) or f"{state}: {detail}")
         else:

@@ -1,4 +1,4 @@
-"""The controller that the self-test kills: brings faults in, prints their effects, and renews their leases.
+"""The controller that the self-test kills: injects faults, prints their effects, and renews their leases.
 
 ``python -m chaos.nemesis.selftest CLUSTER '{"NODE": "KIND"}'``
 """
@@ -35,7 +35,7 @@ def main(cluster_id: str, wanted: dict[str, str]) -> None:
         except Exception as error:
             return "unavailable" if isinstance(error, FaultRefused) else "error", str(error)
 
-    # The proofs of the others look at any node that is up, so those take turns.
+    # The other faults are verified against any running node, so they are injected serially.
     effects = for_each([node for node in wanted if issubclass(faults()[wanted[node]], PerNode)], bring_in)
     effects |= {node: bring_in(node) for node in wanted if node not in effects}
     print(json.dumps(effects), flush=True)

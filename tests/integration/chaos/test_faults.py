@@ -256,11 +256,11 @@ def test_a_controller_killed_in_the_middle_leaves_nothing(cluster: Cluster, say:
     assert len(journal.entries()) == 1, "journalled before anything was touched"
     wait_until(lambda: not journal.entries(), LEASE_S + 20.0)
     # The line follows the empty journal by a moment.
-    wait_until(lambda: f"lifted {kind} 'doomed'" in (cluster.state_dir / "reaper.log").read_text(), 10.0)
+    wait_until(lambda: f"reverted {kind} 'doomed'" in (cluster.state_dir / "reaper.log").read_text(), 10.0)
     assert say("storage-b1", "read") == "kept,"
     assert say("storage-a1", f"reach {cluster.nodes['storage-b1'].address}") == "reached"
     # The reaper, too, must go: its controller is dead and the journal is empty.
-    wait_until(lambda: "no fault is in: done" in (cluster.state_dir / "reaper.log").read_text(), 10.0)
+    wait_until(lambda: "no fault is active: done" in (cluster.state_dir / "reaper.log").read_text(), 10.0)
     assert steady(difference(before, collect(marks)[0]), cluster.id) == []
     cluster.down()
     wait_until(lambda: not left(marks, "links", "processes"), 10.0)

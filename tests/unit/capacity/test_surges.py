@@ -55,7 +55,7 @@ def test_a_surge_that_was_not_sent_is_not_confirmed(sent: int, effect: str) -> N
         (SURGE % ", partition: 1" + "load: {keys: 1, partitions: 64}", "none of the load's keys"),
         (SURGE % ", ramp: 6s", "as long as its ramp"),
         (SURGE % ", profile: bank", "no profile 'bank'"),
-        (SURGE % "" + "expect: {throttled: [{from: 1s}]}", "promises nothing"),
+        (SURGE % "" + "expect: {throttled: [{from: 1s}]}", "checks nothing"),
         (SURGE % "" + "expect: {throttled: [{from: 1m, at-most: 0}]}", "has ended by then"),
         (SURGE % "" + "verify: {fair-share: all}", "needs load.provisioned"),
         (SURGE % "" + "load: {neighbours: {load: {}}}", "another name"),

@@ -45,10 +45,10 @@ EXPECTED = [
     "line 5: targets.zone_b.select: 'zone=b' is not understood",
     "line 6: targets.other: is used by no action",
     "line 7: safety.budget.quorum-loss: 'maybe' is not understood",
-    "line 7: safety.lease: a lease lies between 2s and 10m",
+    "line 7: safety.lease: a lease must be between 2s and 10m",
     "line 7: safety.max-duration: 'ten' is not a duration",
     "line 9: method[0]: unknown action 'power-of'",
-    "line 10: method[1].for: a fault lasts longer than 0s",
+    "line 10: method[1].for: a fault must last longer than 0s",
     "line 10: method[1].targets: no target set named 'zone_c'; did you mean 'zone_b'?",
     "line 10: method[1].with.unsynced: should be 'lose' or 'keep', not 'looose'",
     "line 11: method[2].with: 'from' and 'direction' belong to the cuts isolate and isolate-each, not to 'halves'",
@@ -252,6 +252,6 @@ method:
     assert dark == f"line 3: targets.dark.select: there is no zone 'd' {zones}"
     assert some.startswith("line 4: targets.some.select: there is no role 'routers' in this topology; there are ")
     assert some.endswith("; did you mean 'router'?")
-    assert odd.startswith("line 5: targets.odd.select: role=router,node=storage-a1 means nobody")
+    assert odd.startswith("line 5: targets.odd.select: role=router,node=storage-a1 matches no node")
     assert length.startswith("line 9: method[0].for: '5x' is not a duration")
     assert cut == f"line 13: method[4].with.from: there is no zone 'q' {zones}"

@@ -97,7 +97,7 @@ def test_a_playbook_without_series_is_left_as_it_is() -> None:
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        (TEXT.format(action=JOB).replace("for: 120s, ", "for: 1s, "), "powers nobody off"),
+        (TEXT.format(action=JOB).replace("for: 120s, ", "for: 1s, "), "powers off no node"),
         (TEXT.format(action=ROLL).replace("role=storage", "role=storage, mode: one").replace("one", "leader-of(load)"),
          "decided while the cluster runs"),
         (TEXT.format(action=ROLL).replace("all:", "storage-a1:").replace("targets: all", "targets: storage-a1"),

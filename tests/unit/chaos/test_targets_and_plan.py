@@ -60,7 +60,7 @@ def test_clients_are_no_targets() -> None:
 
 
 def test_a_set_that_means_nobody_is_an_error_unless_it_may() -> None:
-    with pytest.raises(InputError, match="means nobody in this topology"):
+    with pytest.raises(InputError, match="matches no node in this topology"):
         resolve("z", TargetSpec(select=["role=memds"]), NODES, 1)
     assert resolve("z", TargetSpec.model_validate({"select": "role=memds", "on-empty": "skip"}), NODES, 1) == []
 

@@ -27,7 +27,7 @@ def playbook(kind: str = "power-off", select: str = "az=b", mode: str = "all", l
         ({"select": "az="}, "--select: 'az=' is not understood"),
         ({"mode": "foo"}, "--mode: 'foo' is not understood"),
         ({"lasting": "xx"}, "--for: 'xx' is not a duration"),
-        ({"lasting": "9h"}, "--for: a lease lies between 2s and 10m"),
+        ({"lasting": "9h"}, "--for: a lease must be between 2s and 10m"),
         ({"kind": "partition", "options": "{kut: zones}"}, "--with kut: unknown field; did you mean 'cut'?"),
         ({"options": "{unsynced:"}, "--with: not valid YAML"),
         ({"kind": "restart", "options": "{how: reset}"}, "--with: a restart has no options"),
@@ -36,7 +36,10 @@ def playbook(kind: str = "power-off", select: str = "az=b", mode: str = "all", l
         ({"options": "how=reset"}, "Write --with '{NAME: VALUE}'; the names are unsynced, boot-stagger."),
         ({"kind": "poweroff"}, "there is no fault 'poweroff'; did you mean 'power-off'?"),
         ({"kind": "nope"}, "there is no fault 'nope'; there are api-fault, "),
-        ({"kind": "rolling-restart"}, "'rolling-restart' is a series of faults, for playbooks\nBy hand: api-fault"),
+        (
+            {"kind": "rolling-restart"},
+            "'rolling-restart' is a series of faults, for playbooks\nSingle faults: api-fault",
+        ),
     ],
 )
 def test_mistakes_are_told_of_the_flags(flags: dict[str, str], text: str) -> None:
@@ -88,8 +91,8 @@ NODES = [NodeRef(f"{role}-{az}1", role, az, f"{az}1") for az in "ab" for role in
     [
         ("node=storage-a9", "all", "there is no node 'storage-a9'; did you mean 'storage-a1'?"),
         ("role=storage,az=z", "one", "role=storage,az=z: there is no zone 'z'; there are a, b"),
-        ("node=router-a1,az=b", "all", "no node is all of that; there are router-a1, storage-a1, "),
-        ("role=storage", "leader-of(gone)", "--mode leader-of(gone) means none of storage-a1, storage-b1"),
+        ("node=router-a1,az=b", "all", "no node matches all terms; there are router-a1, storage-a1, "),
+        ("role=storage", "leader-of(gone)", "--mode leader-of(gone) selects none of storage-a1, storage-b1"),
     ],
 )
 def test_who_is_not_there_is_told_of_the_flags(select: str, mode: str, text: str) -> None:

@@ -121,11 +121,11 @@ def test_bad_answers_that_are_not_in_are_told(cluster):
     connection = http.client.HTTPConnection("127.0.0.1", cluster.ways.desk)
     connection.request("DELETE", "/api-faults/nonsense", headers={"Authorization": f"Bearer {cluster.ways.token}"})
     answer = connection.getresponse()
-    assert (answer.status, json.load(answer)["error"]) == (404, "there is no fault of the API nonsense")
+    assert (answer.status, json.load(answer)["error"]) == (404, "there is no API fault nonsense")
     connection.close()
 
 
 @pytest.mark.parametrize("limit", ["attempts", "times"])
 def test_a_limit_below_nothing_is_refused(cluster, limit):
-    with pytest.raises(ServerRefused, match=f"'{limit}' is at least 1, or 0 for no limit, not -1"):
+    with pytest.raises(ServerRefused, match=f"'{limit}' must be at least 1, or 0 for no limit, not -1"):
         cluster.ask("POST", "/api-faults", {"what": "throttled", limit: -1})

@@ -43,7 +43,7 @@ def line():
     [
         (
             lambda stack, it: stack.enter_context(it.throttled(tables="stock")),
-            "bad answer 'throttled'",
+            "API fault 'throttled'",
             "/api-faults/f1",
         ),
         (lambda stack, it: stack.enter_context(it.dark("b")), "fault 'power-off of az=b'", "/faults/f1"),
@@ -53,7 +53,7 @@ def line():
 def test_what_is_forgotten_is_lifted_and_named_once(database, bring_in, words, path):
     forgotten = ExitStack()
     bring_in(forgotten, database)
-    with pytest.warns(FaultLeftIn, match=f"the {words} was still in at the end") as told:
+    with pytest.warns(FaultLeftIn, match=f"the {words} was still active at the end") as told:
         database.close()
     assert [(each.filename, each.lineno) for each in told] == [(__file__, bring_in.__code__.co_firstlineno)]
     assert database.server.asked[1:] == [("DELETE", path), ("DELETE", "/accounts/TEST")]
@@ -80,7 +80,7 @@ def test_a_block_that_never_begins_is_told(database, name, of):
 
 
 def test_a_block_that_met_nothing_is_told_unless_it_failed(database):
-    with pytest.warns(NothingHit, match="'throttled' met no request"), database.throttled():
+    with pytest.warns(NothingHit, match="'throttled' matched no request"), database.throttled():
         pass
     with warnings.catch_warnings(action="error"), pytest.raises(KeyError), database.throttled():
         raise KeyError

@@ -30,7 +30,7 @@ def test_beyond_the_budget_the_advice_is_a_flag(cluster: EmbeddedCluster, capsys
     asked = ["fault", "inject", "power-off", "--select", "az=c", "--cluster", cluster.id, "--force"]
     assert run(asked) == 2
     said = capsys.readouterr().err
-    assert "more than a fault by hand may break" in said
+    assert "more than an ad hoc fault may break" in said
     assert "use --unsafe." in said
     assert '"unsafe"' not in said
     assert run([*asked, "--unsafe"]) == 0

@@ -88,7 +88,7 @@ def test_two_processes_do_not_share_a_directory(home):
 def test_files_of_something_else_are_left_alone(home):
     (home / "data").mkdir()
     (home / "data" / "thesis.txt").write_text("years of work")
-    with pytest.raises(InputError, match="has files of something else"):
+    with pytest.raises(InputError, match="contains unrelated files"):
         Kept(home / "data")
 
 

@@ -63,12 +63,12 @@ def test_finds_none(blackstart):
     assert blackstart.server.ask("GET", "/faults") == []
 
 def test_proves_nothing(blackstart):
-    with pytest.warns(match="met no request"), blackstart.throttled():
+    with pytest.warns(match="matched no request"), blackstart.throttled():
         pass
 """,
     )
     assert "5 passed, 1 warning" in said, said
-    assert "the fault 'power-off of node=gac-a' was still in at the end" in said
+    assert "the fault 'power-off of node=gac-a' was still active at the end" in said
 
 
 @pytest.mark.long
@@ -107,7 +107,7 @@ def test_a_wrong_setting_is_told(tmp_path):
     (tmp_path / "test_it.py").write_text("def test_it(): pass")
     done = subprocess.run([sys.executable, "-m", "pytest"], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 4
-    assert "blackstart = perhaps: this is on or off" in done.stderr
+    assert "blackstart = perhaps: must be on or off" in done.stderr
 
 
 @pytest.mark.slow

@@ -97,7 +97,7 @@ def test_the_regions_endpoint_leads_to_a_router_that_lives(cluster, table):
 def test_a_second_dark_zone_is_refused_unless_it_is_meant(cluster, table):
     cluster.ask("POST", "/faults", {"action": "power-off", "select": ["az=b"], "for": "2m"})
     try:
-        with pytest.raises(ServerRefused, match="more than a fault by hand may break"):
+        with pytest.raises(ServerRefused, match="more than an ad hoc fault may break"):
             cluster.ask("POST", "/faults", {"action": "power-off", "select": ["az=c"], "for": "2m"})
         meant = {"action": "power-off", "select": ["az=c"], "for": "2m", "unsafe": True}
         assert cluster.ask("POST", "/faults", meant)["state"] == "confirmed"

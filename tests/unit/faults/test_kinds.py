@@ -49,7 +49,7 @@ MISUSES = {
     "partition": ("all", "", BUDGET),
     "power-off": ("role=storage", "", BUDGET),
     "restart": ("role=storage", "", BUDGET),
-    "random-power-off": (ONE, "with: {shortest: 9s, longest: 1s}", "'shortest' is not above"),
+    "random-power-off": (ONE, "with: {shortest: 9s, longest: 1s}", "'shortest' must be more than 0s and at most"),
     "rolling-restart": ("az=z", "", "no zone 'z'"),
     "bit-rot": (ONE, "with: {place: log, space: free}", "no free space in the log"),
     "drain": ("node=storage-z1", "", "no node 'storage-z1'"),

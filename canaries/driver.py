@@ -209,10 +209,10 @@ class Canary:
 
 
 def install(plant: Path, canary: Canary) -> None:
-    """Load a planted bug, a file that lies outside the packages. Raises :class:`CanaryConfigError`."""
+    """Load a seeded bug, a file that lies outside the packages. Raises :class:`CanaryConfigError`."""
     spec = importlib.util.spec_from_file_location(plant.stem, plant)
     if spec is None or spec.loader is None or not plant.exists():
-        raise CanaryConfigError(f"--plant {plant}: there is no such planted bug")
+        raise CanaryConfigError(f"--plant {plant}: there is no such seeded bug")
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     module.install_canary(canary)
@@ -244,7 +244,7 @@ def main(argv: list[str] | None = None) -> int:
     """The exit code of one canary."""
     parser = argparse.ArgumentParser(prog="python -m canaries.driver", description="One zone's canary.")
     parser.add_argument("--config", required=True, metavar="FILE", help="see canaries/config.py")
-    parser.add_argument("--plant", type=Path, metavar="FILE", help="a planted bug, to see that it is caught")
+    parser.add_argument("--plant", type=Path, metavar="FILE", help="a seeded bug, to see that it is caught")
     arguments = parser.parse_args(argv)
     try:
         return run(load(arguments.config), arguments.plant)

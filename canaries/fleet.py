@@ -28,7 +28,7 @@ class CanaryFailed(RuntimeError):
 
 
 class CanaryPlant(NamedTuple):
-    """A planted bug that canaries load: the file ``module`` in ``directory``, outside the packages."""
+    """A seeded bug that canaries load: the file ``module`` in ``directory``, outside the packages."""
 
     directory: Path
     module: str

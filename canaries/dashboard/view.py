@@ -106,7 +106,7 @@ def facts_of(state: PageState) -> list[str]:
     if kind_of(state) == "game day":
         facts.append(f"seed {plan.seed}")
     if plan.plant:
-        facts.append(f"planted bug: {plan.plant}")
+        facts.append(f"seeded bug: {plan.plant}")
     return [*filter(None, facts), *([f"cluster {state.cluster}"] if state.cluster and each_of(state) == ZONE else [])]
 
 

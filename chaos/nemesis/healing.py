@@ -38,7 +38,9 @@ def heal_entry(machine: Machine, journal: Journal, entry: JournalEntry) -> Heale
 def heal_all(machine: Machine, journal: Journal, *, expired_only: bool = False) -> list[Healed]:
     """Revert all faults, the newest first. Those that cannot be reverted stay in the journal."""
     now = boot_s()
-    entries = [entry for entry in journal.entries() if not expired_only or entry.expired(now)]
+    entries = [
+        entry for entry in journal.entries(skip_unreadable=expired_only) if not expired_only or entry.expired(now)
+    ]
     return [heal_entry(machine, journal, entry) for entry in reversed(entries)]
 
 

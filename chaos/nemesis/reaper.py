@@ -70,7 +70,7 @@ def watch(cluster_id: str, controller: tuple[int, int]) -> None:
     say(f"watching the journal of {cluster_id} for controller {controller[0]}")
     not_before = 0.0
     while journal.exists():
-        entries = journal.entries()
+        entries = journal.entries(skip_unreadable=True)  # one damaged entry must not keep the other faults active
         controller_lives = start_time(controller[0]) == controller[1]
         if not entries and not controller_lives:
             say("the controller is gone and no fault is active: done")

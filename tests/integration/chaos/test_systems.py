@@ -24,7 +24,9 @@ def own_state(tmp_path, monkeypatch):
 def example(tmp_path, monkeypatch):
     """The example's target file, with its plug-ins as if they were installed."""
     monkeypatch.syspath_prepend(EXAMPLE)
-    monkeypatch.setenv("PYTHONPATH", str(EXAMPLE))
+    (tmp_path / "acme-1.dist-info").mkdir()  # for the reaper
+    (tmp_path / "acme-1.dist-info/entry_points.txt").write_text("[blackstart.machines]\nit = acme.machine:Processes")
+    monkeypatch.setenv("PYTHONPATH", f"{EXAMPLE}:{tmp_path}")
     monkeypatch.setenv("STORE", str(tmp_path / "store"))
     for module, name in (
         ("chaos.machines.registry", "acme.machine:Processes"),

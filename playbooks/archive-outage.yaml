@@ -1,9 +1,9 @@
 version: 1
 title: The archive is out of reach
 description: >
-  Nobody reaches the region's object store for half a minute under load. No write waits for it: the cluster goes on as if
-  nothing were, keeping the log that it cannot archive. When the store is back every segment that is owed is uploaded, in
-  order, and a copy of every partition built from the archive alone is what its three replicas hold.
+  The region's object store is unreachable for half a minute under load. No write waits for it: the cluster continues
+  normally, keeping the log that it cannot archive. When the store is back every pending segment is uploaded, in order,
+  and a copy of every partition built from the archive alone matches its three replicas.
 tags: [archive, partition]
 topology: small
 seed: 23

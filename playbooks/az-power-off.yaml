@@ -3,8 +3,8 @@
 version: 1
 title: A zone loses power under load
 description: >
-  Every machine of zone b goes dark at the same moment, and all it had not yet fsynced is gone. The other two zones must
-  go on serving within seconds; what was acknowledged must be there when the zone is back.
+  Every machine of zone b loses power at the same moment, and all it had not yet fsynced is gone. The other two zones
+  must go on serving within seconds; what was acknowledged must be there when the zone is back.
 tags: [power, zone]
 topology: small
 seed: 42
@@ -23,7 +23,7 @@ targets:
   zone_b: {select: az=b}
 safety:
   max-duration: 5m
-  lease: 15s       # with the controller dead, faults lift themselves after this
+  lease: 15s       # if the controller dies, faults are reverted after this
   budget: {az: 1, quorum-loss: none, total-loss: none}
 method:
   - {name: zone b goes dark, action: power-off, targets: zone_b, at: 2s, for: 20s, with: {unsynced: lose}}
@@ -32,6 +32,6 @@ expect:
   data: {lost: 0}
   alarms:
     - {name: cfa-availability, within: 60s, clears-within: 90s}   # every canary through every router
-    - {name: cfa-zone-b, within: 60s, clears-within: 90s}         # through zone b's, as the middle canary sees it
+    - {name: cfa-zone-b, within: 60s, clears-within: 90s}         # through zone b's, for the median canary
   quiet: [cfa-zone-a, cfa-zone-c]
 report: {before: 8s, after: 8s}

@@ -2,7 +2,7 @@ version: 1
 title: Disks are slow, turn read-only and fail
 description: >
   A storage node's disk is slow, then fails its syncs, and its neighbour's turns read-only. Each node must hand over
-  what it leads, never trust a sync that failed, and recover once its disk works again.
+  its leaderships, never trust a sync that failed, and recover once its disk works again.
 tags: [disks]
 topology: small
 seed: 20

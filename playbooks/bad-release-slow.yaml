@@ -1,8 +1,8 @@
 version: 1
-title: A release is slow only as a leader, and an alarm takes it back
+title: A release is slow only as a leader, and an alarm rolls it back
 description: >
-  A node that has just restarted leads nothing and looks well. The deployment gives it its partitions back before it
-  bakes. The plan's own limit on latency is too generous here, so it is up to the canaries, which lose patience
+  A node that has just restarted leads nothing and looks healthy. The deployment gives it its partitions back before it
+  bakes. The plan's own limit on latency is too generous here, so it is up to the canaries, which time out
   sooner.
 tags: [deployment]
 topology: lean

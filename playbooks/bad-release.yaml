@@ -1,8 +1,8 @@
 version: 1
-title: A release fails 2 % of the requests, and is taken back
+title: A release fails 2 % of the requests, and is rolled back
 description: >
   Its routers fail one request in fifty: too few for an availability alarm, and hidden in the sum of three zones. The
-  error rate of the first router that gets it has to take it back before a second zone is touched.
+  error rate of the first router that gets it has to trigger a rollback before a second zone is touched.
 tags: [deployment]
 topology: lean
 seed: 72

@@ -5,12 +5,12 @@ title: Transfers between accounts while the network is cut
 description: >
   Clients transfer money between accounts with TransactWriteItems and read all accounts with TransactGetItems. First a
   storage node that leads many partitions is cut off from its peers in the middle of whatever it has prepared, then a
-  zone with its routers, which coordinate transactions, is an island. Whatever was in flight must be finished by others,
-  as it was decided, and nobody may ever see a total that is not the one at the beginning.
+  zone with its routers, which coordinate transactions, is isolated. Whatever was in flight must be finished by others,
+  as it was decided, and every read must see the initial total.
 tags: [transactions, partition]
 topology: small
 seed: 23
-load: {profile: bank, rate: 50, users: 60, floor: 30, keys: 10}   # any write under way turns a read of all accounts away
+load: {profile: bank, rate: 50, users: 60, floor: 30, keys: 10}   # any write in progress cancels a read of all accounts
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}

@@ -1,11 +1,11 @@
-# Bytes change on the disks, and nobody is told. `corruption.jsonl` in the run directory is the ledger of what was changed;
+# Bytes change silently on the disks. `corruption.jsonl` in the run directory is the ledger of what was changed;
 # the report says what found each piece of it, and after how long.
 version: 1
 title: Disks rot under load
 description: >
   A bit flips in a B-tree, a sector of another one holds what belongs elsewhere, a third replica's log rots and its node
   then loses power, so that it finds out at its next start that it has forgotten votes. The database must notice each of
-  them by itself, never answer from a damaged page, replace what may not vote any more, and be whole again.
+  them by itself, never answer from a damaged page, replace replicas barred from voting, and fully recover.
 tags: [corruption, disk]
 topology: scrubbed
 seed: 3
@@ -23,7 +23,7 @@ targets:
 safety:
   max-duration: 6m
   budget: {az: 1, quorum-loss: none, total-loss: none}
-method:   # 'patience': not before the database has mended what would make it two damaged replicas of one group
+method:   # 'patience': wait for repairs, so that no group has two damaged replicas
   - {name: a bit flips in a B-tree, action: bit-rot, targets: in_a, at: 2s, with: {place: btree, mode: bit-flip, of: load}}
   - {name: free space rots, action: bit-rot, targets: in_a, at: 3s, with: {place: btree, mode: bit-flip, of: load, space: free}}
   - {name: a sector is misplaced, action: bit-rot, targets: in_b, at: 6s, patience: 40s, with: {place: btree, mode: chunk-copy, of: load}}

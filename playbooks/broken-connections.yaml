@@ -1,8 +1,8 @@
 version: 1
 title: Connections are refused and reset, and DNS fails
 description: >
-  A storage node refuses new connections, which those that are open must not feel. Then its connections to the other
-  storage nodes are reset, and others take over what it leads. The zone has no DNS all along, and must not need any.
+  A storage node refuses new connections, which must not affect open ones. Then its connections to the other
+  storage nodes are reset, and others take over its leaderships. The zone has no DNS all along, and must not need any.
   Needs docker or local.
 tags: [network]
 topology: small

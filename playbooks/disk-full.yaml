@@ -2,8 +2,8 @@ version: 1
 title: Disks fill up below a database that writes
 description: >
   Something else takes all the room on the disk of the node that leads most partitions, and later nearly all of it on
-  another node's. Each node must notice, hand over what it leads at once, and come back by itself when there is room. Nobody
-  waits for a lease, and nothing that was acknowledged is lost.
+  another node's. Each node must notice, hand over its leaderships at once, and come back by itself when there is room.
+  Nobody waits for a lease, and nothing that was acknowledged is lost.
 tags: [disks, leader]
 topology: small
 seed: 13

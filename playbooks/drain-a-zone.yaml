@@ -1,5 +1,5 @@
 version: 1
-title: A zone is drained, stopped and taken back
+title: A zone is drained, stopped and returned to service
 description: >
   Maintenance of a whole zone. Leaders leave zone b first, so that nobody waits for a lease when its machines stop. Its
   replicas stay, as the other zones have their own. Once the machines are back, so are the leaders. Clients that reach the
@@ -25,6 +25,6 @@ expect:
   recovery: {writes: 2s, redundancy: 60s}
   data: {lost: 0}
   alarms:
-    - {name: cfa-zone-b, within: 60s, clears-within: 90s}   # its router is off, whatever leads where
+    - {name: cfa-zone-b, within: 60s, clears-within: 90s}   # its router is off, wherever the leaders are
   quiet: [cfa-zone-a, cfa-zone-c]
 report: {before: 8s, after: 10s}

@@ -3,7 +3,7 @@ title: A faulty job overwrites and deletes, and the table comes back
 description: >
   Under load, a job overwrites and deletes items all over the table for five seconds. Replication keeps every one of
   these writes. The table is then restored as of the second before the job began, and each item of the new table is
-  held against the load's history: it must be what had been acknowledged at that second.
+  compared with the load's history: it must be what had been acknowledged at that second.
 tags: [backups, restore]
 topology: small
 seed: 18

@@ -1,8 +1,8 @@
 version: 1
 title: A leader that some can reach and others cannot
 description: >
-  Nobody is dead, and nobody is well. First the routers of one zone cannot reach the node that leads most partitions;
-  then one follower does not hear it; then it hears nobody, while everybody hears it. No partition may have two leaders,
+  A gray failure: no node is down. First the routers of one zone cannot reach the node that leads most partitions;
+  then one follower does not hear it; then it can send but not receive. No partition may have two leaders,
   none may be without one for long, and a node that alone has lost sight of the leader must not depose it.
 tags: [partition, gray, leader]
 topology: small

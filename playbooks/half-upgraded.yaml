@@ -1,8 +1,8 @@
 version: 1
 title: A zone loses power while two releases run
 description: >
-  Zone a has the new release and bakes when zone b goes dark, so every quorum is one old replica and one new. The
-  alarm takes the release back, as nobody can tell whose fault it is. The rollback must not stop a replica that a
+  Zone a has the new release and bakes when zone b loses power, so every quorum is one old replica and one new. The
+  alarm rolls the release back, because the cause is unknown. The rollback must not stop a replica that a
   quorum needs: that waits until zone b is back.
 tags: [deployment]
 topology: lean

@@ -1,9 +1,10 @@
 version: 1
-title: The identity and key services go dark
+title: The identity and key services lose power
 description: >
-  Every identity node, and with it the key service, loses its power under load on an encrypted table, for longer than any
-  cache waits between two refreshes. Routers go on with the secrets that they have, and storage nodes with their data
-  keys. Then zone b's router starts cold: it can authenticate nobody until the services are back, and is the only one hurt.
+  Every identity node, and with it the key service, loses its power under load on an encrypted table, for longer than
+  any cache waits between two refreshes. Routers go on with the secrets that they have, and storage nodes with their
+  data keys. Then zone b's router starts cold: it cannot authenticate until the services are back, and is the only one
+  affected.
 tags: [identity, encryption, static-stability]
 topology: small
 seed: 47

@@ -3,7 +3,7 @@ version: 1
 title: A zone loses power while indexes follow their table
 description: >
   The load writes to a table with a local and two global indexes; a third global one is added and filled in under load.
-  A zone goes dark in the middle, taking leaders of the table and of its indexes along. Once all is quiet, every index
+  A zone loses power in the middle, taking leaders of the table and of its indexes along. Once all is quiet, every index
   must be exactly the projection of the table's items: no change lost, none applied twice or out of order.
 tags: [power, zone, indexes]
 topology: small

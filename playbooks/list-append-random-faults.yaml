@@ -1,5 +1,5 @@
-# Transactions append to lists and read them while nodes lose power at random and a leader is cut off. A list tells the
-# whole history of its key; the checker puts all reads together and looks for a circle of who came before whom.
+# Transactions append to lists and read them while nodes lose power at random and a leader is cut off. A list holds the
+# whole history of its key; the checker puts all reads together and looks for a dependency cycle.
 version: 1
 title: Appends to lists in transactions while nodes fail at random
 description: >

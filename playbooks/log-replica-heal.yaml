@@ -1,7 +1,7 @@
 version: 1
-title: A zone is dark, and then a node of another zone fails, too
+title: A zone is down, and then a node of another zone fails, too
 description: >
-  With zone b dark, log replicas stand in for its replicas within seconds, so that every write is on three disks again.
+  With zone b down, log replicas stand in for its replicas within seconds, so that every write is on three disks again.
   Then a storage node of zone a loses its power as well. Without log replicas every partition on it would stop, and
   could not even decide its own repair; with them writes must go on.
 tags: [power, zone, log-replica]
@@ -25,5 +25,5 @@ expect:
   recovery: {writes: 10s, redundancy: 30s, whole: 120s}
   data: {lost: 0}
   alarms: [cfa-availability, cfa-zone-b]
-  quiet: []   # the other zones feel two elections in a row
+  quiet: []   # the other zones see two elections in a row
 report: {before: 8s, after: 8s}

@@ -1,7 +1,7 @@
 version: 1
 title: Answers that never come
 description: >
-  The database is well, and one request in five is carried out without its client being told: the connection is closed,
+  The database is healthy, and one request in five is carried out without the client knowing: the connection is closed,
   or the answer is status 500. The application tries again. It does nothing twice, because each of its writes names the
   value that it replaces, and so it hardly notices. No acknowledged write is lost, and none comes back after another one
   replaced it. Canaries never try again: their alarms may fire.
@@ -9,7 +9,7 @@ tags: [api-fault, retries, application]
 topology: small
 seed: 61
 load: {profile: careful, rate: 240, users: 90, floor: 150, keys: 200, retries: 5}
-canaries: {threshold: 0.95}   # canaries do not try again, so they feel every lost answer
+canaries: {threshold: 0.95}   # canaries do not try again, so they see every lost answer
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}

@@ -1,10 +1,10 @@
 version: 1
-title: Everybody returns to the metadata service at once
+title: All nodes return to the metadata service at once
 description: >
   September 2015: after a short network disruption, DynamoDB's storage servers all asked for their membership at once,
-  took themselves out of service when the answers were late, and asked again. Here nobody reaches MemDS for six seconds,
-  and when the network is back two of its three nodes have lost their power, so that the whole region meets the last one.
-  Storage nodes need nobody's word to serve, routers go on from their caches, nothing is asked twice, and the two nodes
+  took themselves out of service when the answers were late, and asked again. Here MemDS is unreachable for six seconds,
+  and when the network is back two of its three nodes have lost their power, so that the whole region uses the last one.
+  Storage nodes need no permission to serve, routers go on from their caches, nothing is asked twice, and the two nodes
   that boot empty copy the map from their peer.
 tags: [metadata, partition, incident]
 topology: lean

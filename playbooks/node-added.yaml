@@ -1,7 +1,7 @@
 version: 1
 title: Storage nodes are added under load
 description: >
-  Each zone has one storage node, and a surge of writes is more than it takes: what the table bursts beyond its share is
+  Each zone has one storage node, and a surge of writes is over its capacity: the table's burst beyond its share is
   throttled. Then every zone gets a second node. Half of the replicas move there while they are written to, and the same
   surge is served.
 tags: [capacity, balancing]

@@ -1,8 +1,9 @@
 version: 1
-title: A zone that is heard but hears nobody, and the other way round
+title: A zone can send but not receive, and the other way round
 description: >
   For ten seconds every packet into zone b is lost, while what it sends still arrives; then the other way round. Half a
-  connection is worse than none: a leader that is heard keeps its followers patient, and one that hears believes it leads.
+  connection is worse than none: a leader that only sends prevents elections, and one that only receives thinks it
+  leads.
 tags: [partition, one-way]
 topology: small
 seed: 19
@@ -23,5 +24,5 @@ expect:
   recovery: {writes: 20s, redundancy: 120s}
   data: {lost: 0}
   alarms: [cfa-availability, cfa-zone-b]
-  quiet: []   # the other zones feel two elections in a row
+  quiet: []   # the other zones see two elections in a row
 report: {before: 8s, after: 12s}

@@ -1,8 +1,9 @@
 version: 1
 title: A rack loses power under load
 description: >
-  Half of zone b goes dark at one moment, its router and a storage node among it, and all it had not yet fsynced is gone.
-  The zone's other rack stays up: no group may lose its quorum, and what was acknowledged must be there afterwards.
+  Half of zone b loses power at one moment, its router and a storage node among it, and all it had not yet fsynced is
+  gone. The zone's other rack stays up: no group may lose its quorum, and what was acknowledged must be there
+  afterwards.
 tags: [power, rack]
 topology: small
 seed: 21

@@ -3,8 +3,8 @@
 version: 1
 title: Random nodes lose power, again and again
 description: >
-  For a minute, at random moments, random machines of one zone at a time go dark for some seconds, and whatever they had
-  not fsynced is gone. Nobody waits for the last one to be well before the next one goes; only the budget is kept.
+  For a minute, at random moments, random machines of one zone at a time lose power for some seconds, and whatever they
+  had not fsynced is gone. Faults do not wait for the previous node to recover; only the blast radius limits them.
 tags: [power, random]
 topology: small
 seed: 9

@@ -1,8 +1,8 @@
 version: 1
-title: A region of a global table is cut off, and then goes dark
+title: A region of a global table is cut off, and then loses power
 description: >
   First the regions cannot reach each other, and both go on writing the same items. Then local-2 loses power with all
-  that it has not sent, and its clients go to local-1. When it is back, what was written on both sides meets: the
+  that it has not sent, and its clients go to local-1. When it is back, the writes of both sides are merged: the
   regions must end equal, and the last write of each item must have won.
 tags: [regions, power, partition]
 topology: two-regions
@@ -32,5 +32,5 @@ expect:
     - {name: cfa-zone-d, within: 60s, clears-within: 90s}
     - {name: cfa-zone-e, within: 60s, clears-within: 90s}
     - {name: cfa-zone-f, within: 60s, clears-within: 90s}
-  quiet: []   # half of the canaries are dark, too, which raises the alarms of zones a to c
+  quiet: []   # half of the canaries are down, too, which raises the alarms of zones a to c
 report: {before: 4s, after: 12s}

@@ -1,7 +1,7 @@
 version: 1
 title: The whole region loses power under load
 description: >
-  All three zones go dark at the same moment, in the middle of traffic, and everything that was not fsynced is gone.
+  All three zones lose power at the same moment, in the middle of traffic, and everything that was not fsynced is gone.
   This is the black start: nothing is left running that could help. What was acknowledged must be there afterwards.
 tags: [power, region]
 topology: small

@@ -3,7 +3,7 @@ title: A zone loses power in the middle of a restore
 description: >
   Transactions append to lists in several partitions. The table is restored twice, to an earlier second and by way of a
   backup, and zone a loses power while both are under way. Both tables must hold exactly what had been acknowledged at
-  their moment, with every transaction whole or not at all.
+  their restore point, with no partial transaction.
 tags: [backups, restore, power, zone]
 topology: small
 seed: 18

@@ -1,8 +1,8 @@
 version: 1
 title: Every storage node and router restarts, one after the other
 description: >
-  Maintenance: each node is told to stop, hands its leaderships over, ends, and boots again, zone by zone. Nobody should
-  have to wait for a lease, and clients should hardly notice.
+  Maintenance: each node is asked to stop, hands its leaderships over, exits, and boots again, zone by zone. Nobody
+  should have to wait for a lease, and clients should hardly notice.
 tags: [restart, maintenance]
 topology: small
 seed: 31

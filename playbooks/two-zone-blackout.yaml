@@ -1,7 +1,7 @@
 version: 1
 title: Two zones of three lose power
 description: >
-  No partition has a quorum any more. Writes and strong reads must get an honest error that may be retried, and no lie;
+  No partition has a quorum any more. Writes and strong reads must get a retryable error, never a wrong answer;
   eventual reads go on from the zone that is left. When the two zones are back, everything acknowledged is there.
 tags: [power, zone, quorum]
 topology: small

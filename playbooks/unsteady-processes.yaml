@@ -1,5 +1,5 @@
 version: 1
-title: A leader stands still, crashes and keeps crashing
+title: A leader freezes, crashes and keeps crashing
 description: >
   A storage node is frozen for longer than its lease, and must not serve from it when it wakes. Then it crashes, and
   then again each time it has started. Meanwhile one zone's clocks jump and another's drift, which leases must not

@@ -1,14 +1,18 @@
 """``blackstart explore``: thousands of small game days in the simulator, each from one seed.
 
-:mod:`~chaos.explore.scenario`    what is played: topology, weather, load and a schedule of faults; pure data
-:mod:`~chaos.explore.generator`     which scenario a seed means; :mod:`~chaos.explore.features`: what only some
-seeds have :mod:`~chaos.explore.database`    a simulated database: a table, clients that keep a history, a look at
-who has what :mod:`~chaos.explore.cluster`     the database of a scenario, and everything that watches it
-:mod:`~chaos.explore.faults`      carries out a schedule; :mod:`~chaos.explore.injections`: each fault by its name
-:mod:`~chaos.explore.play`        a scenario from deployment to judgement :mod:`~chaos.explore.coverage`    what was
-met, and what never :mod:`~chaos.explore.shrink`      makes a failing scenario small :mod:`~chaos.explore.picture`
-the end of a failing run as a sequence of messages :mod:`~chaos.explore.recorded`    a scenario played as a game day
-is, with a run directory :mod:`~chaos.explore.workers`     many seeds on all cores
+- :mod:`~chaos.explore.scenario`: topology, network conditions, load and fault schedule; pure data
+- :mod:`~chaos.explore.generator`: generates the scenario for a seed
+- :mod:`~chaos.explore.features`: optional scenario features
+- :mod:`~chaos.explore.database`: a simulated database with a table and clients that record a history
+- :mod:`~chaos.explore.cluster`: a scenario's database and its invariant checks
+- :mod:`~chaos.explore.faults`: runs a fault schedule
+- :mod:`~chaos.explore.injections`: the faults by name
+- :mod:`~chaos.explore.play`: runs a scenario from deployment to verdict
+- :mod:`~chaos.explore.coverage`: covered and uncovered faults, events and functions
+- :mod:`~chaos.explore.shrink`: minimizes a failing scenario
+- :mod:`~chaos.explore.picture`: a sequence diagram of the end of a failing run
+- :mod:`~chaos.explore.recorded`: runs a scenario as a game day, with a run directory
+- :mod:`~chaos.explore.workers`: runs seeds on all cores
 
 Everything below :mod:`~chaos.explore.play` happens in one process and one thread of virtual time.
 """

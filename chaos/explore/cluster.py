@@ -1,4 +1,4 @@
-"""A small cluster in the simulator with a table, clients that keep a history, and everything that watches it."""
+"""A small simulated cluster with a table, clients that record a history, and invariant checks."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ from reports.rundir import IndexRows, Scrub
 
 DEPLOY_S: Final = 30.0
 SEGMENT_SPAN_MS: Final = 1500
-"""What one archived segment spans at most. With the default a scenario would end before its first segment does."""
+"""Maximum time span of an archived segment. With the default, a scenario would end before its first segment."""
 IMPATIENT: Final = SlownessConfig(factor=3.0, after_s=1.0)
 SMALL_HOLD_BYTES: Final = 20_000
 SPOOL_SHARES: Final = (0.0, 2e-5, 0.5)
@@ -56,7 +56,7 @@ SMALL_LIMITS: Final = Limits(
 
 
 class TableRequest(msgspec.Struct):
-    """A request for a table, and what came of it: ``pending``, ``ok``, ``refused`` or ``unknown``."""
+    """A table request and its outcome: ``pending``, ``ok``, ``refused`` or ``unknown``."""
 
     table: str
     operation: str
@@ -65,7 +65,7 @@ class TableRequest(msgspec.Struct):
 
 
 class ExploredCluster(SimulatedDatabase):
-    """See the module. Use as a context manager; raises what the deployment raises."""
+    """A scenario's cluster. Use as a context manager; deployment errors propagate."""
 
     def __init__(self, scenario: Scenario, planted: Planted | None = None) -> None:
         ops: Any = scenario.ops
@@ -81,11 +81,11 @@ class ExploredCluster(SimulatedDatabase):
         """Nodes that have the older release."""
         self.watch = Invariants(self.sim)
         self.index_rows: IndexRows | None = None
-        """What the indexes held when all was quiet, once they were read."""
+        """The index contents, read after the cluster has settled."""
         self.scrub: Scrub | None = None
-        """How the replicas and their archived log compared when all was quiet, once they were."""
+        """The comparison of the replicas with their archived log, after the cluster has settled."""
         self.requests: list[TableRequest] = []
-        """What the control plane was asked for beside the load's table, and what it said."""
+        """Control-plane requests for tables other than the load's, with outcomes."""
         self.expiring = Expiring(self) if scenario.expiry else None
         self.restores = backups.ExploredRestores(self, self._catalog) if scenario.backups and scenario.archive else None
         self.secrecy = Secrecy(self) if scenario.born_encrypted else None
@@ -135,7 +135,7 @@ class ExploredCluster(SimulatedDatabase):
             self.streaming.start()
         if self.second_region is not None:
             self.second_region.start()
-        # A client of ours is most of a router: it gets what a plant does to routers.
+        # Explorer clients run router code, so they get the router's seeded bug too.
         module = self.planted.module if self.planted is not None else None
         install = getattr(module, "install_client", None) or getattr(module, "keep_routes", None)
         if install is not None:
@@ -152,12 +152,12 @@ class ExploredCluster(SimulatedDatabase):
             node.disk.profile = self.calm_disk()
 
     def calm_disk(self) -> DiskProfile:
-        """Disks as the scenario has them when nothing befalls them."""
+        """The scenario's disk profile when no fault is active."""
         scenario = self.scenario
         return DiskProfile(scenario.sync_s[0], scenario.sync_s[1], scenario.stall)
 
     def watched_node(self, world: SimWorld, config: NodeConfig) -> Node:
-        """A node with the invariants on it, and the planted bug in it."""
+        """Create a node with invariant checks and the seeded bug."""
         node = Node(world, config)
         host = getattr(node.role, "host", None)
         if isinstance(host, ReplicaHost):
@@ -179,7 +179,7 @@ class ExploredCluster(SimulatedDatabase):
             await ExploringClient(self, world, config, node.role).run()
 
     def _create_table(self) -> None:
-        # Placement knows only who has reported: a table made earlier could have two replicas in one zone.
+        # Placement uses only nodes that have reported: an earlier table could get two replicas in one zone.
         self.sim.run_until(self._fleet_known, DEPLOY_S)
         self._until_taken("CreateTable", lambda: self.ask_for_table(self.scenario.partitions))
         self.sim.run_until(lambda: self.sim.count("table-active", table=TABLE) >= 1, DEPLOY_S)
@@ -207,10 +207,10 @@ class ExploredCluster(SimulatedDatabase):
         heard = admin.fleet.names() if admin is not None else []
         return all(config.name in heard for config in self.configs if config.role == "storage")
 
-    # --- looking at it ---
+    # --- inspection ---
 
     def acting(self) -> ControlState | None:
-        """The control plane as the node sees it that acts."""
+        """The state of the control-plane leader, if any."""
         for name in self.sim.running():
             role = self.nodes[name].role if name in self.nodes else None
             if isinstance(role, ControlPlaneNode) and role.admin.state.catalog is not None:
@@ -242,7 +242,7 @@ class ExploredCluster(SimulatedDatabase):
         return sorted({name for host in self.hosts() for name, replica in host.replicas.items() if replica.spec.table})
 
     def promised(self) -> list[str]:
-        """The groups of all tables and indexes that are there for everybody, by name; none where nobody knows."""
+        """Sorted group names of all served tables and indexes; empty without a control-plane leader."""
         catalog = self._catalog()
         tables = catalog.tables.values() if catalog is not None else ()
         return sorted(group for table in tables if table.status in SERVED for group in table.groups)
@@ -269,7 +269,7 @@ class ExploredCluster(SimulatedDatabase):
         return None
 
     def whole(self) -> bool:
-        """Every group has one leader and all its voters, and they are as far as it is."""
+        """Whether every group has one leader and all its voters, caught up."""
         groups, there = self.by_group(), self._catalog()
         if there is None or any(name not in groups for name in self.watch.groups if name in there.groups):
             return False
@@ -280,7 +280,7 @@ class ExploredCluster(SimulatedDatabase):
         )
 
     def call_later(self, name: str, method: str, timeout_s: float, params: Any = None) -> None:
-        """Call a node and let time pass; what it answers does not matter."""
+        """Call a node in the background and ignore the result."""
 
         async def ask() -> None:
             with suppress(RpcError):

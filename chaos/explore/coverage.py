@@ -1,7 +1,7 @@
-"""What exploring has met and what it never did: faults, events of nodes, changes of role, answers, functions.
+"""Exploration coverage: faults, node events, role changes, responses and functions.
 
-A number of green seeds says little without this. What there *is* to meet is read from the source (every event a node
-can record, every function of core, node and store), so that what was never met has a name.
+A count of passing seeds means little without it. All events that a node can record and all functions of core, node and
+store are read from the source, so that uncovered ones can be listed.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from chaos.explore.scenario import FAULTS
 ROOT: Final = Path(cluster.__file__).resolve().parent
 PARTS: Final = ("core", "node", "store")
 EVERY: Final = 16
-"""Of so many seeds one records the functions that were entered; it takes twice as long."""
+"""One seed in this many records function coverage, which doubles its run time."""
 
 NOT_HERE: Final = (
     "node/__main__.py", "node/edge.py", "node/identity.py", "node/gac.py", "store/files.py", "core/expressions",
@@ -36,7 +36,7 @@ class CallCoverage:
 
     def __init__(self) -> None:
         self._profile = cProfile.Profile(subcalls=False, builtins=False)
-        """Not for its times: it notes a call in C, at a fraction of what a hook of our own costs."""
+        """Not used for timing: it records calls in C, far more cheaply than a Python hook."""
 
     def start(self) -> None:
         self._profile.enable()
@@ -104,7 +104,7 @@ class Coverage:
         self.calls: set[str] = set()
 
     def add(self, seen: dict[str, dict[str, int]], calls: Iterable[str] | None) -> None:
-        """Take what one run met."""
+        """Add one run's coverage."""
         for section, counts in seen.items():
             self.seen.setdefault(section, Counter()).update(counts)
         self.calls.update(calls or ())
@@ -113,7 +113,7 @@ class Coverage:
         return self.seen.get(section, Counter())[name]
 
     def never(self) -> dict[str, list[str]]:
-        """What there is and was never met. Functions only if any were recorded."""
+        """Uncovered names by section. Includes functions only if any were recorded."""
         missing = {
             "faults": [kind for kind in FAULTS if not self.count("faults", kind)],
             "features": [name for name in FEATURES if not self.count("features", name)],

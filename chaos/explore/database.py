@@ -1,10 +1,9 @@
-"""What every simulated database stands on: one table, clients that keep a history, and a look at who has what.
+"""The base of every simulated database: one table, clients that record a history, and replica inspection.
 
-Clients reach the groups as routers do, with the routers' own code (routes, dispatch, operations), without HTTP: that is
-most of a router, at a fifth of the cost. Transactions want a whole router, which coordinates them and recovers what
-others left behind: then a client lives in a router's own node, calls its services, and dies with it.
-:class:`~chaos.explore.cluster.ExploredCluster` stands on it for explored scenarios, the database of ``tests/sim`` for
-the tests of drivers and plants.
+Clients reach the groups through the routers' code (routes, dispatch, operations) without HTTP, which covers most of a
+router at a fifth of the cost. Transactions need a full router for coordination and recovery, so their clients run on a
+router's node, call its services, and die with it. :class:`~chaos.explore.cluster.ExploredCluster` extends it for
+explored scenarios, and the database of ``tests/sim`` for tests of drivers and seeded bugs.
 """
 
 from __future__ import annotations
@@ -43,12 +42,12 @@ VOTERS: Final = 3
 BARRIER_S: Final = 5.0
 """How long a group may take to have a leader that sets a barrier."""
 DONE: Final = "is already"
-"""Words by which the control plane refuses what is so by now."""
+"""Part of the control plane's error if a change is already in effect."""
 
 
 class ExploringClient:
-    """Load from one place, and its record; one for each life of its node. ``router``: the one whose node it lives in,
-    None where it has a node of its own."""
+    """Sends and records the load of one node incarnation. ``router`` is the router whose node it shares, or None if it
+    has its own node."""
 
     def __init__(
         self, database: SimulatedDatabase, world: SimWorld, config: NodeConfig, router: Router | None = None
@@ -80,7 +79,7 @@ class ExploringClient:
                 self.world.spawn(self.attempt(*self.next()), "attempt")
 
     def next(self) -> tuple[PlannedOperation, ...]:
-        """What is sent next: an operation, or two conditional puts in one transaction."""
+        """The next request: an operation, or two conditional puts in one transaction."""
         if self.database.pairs and not self.reads_only and self.world.rng.random() < self.database.pairs:
             return self._pair()
         planned = self.plan.next()
@@ -149,7 +148,7 @@ class ExploringClient:
 
 
 class SimulatedDatabase:
-    """A simulation with a cluster in it. Whoever stands on it deploys the nodes."""
+    """A simulation of a cluster. Subclasses deploy the nodes."""
 
     def __init__(self, seed: int, profile: Profile, pairs: float = 0.0) -> None:
         self.sim = Simulation(seed)
@@ -167,7 +166,7 @@ class SimulatedDatabase:
         self._tasks: list[asyncio.Task[None]] = []
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        """Have something done while time passes, in the name of nobody in the cluster."""
+        """Run a background task that belongs to no node."""
         self._tasks.append(self.sim.loop.create_task(work))
 
     def now_ns(self) -> int:
@@ -190,7 +189,7 @@ class SimulatedDatabase:
         return lambda world: ExploringClient(self, world, config).run()
 
     def ask_for_table(self, partitions: int) -> bool:
-        """Whether a node of the control plane takes the request for the table now, or has taken it before."""
+        """Request the table; return whether the control plane accepted it, now or earlier."""
         body = table_body(self.profile, TABLE, partitions)
         return self.ask_control("CreateTable", OPERATIONS["CreateTable"].check(body))
 
@@ -208,10 +207,10 @@ class SimulatedDatabase:
                     return True
         return False
 
-    # --- looking at it ---
+    # --- inspection ---
 
     def host(self, name: str) -> ReplicaHost | None:
-        """What holds a node's replicas; None for roles that hold none."""
+        """A node's replica host; None for roles without replicas."""
         host = getattr(self.nodes[name].role, "host", None) if name in self.nodes else None
         return host if isinstance(host, ReplicaHost) else None
 
@@ -256,7 +255,7 @@ class SimulatedDatabase:
             self.sim.run_for(0.1)
 
     def sweep(self, limit_s: float) -> None:
-        """Read every key, strongly, until each was answered; and all that transactions may have made."""
+        """Read every key strongly, retrying until success, including those of transactions."""
         client = next(client for client in self.clients if not client.world.life.over)
 
         async def read_all() -> None:
@@ -269,7 +268,7 @@ class SimulatedDatabase:
 
 
 def is_whole(replicas: list[Replica], voters: int) -> bool:
-    """A group has one leader and so many voters, all of them here, sound, and as far as it is."""
+    """Whether a group has one leader and ``voters`` voters, all present, undamaged and caught up."""
     leaders = [r for r in replicas if r.serving or (r.dormant and r.leading)]
     if len(leaders) != 1 or leaders[0].group.config.joint:
         return False

@@ -1,5 +1,5 @@
-"""The end of some scenarios: all disks are lost, and the cluster is recovered from its archive, whatever the faults
-before have made of that. Nodes lose power while they restore."""
+"""The end of some scenarios: all disks are lost, and the cluster is recovered from its archive as the earlier faults
+left it. Nodes lose power while they restore."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ RESTORED_S: Final = 60.0
 
 
 def unrecovered(cluster: ExploredCluster) -> str:
-    """Play the disaster on a cluster at rest; what is wrong afterwards, empty for nothing."""
+    """Lose and recover an idle cluster. Return the problem found; empty if none."""
     try:
         return _played(cluster, Random(f"{cluster.scenario.seed}/explore/disaster"))
     except NothingArchived as error:
@@ -38,7 +38,7 @@ def _played(cluster: ExploredCluster, rng: Random) -> str:
     recovering.lose(cluster, STORAGE, CONTROL)
     found = recovering.inventory(cluster)
     if lost := found.lost():
-        return f"an archive that nobody damaged lacks {lost[0]}"
+        return f"an undamaged archive lacks {lost[0]}"
     holed = cluster.scenario.disaster == "hole" and _lose_segment(cluster, found, rng)
     cluster.watch.begin_generation()
     recovering.begin(cluster, found, STORAGE, CONTROL)
@@ -50,14 +50,14 @@ def _played(cluster: ExploredCluster, rng: Random) -> str:
         cluster.sim.restart(name)
     recovering.until(cluster, lambda: _serves(cluster) or (holed and _complains(cluster)), RESTORED_S)
     if holed:
-        return "the table serves, and nobody said that a segment of it is missing" if _serves(cluster) else ""
+        return "the table serves, but its missing segment was not reported" if _serves(cluster) else ""
     back = _items(cluster)
     wrong = sorted(key for key in held | back if held.get(key) != back.get(key))
     return f"{len(wrong)} items are not what they were, {wrong[0]!r} first" if wrong else ""
 
 
 def _lose_segment(cluster: ExploredCluster, found: Inventory, rng: Random) -> bool:
-    """After the archive was looked at. False where the table has none."""
+    """Delete a segment listed in the inventory. False if the table has none."""
     own = [one for one in found.found if one.table == TABLE]
     segments = [(one.place, step.first) for one in own for step in one.remains.steps if step.kind == LOG]
     if segments:
@@ -76,7 +76,7 @@ def _complains(cluster: ExploredCluster) -> bool:
 
 
 def _items(cluster: ExploredCluster) -> dict[bytes, bytes]:
-    """The table's items, once each of its groups has a leader that tells."""
+    """The table's items, once the leader of each group responds."""
     items: dict[bytes, bytes] = {}
 
     def read() -> bool:

@@ -43,7 +43,7 @@ def full_disk(faults: ExploredFaults, action: Action, targets: list[str]) -> Und
 
 
 def lost_write(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
-    """One sync fails, and what it was to save is gone, although the next one succeeds."""
+    """Fail one sync and lose its data, although the next sync succeeds."""
     for name in targets:
         faults.sim.nodes[name].disk.memory.fail_one_sync = True
 
@@ -61,10 +61,10 @@ def slow_disk(faults: ExploredFaults, action: Action, targets: list[str]) -> Und
 
 
 def bit_rot(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo | None:
-    """Damage files of one node, and have it read them: at a restart, by a scrub of its disk, or whenever it comes."""
+    """Damage files of one node. It reads them at a restart, in a disk scrub, or during normal operation."""
     name, options = faults.rotten or targets[0], action.with_
     if (faults.applied["disk-loss"] or faults.applied["move"]) and not faults.cluster.whole():
-        raise Skipped  # a replica that is only just being made elsewhere is hurt already
+        raise Skipped  # a replica that is still being built elsewhere counts as damaged
     wanted = {key: options[key] for key in ("place", "mode", "count")}
     fault = faults.inject("bit-rot", [name], wanted, seed=options["seed"], groups=tuple(group_views(faults.cluster)))
     faults.rotten = name
@@ -78,7 +78,7 @@ def bit_rot(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo 
 
 
 def group_views(cluster: ExploredCluster) -> list[GroupView]:
-    """The groups as the choice of places wants them."""
+    """The groups, for choosing where to inject bit rot."""
     found: dict[str, Any] = {}
     for host in cluster.hosts():
         for name, replica in host.replicas.items():

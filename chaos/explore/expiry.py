@@ -1,8 +1,7 @@
-"""Items that expire beside the load's, and whether exactly those go.
+"""Writes items with a TTL beside the load, and checks that exactly the expired ones are deleted.
 
-Each is written over and over, now with an expiry that has passed, now without one. What decides is the last write: an
-item that has expired is gone in the end, and one that was written anew without an expiry is there, however close the
-sweep that was to delete it had come.
+Each item is rewritten repeatedly, with a past expiry or with none. The last write decides: an expired item must
+eventually be deleted, and one rewritten without an expiry must survive, even if a sweep was about to delete it.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from loadgen.schema import SORT
 ATTRIBUTE: Final = "expires"
 ITEMS: Final = 3
 PAST_S: Final = 86_400
-"""How long ago an expiry was: more than any clock is set wrong by."""
+"""Age of an expiry time; exceeds any injected clock error."""
 
 PAUSE_S: Final = (0.1, 2.0)
 """Between two writes of one item: sweeps come once a second."""
@@ -32,7 +31,7 @@ ANSWER_S: Final = 3.0
 
 
 class ExpiringWrite(msgspec.Struct):
-    """A write of an item: whether it expires, and what came of it (``ok``, ``refused``, ``unknown``, ``pending``)."""
+    """A write of an item: whether it expires, and its outcome (``ok``, ``refused``, ``unknown``, ``pending``)."""
 
     number: int
     sent_s: float
@@ -48,7 +47,7 @@ class Expiring:
         self._database = database
         self.written: dict[str, list[ExpiringWrite]] = {f"expiring-{number}": [] for number in range(ITEMS)}
         self._missed = ""
-        """The first item that a write should have met and did not."""
+        """The first item that a write found wrongly missing."""
 
     def start(self) -> None:
         """Write for as long as there is load."""
@@ -76,7 +75,7 @@ class Expiring:
         *before, newest = self.written[name]
         if status == 200 and write is newest and "Attributes" not in msgspec.json.decode(answer) and not self._missed:
             wrong = misjudged(before, None, write.sent_s)
-            self._missed = wrong and f"{name} {wrong}, as write {write.number} was told"
+            self._missed = wrong and f"{name} {wrong}, as seen by write {write.number}"
         write.outcome = "ok" if status == 200 else "unknown" if status == 500 else "refused"
         if status == 200:
             write.acknowledged_s = self._database.sim.now
@@ -85,7 +84,7 @@ class Expiring:
         return {"pk": {"S": name}, **({"sk": {"S": SORT}} if self._database.profile.indexed else {})}
 
     def wrong(self, limit_s: float) -> str:
-        """Read every item until it is as it should be; which one is not, in the end. Lets time pass."""
+        """Poll until every item is correct; on timeout, describe one that is not. Advances time."""
         if self._missed:
             return self._missed
         database = self._database
@@ -111,9 +110,9 @@ class Expiring:
 
 
 def misjudged(writes: list[ExpiringWrite], there: int | None, asked_s: float = math.inf) -> str:
-    """What is wrong with an item of which write number ``there`` is read, or nothing; empty: it is as it should be. A
-    write without an answer may have been carried out at any later time, and a slow one after its successor. One
-    that was acknowledged after ``asked_s``, when the look was asked for, may have come after that look."""
+    """Describe why reading write number ``there`` (None: no item) is wrong; empty if it is valid. An unanswered write
+    may take effect at any later time, and a slow one after its successor. A write acknowledged after ``asked_s``, the
+    start of the read, may have followed the read."""
     last = next((one for one in reversed(writes) if one.outcome == "ok" and one.acknowledged_s <= asked_s), None)
     since_s = last.sent_s if last is not None else 0.0
     possible = [write for write in writes if write.outcome != "refused" and write.acknowledged_s >= since_s]

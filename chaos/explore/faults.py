@@ -23,7 +23,7 @@ Injection = Callable[["ExploredFaults", Action, list[str]], Undo | None]
 
 
 class ExploredFaults:
-    """What is done to one cluster. ``applied`` and ``skipped`` count by kind."""
+    """Injects faults into one cluster. ``applied`` and ``skipped`` count by fault."""
 
     def __init__(self, cluster: ExploredCluster, injections: Mapping[str, Injection]) -> None:
         self.cluster = cluster
@@ -37,7 +37,7 @@ class ExploredFaults:
         self.rotten = ""
         """The one node whose files may be damaged."""
         self.messages_left: dict[str, int] = {}
-        """By node that is to lose power in the middle of something: messages that still come from it before that."""
+        """For each ``midway-off`` target, the number of messages left before it loses power."""
         self._due: list[tuple[float, int, Callable[[], object]]] = []
         self._count = 0
         self._lasting: list[PreparedFault] = []
@@ -85,12 +85,12 @@ class ExploredFaults:
         self.sim.run_for(max(0.0, end - self.sim.now))
 
     def at(self, when: float, work: Callable[[], object]) -> None:
-        """Do something at a true time, if the safety phase lasts so long."""
+        """Schedule work at a simulation time, unless the safety phase ends first."""
         self._count += 1
         heapq.heappush(self._due, (when, self._count, work))
 
     def apply(self, number: int, action: Action) -> None:
-        """Inject one action now, and have it taken back when its time is over."""
+        """Inject one action now, and schedule its undo."""
         try:
             targets = self.resolve(action)
             undo = self._injections[action.action](self, action, targets)
@@ -104,7 +104,7 @@ class ExploredFaults:
             self.at(self.sim.now + action.for_, undo)
 
     def resolve(self, action: Action) -> list[str]:
-        """The nodes meant. Raises :class:`Skipped` where none of them is there: no leader, or a smaller cluster."""
+        """The action's targets. Raises :class:`Skipped` if none exists (no leader, or a smaller cluster)."""
         if action.targets != [LEADER]:
             there = [name for name in action.targets if name in self.sim.nodes]
             if action.targets and not there:
@@ -116,8 +116,8 @@ class ExploredFaults:
         return [leader]
 
     def heal(self, dark: str = "") -> None:
-        """All faults end. The nodes of zone ``dark`` lose their power instead and stay off, where every group can do
-        without them."""
+        """Revert all faults. The nodes of zone ``dark`` are powered off instead, if every group has a quorum without
+        them."""
         if dark and not self.cluster.can_spare(dark):
             dark = ""
         self._due.clear()
@@ -141,10 +141,10 @@ class ExploredFaults:
         for name in self.cluster.second_region.nodes if self.cluster.second_region is not None else ():
             self.boot(name)
 
-    # --- what injections are made of ---
+    # --- primitives for injections ---
 
     def crash(self, name: str, *, lose: bool) -> bool:
-        """Power off, or kill, a node that is on; whether it was."""
+        """Power off or kill a node; return whether it was on."""
         if self.sim.nodes[name].state not in ("running", "paused"):
             return False
         self.sim.crash(name, lose_unsynced=lose)
@@ -156,7 +156,7 @@ class ExploredFaults:
             self.sim.restart(name, wipe=wipe)
 
     def resume(self, name: str) -> None:
-        """Let a node go on if it is paused."""
+        """Resume a node if it is paused."""
         if self.sim.nodes[name].state == "paused":
             self.sim.resume(name)
 

@@ -1,10 +1,10 @@
-"""What only some seeds have, beside puts and gets of one table: transactions, secondary indexes, an archive,
-transactions on the items of the plain load (*pairs*), other tables that come and go, items that expire, disks that are
-in trouble all the time, a change of formats, nodes that are drained, and slow replicas that are replaced.
+"""Optional scenario features beyond puts and gets on one table: transactions, secondary indexes, an archive,
+transactions on the items of the plain load (*pairs*), table creation and deletion, expiry, frequent disk faults, format
+upgrades, drains, and replacement of slow replicas.
 
-A feature widens a scenario that was drawn without it, by a stream of randomness of its own: a seed that has none is
-played as if there were none, and a feature that is forced on (a planted bug may need it) is the one that the seed would
-have drawn. It brings its load, and the faults that mean something to nothing else.
+A feature extends a generated scenario using its own random stream. Seeds without it are therefore unaffected, and a
+forced feature (a seeded bug may need one) is the same as if the seed had chosen it. Each feature adds its own load and
+faults.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from chaos.faults.registry import faults
 from cluster.core.formats import ACCESS, BACKUPS, STREAMS
 
 WIDE: Final = 0.4
-"""The share of seeds that may have features; each of these has one in two of them."""
+"""The share of seeds that may have features, each with probability 0.5."""
 
 ACTIONS_MAX: Final = 4
 """Actions that one feature adds to the schedule."""
@@ -58,13 +58,13 @@ def widen(scenario: Scenario, wanted: Collection[str] = ()) -> Scenario:
 
 
 RESTS_ON: Final = {"pairs": "transactions", "streams": "archive", "backups": "archive"}
-"""A feature that another one brings along."""
+"""The feature that each one depends on."""
 
 NEEDS_FORMAT: Final = {"encryption": ACCESS, "backups": BACKUPS, "streams": STREAMS, "regions": STREAMS}
 """Features that need a format from the beginning: an upgrade with them starts no earlier."""
 
 FROM_ANY_RELEASE: Final = 0.5
-"""How often they give way to an upgrade. Nearly every seed with features draws one of them."""
+"""Probability that an upgrade drops these features. Nearly every seed with features has one."""
 
 CHECKS: Final = {
     "transactions": "transactions",
@@ -72,7 +72,7 @@ CHECKS: Final = {
     "archive": "archive_agrees",
     "backups": "restores",
 }
-"""The check of its own that judges a feature. Pairs are judged by those of the plain load."""
+"""The check for each feature. Pairs are covered by the checks of the plain load."""
 
 
 def of(scenario: Scenario) -> list[str]:
@@ -133,14 +133,14 @@ def _on_indexes(rng: Random) -> Action:
 
 
 def _on_leader(rng: Random, gently: bool) -> Action:
-    """Whoever has something under way loses the lead, or its power."""
+    """Generate a leadership transfer or a power-off of a leader."""
     if gently:
         return Action("transfer", 0, 0.0, [LEADER], {"of": rng.randrange(12)})
     return Action("power-off", 0, _seconds(rng, 0.05, 3), [LEADER], {"unsynced": "lose", "of": rng.randrange(12)})
 
 
 def _archive(scenario: Scenario, rng: Random) -> Scenario:
-    """An archive that is cut off, slow or dark for a while. In the end it may be all that is left."""
+    """An archive that is cut off, slow or down for a while. All disks may be lost at the end."""
     names = [name for name, role, _, _ in scenario.nodes() if role == "storage"]
     widened = _with_actions(scenario, rng, lambda: _on_archive(rng, names))
     return msgspec.structs.replace(widened, archive=True, disaster=rng.choice(["", "", "disks", "disks", "hole"]))
@@ -153,7 +153,7 @@ def _on_archive(rng: Random, storage: list[str]) -> Action:
     if kind == 1:
         slow = {"delay_s": _seconds(rng, 0.05, 1.5), "jitter_s": _seconds(rng, 0.01, 1), "loss": 0.0}
         return Action("links", 0, length, [ARCHIVE], slow)
-    # Objects go there on streams that keep their order; what is cut is heard of by nobody.
+    # Objects are sent on ordered streams; neither side is notified of a cut.
     options: dict[str, Any] = {"direction": rng.choice(["both", "outbound", "inbound"])}
     if kind == 2:
         options["from"] = sorted(rng.sample(storage, rng.randint(1, len(storage) - 1)))
@@ -161,12 +161,12 @@ def _on_archive(rng: Random, storage: list[str]) -> Action:
 
 
 def _pairs(scenario: Scenario, rng: Random) -> Scenario:
-    """Transactions on the very items that are written and read without them, with all that befalls transactions."""
+    """Transactions on the items of the plain load, under the faults of the transactions feature."""
     return msgspec.structs.replace(scenario, pairs=round(rng.uniform(0.1, 0.6), 3), keys=max(2, scenario.keys))
 
 
 def _tables(scenario: Scenario, rng: Random) -> Scenario:
-    """Tables that are made and deleted, and a control plane that loses its lead or its power over it."""
+    """Tables are created and deleted while the control plane loses its leader or power."""
     admins = [name for name, role, _, _ in scenario.nodes() if role == "autoadmin"]
     widened = msgspec.structs.replace(scenario, tables=True)
     return _with_actions(widened, rng, lambda: _on_tables(rng, admins), TABLE_ACTIONS_MAX)
@@ -182,13 +182,13 @@ def _on_tables(rng: Random, admins: list[str]) -> Action:
 
 
 def _expiry(scenario: Scenario, rng: Random) -> Scenario:
-    """Items that expire, or are written anew before they go, and leaders that change while they sweep."""
+    """Items that expire or are rewritten before deletion, and leaders that change while they sweep."""
     widened = msgspec.structs.replace(scenario, expiry=True)
     return _with_actions(widened, rng, lambda: _on_leader(rng, rng.random() < 0.6))
 
 
 def _disks(scenario: Scenario, rng: Random) -> Scenario:
-    """Disks that lose a write, take none or fill up: their nodes step aside and come back."""
+    """Disks that lose a write, reject writes or fill up: their nodes step down and recover."""
     names = [name for name, role, _, _ in scenario.nodes() if role in ("storage", "autoadmin")]
     widened = msgspec.structs.replace(scenario, troubled_disks=True)
     return _with_actions(widened, rng, lambda: _on_disk(rng, names), DISK_ACTIONS_MAX)
@@ -208,7 +208,7 @@ def _on_disk(rng: Random, names: list[str]) -> Action:
 
 
 def _upgrade(scenario: Scenario, rng: Random) -> Scenario:
-    """An old cluster that is told to activate the newest format, again and again, while nodes lose power."""
+    """Repeated requests to an old cluster to activate the newest format, while nodes lose power."""
     names = [name for name, role, _, _ in scenario.nodes() if role in ("storage", "autoadmin")]
     widened = _with_actions(msgspec.structs.replace(scenario, upgrade=True), rng, lambda: _on_formats(rng, names))
     return releases.mix(widened, rng)
@@ -221,7 +221,7 @@ def _on_formats(rng: Random, stateful: list[str]) -> Action:
 
 
 def _drain(scenario: Scenario, rng: Random) -> Scenario:
-    """Nodes and zones that are to be left, whatever else befalls them, and leaders that hand over meanwhile."""
+    """Node and zone drains under other faults, with concurrent leadership transfers."""
     widened = msgspec.structs.replace(scenario, drains=True)
     return _with_actions(widened, rng, lambda: _on_drained(rng, scenario), DRAIN_ACTIONS_MAX)
 
@@ -237,7 +237,7 @@ def _on_drained(rng: Random, scenario: Scenario) -> Action:
 
 
 def _slow(scenario: Scenario, rng: Random) -> Scenario:
-    """Disks that stay slow for longer than the control plane bears."""
+    """Disks that stay slow beyond the control plane's limit."""
     names = [name for name, role, _, _ in scenario.nodes() if role == "storage"]
 
     def slow_disk() -> Action:
@@ -282,7 +282,7 @@ def _encryption(scenario: Scenario, rng: Random) -> Scenario:
     storage = min(scenario.storage, NODES_MAX - scenario.admins - 2)  # room for MemDS and the key service
     widened = msgspec.structs.replace(scenario, encrypted=True, storage=storage)
     widened = _with_actions(widened, rng, lambda: encryption.draw(rng))
-    late = rng.random() < encryption.LATE and not scenario.backups  # a restore that a key overtakes rightly fails
+    late = rng.random() < encryption.LATE and not scenario.backups  # a restore is expected to fail if a key is added
     return _with_actions(widened, rng, lambda: Action("give-key", 0), 2) if late else widened
 
 
@@ -307,7 +307,7 @@ def _with_actions(scenario: Scenario, rng: Random, draw: Callable[[], Action], m
 
 
 def _seconds(rng: Random, shortest: float, longest: float) -> float:
-    """Short times as often as long ones."""
+    """A log-uniform random duration."""
     return round(float(shortest * (longest / shortest) ** rng.random()), 4)
 
 
@@ -329,4 +329,4 @@ FEATURES: Final[dict[str, Callable[[Scenario, Random], Scenario]]] = {
     "encryption": _encryption,
     "regions": _regions,
 }
-"""By name, what each makes of a scenario."""
+"""Scenario transforms, by feature name."""

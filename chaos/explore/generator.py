@@ -1,4 +1,4 @@
-"""Which scenario a seed means: the swarm that draws it.
+"""Generates the scenario for a seed.
 
 Swarm testing (Groce et al., ISSTA 2012): each seed first draws *which* faults and features it may use and how hard, and
 only then a schedule. A run in which everything happens all the time hardly ever gets into the deep states that a run
@@ -21,7 +21,7 @@ CLOCK_ERROR_MAX: Final = 0.0045
 
 
 class Draw(NamedTuple):
-    """What a fault's generator draws from."""
+    """The inputs of a fault generator."""
 
     rng: Random
     storage: list[str]
@@ -33,7 +33,7 @@ class Draw(NamedTuple):
         return self.storage + self.admins
 
     def some(self) -> list[str]:
-        """A node, a zone, a few nodes, everything with a disk, or whoever leads."""
+        """Choose a node, a zone, a few nodes, all stateful nodes, or a leader."""
         rng = self.rng
         kind = rng.randrange(10)
         if kind < 3:
@@ -50,11 +50,11 @@ class Draw(NamedTuple):
         return [LEADER] if self.rng.random() < 0.4 else [self.rng.choice(self.stateful)]
 
     def lost(self) -> list[str]:
-        """A node whose every replica has peers to come back from."""
+        """Choose a node whose replicas can all be rebuilt from peers."""
         return [self.rng.choice(self.stateful if len(self.admins) > 1 else self.storage)]
 
     def seconds(self, shortest: float, longest: float) -> float:
-        """Short times as often as long ones."""
+        """A log-uniform random duration."""
         return round(float(shortest * (longest / shortest) ** self.rng.random()), 4)
 
 
@@ -144,7 +144,7 @@ def _transfer(draw: Draw) -> Action:
 
 
 def _blink(draw: Draw) -> Action:
-    """Followers lose power for a moment while their leader is cut off from them: what they backed must bind them."""
+    """Followers briefly lose power while cut off from their leader. They must still honour its lease."""
     return Action("blink", 0, draw.seconds(0.05, 0.8), [LEADER], {"cut_s": draw.seconds(1, 6)})
 
 
@@ -172,8 +172,8 @@ ACTIONS_MAX: Final = 9
 
 
 def generate(seed: int, plant: str | None = None, wanted: Collection[str] = ()) -> Scenario:
-    """The scenario of a seed. A plant changes nothing in it, so that a seed means the same weather for all of them; but
-    the features ``wanted`` (:mod:`chaos.explore.features`) are there even where the seed would not have drawn them."""
+    """The scenario of a seed. A seeded bug does not affect it, so all bugs are tested under the same conditions. The
+    ``wanted`` features (:mod:`chaos.explore.features`) are always included."""
     return features.widen(_narrow(seed, plant), wanted)
 
 

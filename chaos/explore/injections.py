@@ -45,7 +45,7 @@ def _any_fault(faults: ExploredFaults, action: Action, targets: list[str]) -> Un
 
 
 def _midway_off(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    """Power off in the middle of something: each target as so many messages of its own have come to storage nodes."""
+    """Power off each target once ``messages`` of its messages have reached storage nodes."""
     left, network = faults.messages_left, faults.sim.network
     meant = [name for name in targets if faults.sim.nodes[name].state == "running" and name not in left]
     if not meant:
@@ -144,7 +144,7 @@ def _hand_over(faults: ExploredFaults, action: Action, targets: list[str]) -> No
 def _drain(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
     def ask(*, undo: bool) -> None:
         admin = faults.cluster.acting()
-        if admin is not None:  # what is missed here is asked for in the end (chaos.explore.settled)
+        if admin is not None:  # chaos.explore.settled makes up for a missed undo
             faults.cluster.call_later(admin.config.name, "drain", tables.CONTROL_S, {"nodes": targets, "undo": undo})
 
     ask(undo=False)

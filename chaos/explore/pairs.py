@@ -1,8 +1,8 @@
 """Two conditional puts in one transaction, on the items that the plain load writes.
 
-Transactions proper (:mod:`loadgen.transactions`) have items of their own and a check of their own. These meet plain
-writes, reads and each other on the same items, and are judged item by item as the two conditional puts that they are:
-both happened, or neither; and what a refused condition was shown was there.
+Other transactions (:mod:`loadgen.transactions`) have their own items and check. Pairs contend with plain writes, reads
+and each other, and are checked per item as two conditional puts: both took effect or neither did, and the item returned
+by a failed condition existed.
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ REFUSED: Final = "ConditionalCheckFailed"
 
 
 def request_of(pair: tuple[PlannedOperation, ...], item_bytes: int, *, indexed: bool) -> dict[str, Any]:
-    """The body of the transaction. What a put by itself returns on success, one in a transaction may not ask for."""
+    """The transaction's request body, without ``ReturnValues``, which transactions do not allow."""
     puts = [msgspec.json.decode(body_of(planned, item_bytes, indexed=indexed)) for planned in pair]
     return {"TransactItems": [{"Put": {k: v for k, v in put.items() if k != "ReturnValues"}} for put in puts]}
 
 
 def outcomes_of(pair: tuple[PlannedOperation, ...], status: int, body: bytes, item_bytes: int) -> list[RecordedOutcome]:
-    """What became of each put. Where all is well its predecessor is what its condition named."""
+    """The outcome of each put. On success, the previous value is the one in its condition."""
     if status == 200:
         return [RecordedOutcome("ok", 200, None, None if put.expect == ABSENT else put.expect) for put in pair]
     whole = [outcome_of(put, status, body, item_bytes) for put in pair]
@@ -40,6 +40,6 @@ def outcomes_of(pair: tuple[PlannedOperation, ...], status: int, body: bytes, it
 
 
 def _refused(put: PlannedOperation, reason: dict[str, Any], item_bytes: int) -> RecordedOutcome:
-    """As the put by itself would have been refused, with the item that stood in its way."""
+    """The outcome of a standalone put whose condition failed on the same item."""
     answer = {"__type": f"#{CONDITION_FAILED}"} | ({"Item": reason["Item"]} if "Item" in reason else {})
     return outcome_of(put, 400, msgspec.json.encode(answer), item_bytes)

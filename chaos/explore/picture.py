@@ -1,8 +1,8 @@
-"""The end of a failing run as a sequence of messages: an SVG that opens offline, one lane a node, time downwards.
+"""A sequence diagram of the end of a failing run: a standalone SVG with one lane per node.
 
-Shown are the messages between replicas of the group whose property broke (or of all), what happened to nodes, and the
-moment of the finding: for what a checker found in the history, the end of the last operation that contradicts.
-Heartbeats are left out, and so is everything earlier than the last elections or faults need.
+It shows messages between replicas of the affected group (or of all groups), node events, and the time of the finding.
+For a history check, that is the end of the last conflicting operation. Heartbeats are omitted, as are all but the last
+:data:`SHOWN_MAX` rows.
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ def draw(scenario: Scenario, planted: Planted | None = None) -> str:
 
 
 def _moment(finding: Finding) -> float:
-    """When it went wrong: a history is judged at the end of a run, long after the operations that contradict."""
+    """The time of the violation, which can be long before the history is checked at the end of the run."""
     return finding.at_s if finding.done_s is None else finding.done_s
 
 
@@ -105,7 +105,7 @@ def _messages(at: float, source: str, target: str, payload: bytes, group: str) -
 
 
 def describe(message: Any) -> tuple[str, str] | None:
-    """A message in a few words and the kind it is drawn as; None for what would only fill the page."""
+    """A message's label and drawing style; None if it is omitted."""
     if isinstance(message, Prepare):
         return f"prepare {message.ballot}", "phase1"
     if isinstance(message, Promise):
@@ -210,6 +210,6 @@ def _finding(lines: list[str], y: float, width: int) -> str:
 
 
 def _said(finding: Finding, width: int) -> list[str]:
-    """What was found, in lines that fit; a checker's facts, which follow its sentence, are in the scenario's file."""
+    """The finding, wrapped to fit. A checker's details are omitted; the scenario file has them."""
     sentence = finding.text.partition(" {'")[0]
     return textwrap.wrap(f"{_moment(finding):.4f}  {finding.prop}: {sentence}", (width - 32) // 8)

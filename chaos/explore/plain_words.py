@@ -1,4 +1,4 @@
-"""What a finding means for whoever uses the database: no knowledge of its protocols is needed."""
+"""Explanations of findings for database users who do not know its protocols."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ PLAIN_WORDS: Final = {
     "leases-exclusive": "A machine went on answering after another had taken over from it: readers can get old values.",
     "applied-states-equal": "Copies that have seen the same writes hold different data.",
     "acknowledged-is-durable-on-a-quorum": "A write was confirmed before enough disks had it: a power cut can lose it.",
-    "durable-before-spoken": "A machine gave its word before that was on its disk: after a power cut it may break it.",
+    "durable-before-spoken": "A machine sent a vote before saving it to disk: after a power cut it may contradict it.",
     "no-vote-by-an-amnesiac": "A machine that had forgotten what it agreed to went on voting: a confirmed write can be "
     "lost.",
     "configurations-overlap": "While the machines that keep a copy were exchanged, the old ones and the new ones could "
@@ -55,4 +55,4 @@ PLAIN_WORDS: Final = {
 
 def in_plain_words(prop: str) -> str:
     """The sentence for a broken property."""
-    return PLAIN_WORDS.get(prop, "The database broke a promise.")
+    return PLAIN_WORDS.get(prop, "The database violated a guarantee.")

@@ -21,13 +21,13 @@ from chaos.plants import Planted, load_plant
 from cluster.sim.invariants import PROPERTIES as INVARIANTS
 
 LOOKED_AT: Final = frozenset({*PROPERTIES, *INVARIANTS, "replicas_agree"})
-"""What exploring can find broken. Plants that another check catches (of canaries, of rot that is served) are for game
+"""The properties that exploration checks. Seeded bugs caught by other checks (canaries, served bit rot) need game
 days."""
 
 NEEDS: Final = {
     check: (feature,) for feature, check in (features.CHECKS | {"streams": "stream", "regions": "regions"}).items()
 }
-"""By the check that catches a plant of game days: the features without which a scenario cannot show it."""
+"""The features that a scenario needs to expose a game-day seeded bug, by the check that catches it."""
 
 
 class ExploredPlant(NamedTuple):
@@ -40,7 +40,7 @@ class ExploredPlant(NamedTuple):
 
 
 def catalogue(directory: Path = plants.DIRECTORY) -> list[ExploredPlant]:
-    """All of them by name. Raises :class:`PlatformError`."""
+    """All seeded bugs, sorted. Raises :class:`PlatformError`."""
     path = directory / plants.EXPLORED / plants.CATALOGUE
     try:
         entries = json.loads(path.read_text())["plants"]
@@ -62,7 +62,7 @@ def scenario_of(seed: int, plant: str | None, wanted: Collection[str] = ()) -> S
 
 
 def planted(name: str, directory: Path = plants.DIRECTORY) -> Planted:
-    """Load the plant of that name. Raises :class:`InputError` that names those there are."""
+    """Load a seeded bug. Raises :class:`InputError`, with suggestions, if it is unknown."""
     names = [plant.name for plant in catalogue(directory)]
     if name not in names:
         near = difflib.get_close_matches(name, names, n=1)

@@ -1,7 +1,7 @@
-"""A scenario from deployment to judgement.
+"""Runs a scenario from deployment to verdict.
 
-*Safety phase*: load and faults; the invariants look on at every step. *Liveness phase*: all faults end at once (but one
-zone may go dark for it: a quorum is enough), and the cluster must acknowledge writes and lead every group within
+*Safety phase*: load and faults, with invariants checked at every step. *Liveness phase*: all faults end at once (one
+zone may go down, since a quorum is enough), and the cluster must acknowledge writes and lead every group within
 :data:`PROGRESS_S`; then everything is back, and within :data:`SETTLE_S` every group must have all its voters.
 *Judgement*: every key is read, the history goes to the checkers that judge real runs, and the replicas' digests are
 compared. Some scenarios then end in a :mod:`~chaos.explore.disaster`.
@@ -45,9 +45,9 @@ ANSWER_S: Final = 3.0
 """The longest that a client waits for an answer, with room to spare."""
 
 GLANCE_S: Final = 0.05
-"""Between looks at whether the groups have recovered."""
+"""Polling interval for group recovery."""
 LOOK_S: Final = 0.25
-"""Between looks at what is not finished yet."""
+"""Polling interval for unfinished work."""
 
 PROGRESS, RECOVERY, QUIET, BUG, ASSERTION, LIVELOCK, AGREE, TABLES, EXPIRY, RESTORED, UNDECIDED = (
     "progress", "recovery", "quiet", "node-bug", "protocol-assertion", "livelock", "replicas-agree", "tables",
@@ -78,7 +78,7 @@ PROPERTIES: Final[dict[str, str]] = {
     releases.PROPERTY: "no node is sent what its release cannot read",
     UNDECIDED: "the checkers come to an answer",
 }
-"""What is judged besides the invariants, in words."""
+"""The properties checked besides the invariants."""
 
 
 class Finding(msgspec.Struct, frozen=True):
@@ -89,11 +89,11 @@ class Finding(msgspec.Struct, frozen=True):
     at_s: float
     group: str = ""
     done_s: float | None = None
-    """For what checkers found in the history at the end: when the last of the operations that contradict had ended."""
+    """For findings of history checkers: the end time of the last conflicting operation."""
 
 
 class ScenarioOutcome(msgspec.Struct, frozen=True, kw_only=True):
-    """What came of one scenario. ``seen`` counts by section (faults, skipped, events, roles) what was met."""
+    """The result of one scenario. ``seen`` has coverage counts by section (faults, skipped, events, roles)."""
 
     seed: int
     finding: Finding | None
@@ -104,9 +104,9 @@ class ScenarioOutcome(msgspec.Struct, frozen=True, kw_only=True):
     fingerprint: int
     seen: dict[str, dict[str, int]]
     calls: list[str] | None = None
-    """Functions of the cluster that were entered, where that was recorded."""
+    """Functions of the cluster that were entered, if recorded."""
     callbacks: int = 0
-    """Those that the event loop ran: as many each time, on one release of Python."""
+    """Number of event loop callbacks; deterministic for a given Python release."""
 
 
 @rare_collections()
@@ -118,8 +118,7 @@ def play(
     on_begin: Callable[[ExploredCluster], None] | None = None,
     on_end: Callable[[ExploredCluster, ExploredFaults], None] | None = None,
 ) -> ScenarioOutcome:
-    """Play a scenario. ``on_begin`` and ``on_end`` may look at the cluster before anything runs, and when all is over
-    before it is cleared."""
+    """Run a scenario. ``on_begin`` may inspect the cluster before anything runs, and ``on_end`` before teardown."""
     began = time.process_time()
     with ExploredCluster(scenario, planted) as cluster:
         faults = ExploredFaults(cluster, INJECTIONS)
@@ -157,7 +156,7 @@ def _judged(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
     except Violation as broken:
         return Finding(broken.prop, broken.text, broken.at_s, broken.group)
     except NodeBug as bug:
-        # What a node asserts after the watch has already seen the reason is the later of two findings.
+        # An earlier invariant violation takes precedence over the node's assertion.
         if (first := cluster.watch.violation) is not None:
             return Finding(first.prop, first.text, first.at_s, first.group)
         assertion = isinstance(bug.__cause__, ProtocolBroken)
@@ -207,7 +206,7 @@ def _serves(cluster: ExploredCluster) -> bool:
 
 
 def _missing(cluster: ExploredCluster, before: Counter[str]) -> list[str]:
-    """The kinds of writes that the load has and that nobody was acknowledged yet."""
+    """The kinds of write in the load with no acknowledgement since ``before``."""
     missing = []
     for name, kinds in (("write", WRITES), ("transaction", {"twrite"})):
         sent = [op for op in cluster.scenario.ops if op in kinds]
@@ -224,13 +223,13 @@ def _standstill(cluster: ExploredCluster, before: Counter[str]) -> str:
 
 
 def _left_unfinished(cluster: ExploredCluster) -> str:
-    """Wait until all that was begun is finished; what is not, in the end."""
+    """Wait for pending work; on timeout, describe what remains."""
     deadline = cluster.sim.now + SETTLE_S
     while True:
         try:
             left = unfinished(cluster)
         except RpcError as error:
-            left = f"somebody does not answer: {error}"
+            left = f"a node does not answer: {error}"
         if not left or cluster.sim.now > deadline:
             return left
         cluster.sim.run_for(LOOK_S)
@@ -294,9 +293,9 @@ def _judge(cluster: ExploredCluster) -> Finding | None:
 
 
 def _done_s(results: Sequence[CheckResult]) -> float | None:
-    """When the first operations that contradict one another had ended; None where only the closing reads tell.
+    """The end time of the first conflicting operations; None if only the final reads show the violation.
 
-    Durability names what was lost, which was well until something later lost it: the order of operations shows what.
+    Durability findings are ignored: they name the lost write, not the later operation that lost it.
     """
     found = next((r.findings[0] for r in results if r.findings and r.name in ("linearizability", "transactions")), None)
     operations = [] if found is None else [found, *found.get("related", ())]

@@ -1,7 +1,7 @@
-"""A scenario played as a game day is: with a run directory, a verdict and a report, so that ``blackstart run`` plays
-what ``--shrink`` saved, and ``blackstart recheck`` judges it again.
+"""Runs a scenario as a game day, with a run directory, a verdict and a report, so that ``blackstart run`` and
+``blackstart recheck`` work on the output of ``--shrink``.
 
-What an explored scenario is judged by besides (invariants, progress, recovery) is the check ``explored``.
+The check ``explored`` covers the additional properties (invariants, progress, recovery).
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from reports.judge import gather, judge
 from reports.rundir import CheckResult, HistoryWriter, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir, Verdict
 
 CHECKS: Final = ("durability", "linearizability", "eventual_reads")
-"""Of every scenario; features have checks of their own."""
+"""Checks for every scenario; features add their own."""
 EXPLORED: Final = "explored"
 NOT_TESTED: Final = (
     "HTTP, signatures and admission: clients reach the groups as routers do, by the routers' own code",
@@ -41,16 +41,16 @@ _encode = msgspec.json.Encoder(enc_hook=str).encode
 
 
 def scenario_in(text: str, name: str) -> Scenario | None:
-    """The scenario that a text holds; None where it is no explored scenario but, perhaps, a playbook."""
+    """Parse a scenario; None if the text is something else, such as a playbook."""
     try:
         head = yaml.safe_load(text)
     except (ValueError, RecursionError, yaml.YAMLError):
-        return None  # whoever reads playbooks says what is wrong with it
+        return None  # the playbook loader reports the error
     return from_yaml(text, name) if isinstance(head, dict) and "explore" in head else None
 
 
 def with_options(scenario: Scenario, seed: int | None, plant: str | None) -> Scenario:
-    """The scenario with what the command line says instead. Raises :class:`InputError`."""
+    """Apply command-line overrides to the scenario. Raises :class:`InputError`."""
     if plant is not None and scenario.plant not in (None, plant):
         raise InputError(f"the scenario was made for the plant {scenario.plant}, not for {plant}")
     changes: dict[str, Any] = {} if seed is None else {"seed": seed}
@@ -58,7 +58,7 @@ def with_options(scenario: Scenario, seed: int | None, plant: str | None) -> Sce
 
 
 def play_recorded(scenario: Scenario, planted: Planted | None, name: str, out: Path) -> tuple[RunDir, Verdict]:
-    """Play it, judge it, and leave a run directory behind."""
+    """Run and check a scenario, and write a run directory."""
     created = RunDir.create(out, name, scenario.seed)
     run = RunDir(created.path, START_BOOT_S)
     run.playbook.write_text(to_yaml(scenario))
@@ -74,13 +74,13 @@ def play_recorded(scenario: Scenario, planted: Planted | None, name: str, out: P
 
 
 def with_finding(verdict: Verdict, finding: Finding | None) -> Verdict:
-    """The verdict, with what exploring looks at besides."""
+    """Add the ``explored`` check to the verdict."""
     looked = len(INVARIANTS) + len(PROPERTIES)
     if finding is None:
         check = CheckResult(name=EXPLORED, result="ok", looked_at=looked, why=f"{looked} properties held")
         return msgspec.structs.replace(verdict, checks=[*verdict.checks, check])
     why = f"{finding.prop} at {finding.at_s:.3f} s: {finding.text}"
-    # What the other checks made of the run, that it passed or proves nothing, is not its verdict any more.
+    # Drop the reasons for a passed or inconclusive verdict, which no longer apply.
     others = verdict.why if verdict.verdict == "failed" else []
     check = CheckResult(name=EXPLORED, result="failed", looked_at=looked, why=why)
     return msgspec.structs.replace(
@@ -130,7 +130,7 @@ def _faults(scenario: Scenario) -> list[tuple[str, str, list[str], float, float,
 
 
 def _record(run: RunDir, cluster: ExploredCluster, faults: ExploredFaults) -> None:
-    """Write down what happened, before the cluster is cleared."""
+    """Write the run's evidence, before cluster teardown."""
     (run.nodes / "simulation.jsonl").write_bytes(cluster.sim.log_lines())
     if cluster.index_rows is not None:
         run.write_index_rows(cluster.index_rows)
@@ -169,7 +169,7 @@ def _timeline(cluster: ExploredCluster, faults: ExploredFaults) -> list[tuple[fl
         told = {"event": "fault", "name": title, "fault_kind": kind, "targets": targets}
         if number not in done:
             late = began + at > end
-            detail = "the run ended before it" if late else "it made no sense at its moment"
+            detail = "the run ended before it" if late else "it was impossible when it was due"
             found.append((min(began + at, end), told | {"state": "skipped", "detail": detail}))
             continue
         since, until, met = done[number]

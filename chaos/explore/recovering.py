@@ -45,7 +45,7 @@ def of_role(db: RecoverableCluster, *roles: str) -> list[str]:
 
 
 def lose(db: RecoverableCluster, *roles: str) -> None:
-    """The power fails, and no disk of these roles comes back."""
+    """Power off these roles; :func:`begin` replaces their disks."""
     for name in of_role(db, *roles):
         if name in db.sim.running():
             db.sim.crash(name)
@@ -57,7 +57,7 @@ def inventory(db: RecoverableCluster, **how: Any) -> Inventory:
 
 
 def begin(db: RecoverableCluster, found: Inventory, *roles: str, past_gaps: bool = False, generation: int = 2) -> None:
-    """New disks for these roles, and the archived catalog for the control plane."""
+    """Give these roles new disks, and the control plane the archived catalog."""
     for at, config in enumerate(db.configs):
         if config.role in roles:
             db.configs[at] = begin_anew(db.sim, db.run_node, config, generation)
@@ -65,7 +65,7 @@ def begin(db: RecoverableCluster, found: Inventory, *roles: str, past_gaps: bool
 
 
 def seed(db: RecoverableCluster, found: Inventory, sources: dict[str, RestoreSource] | None) -> None:
-    """The archived catalog for the control plane that waits for it."""
+    """Send the archived catalog to the waiting control plane."""
     params = (found.catalog_rows, sources)
 
     def begun() -> bool:
@@ -82,7 +82,7 @@ def seed(db: RecoverableCluster, found: Inventory, sources: dict[str, RestoreSou
 
 
 def until(db: RecoverableCluster, condition: Callable[[], bool], limit_s: float) -> None:
-    """Ask again and again; asking takes time itself."""
+    """Poll a condition that may itself advance time."""
     deadline = db.sim.now + limit_s
     while not condition():
         if db.sim.now >= deadline:
@@ -91,7 +91,7 @@ def until(db: RecoverableCluster, condition: Callable[[], bool], limit_s: float)
 
 
 def progress(db: RecoverableCluster) -> dict[str, Any]:
-    """What the acting control plane says of the recovery."""
+    """The control-plane leader's recovery status."""
     for name in of_role(db, CONTROL):
         try:
             told: dict[str, Any] = db.sim.call(name, "recovery")
@@ -102,7 +102,7 @@ def progress(db: RecoverableCluster) -> dict[str, Any]:
 
 
 def finish(db: RecoverableCluster, limit_s: float = 60) -> None:
-    """Until every table serves again."""
+    """Wait until every table is ACTIVE."""
 
     def done() -> bool:
         tables = progress(db)["tables"]

@@ -1,7 +1,7 @@
-"""What is played: a topology, its weather, a load and a schedule of faults. Pure data; which one a seed means is in
+"""A scenario: topology, network conditions, load and a fault schedule. Pure data, generated from a seed by
 :mod:`chaos.explore.generator`.
 
-A scenario can be written as YAML and read again (:func:`to_yaml`, :func:`from_yaml`); that is what shrinking leaves.
+Scenarios, including shrunk ones, are saved and loaded as YAML (:func:`to_yaml`, :func:`from_yaml`).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ ARCHIVE: Final = "archive"
 """The role of the archive's node, and its name."""
 
 LEADER: Final = "leader"
-"""A target that means whoever leads the group ``of`` (counted among the table's groups) when the action starts."""
+"""A target that resolves to the leader of group ``of`` (an index into the table's groups) when the action starts."""
 
 
 IDENTITY: Final = "identity-a"
@@ -50,14 +50,14 @@ def extra_faults() -> list[str]:
 
 
 class Skipped(Exception):
-    """An action makes no sense at its moment."""
+    """An action is impossible when it is due."""
 
 
 OPS: Final[dict[str, float]] = {"put": 0.2, "cput": 0.14, "update": 0.14, "delete": 0.06, "get": 0.26, "eget": 0.2}
 
 
 class Action(msgspec.Struct, frozen=True):
-    """One fault: at a time (seconds from the start of the load), for a time, to nodes or to whoever leads a group."""
+    """One fault: its start (seconds from the start of the load), duration, and targets (nodes or a group's leader)."""
 
     action: str
     at: float
@@ -75,7 +75,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
     title: str = ""
     plant: str | None = None
     fails: str = ""
-    """The property that this scenario breaks, where it is known to."""
+    """The property that this scenario violates, if known."""
     storage: int = 3
     admins: int = 1
     clients: int = 2
@@ -85,7 +85,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
     keys: int = 8
     ops: dict[str, float] = msgspec.field(default_factory=lambda: dict(OPS))
     transactions: str = ""
-    """What transactions are about (``bank``, ``list-append``); empty: there are none. Each client then is a router."""
+    """The transaction workload (``bank``, ``list-append``), or empty for none. If set, each client is a router."""
     pairs: float = 0.0
     """The share of arrivals that are two conditional puts of the table's plain items in one transaction."""
     indexed: bool = False
@@ -95,16 +95,16 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
     tables: bool = False
     """Other tables are made and deleted beside the one that has the load."""
     expiry: bool = False
-    """Some items expire, and are written anew in time, or not."""
+    """Some items expire unless they are rewritten in time."""
     troubled_disks: bool = False
-    """Disks lose a write for good, take none, or fill up, mostly under whoever leads."""
+    """Disks lose a write, reject writes, or fill up, mostly on leaders."""
     upgrade: bool = False
-    """The cluster begins with an older ``format``, and is to activate the newest under way."""
+    """The cluster starts with an older ``format`` and activates the newest during the run."""
     format: int = 1
     older: list[str] = []
     """In an upgrade: the nodes that begin with the release of that format."""
     drains: bool = False
-    """Nodes are drained and taken back, and leaders hand over to a member that somebody chose."""
+    """Nodes are drained and undrained, and leadership is transferred to chosen members."""
     impatient: bool = False
     """Replicas behind slow disks and links are replaced after a second, not after minutes."""
     streamed: bool = False
@@ -120,7 +120,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
     encrypted: bool = False
     """The table has a customer's key, and the cluster a node for the key service."""
     disaster: Literal["", "disks", "hole"] = ""
-    """With an archive: at the end all disks are lost; with ``hole`` a segment, too, while it is recovered from."""
+    """With an archive: all disks are lost at the end; ``hole`` also deletes a segment during recovery."""
     lease_s: float = 1.5
     renewal_s: float = 0.3
     delay_s: float = 0.0003
@@ -131,17 +131,17 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
     sync_s: list[float] = msgspec.field(default_factory=lambda: [0.0005, 0.002])
     stall: float = 0.002
     core_wait_s: float = 0.0
-    """Nodes take the machine for crowded, so that writes linger."""
+    """The CPU wait that nodes observe; it makes writes linger."""
     small_limits: bool = False
     """Logs are trimmed, checkpoints taken and segments rolled after kilobytes instead of megabytes."""
     safety_s: float = 8.0
     method: list[Action] = []
     dark: str = ""
-    """A zone that stays dark in the liveness phase: what is left is a quorum, and must go on."""
+    """A zone that stays down in the liveness phase; the remaining quorum must make progress."""
 
     @property
     def born_encrypted(self) -> bool:
-        """Otherwise an encrypted table gets its key under load."""
+        """Whether the table is encrypted from creation, not under load."""
         return self.encrypted and all(action.action != "give-key" for action in self.method)
 
     def nodes(self) -> list[tuple[str, str, str, str]]:
@@ -156,13 +156,13 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
         return [*found, (ARCHIVE, ARCHIVE, "", "")] if self.archive else found
 
     def client_nodes(self) -> list[tuple[str, str, str, str]]:
-        """The nodes that the load comes from: of its own, or routers, which coordinate its transactions."""
+        """The nodes that send the load: dedicated clients, or routers, which coordinate transactions."""
         role = "router" if self.transactions or self.streamed or self.regions else "client"
         return [(f"{role}-{zone}", role, zone, f"{zone}1") for zone in ZONES[: self.clients]]
 
 
 def to_yaml(scenario: Scenario, head: str = "") -> str:
-    """As people read it, with ``head`` as its first comment: without what a scenario has none of."""
+    """Serialize a scenario, omitting unused fields, with ``head`` as a leading comment."""
     value = msgspec.to_builtins(scenario)
     value = {key: item for key, item in value.items() if item not in ("", None) and item is not False}
     if not scenario.upgrade:

@@ -1,4 +1,4 @@
-"""What a database that was left alone must bring to an end by itself: transactions, changes of indexes, its archive."""
+"""Work that an idle database must finish by itself: transactions, index changes and archiving."""
 
 from __future__ import annotations
 
@@ -38,8 +38,7 @@ Row = tuple[bytes, bytes]
 
 
 def unfinished(cluster: ExploredCluster) -> str:
-    """What is not finished yet, in words; empty once all is quiet. Lets time pass to look, and raises RpcError where
-    somebody does not answer."""
+    """Describe unfinished work; empty if none. Advances time, and raises RpcError if a node does not answer."""
     scenario = cluster.scenario
     if scenario.drains:
         _end_drains(cluster)
@@ -57,7 +56,7 @@ def unfinished(cluster: ExploredCluster) -> str:
 
 
 def scrubbed(cluster: ExploredCluster) -> Scrub:
-    """Every group at a barrier, its replicas and what its archived log gives; waits until that has come so far."""
+    """Compare each group's replicas and archived log at a barrier, waiting for the archive to reach it."""
     sim, roles = cluster.sim, cluster.roles()
     zones = {config.name: config.az for config in cluster.configs}
     target = ScrubTarget(cluster.configs[0].cluster, roles, zones, SimReader(sim))
@@ -74,7 +73,7 @@ def scrubbed(cluster: ExploredCluster) -> Scrub:
 
 
 def _transaction(cluster: ExploredCluster) -> str:
-    """One that holds an item, or that the ledger has as under way."""
+    """Describe a transaction that holds an item or is open in the ledger."""
     held = [key for replica in _serving(cluster) for key in replica.proposer.held]
     if held:
         return f"{len(held)} items are held by transactions, {held[0]!r} first"
@@ -94,7 +93,7 @@ def _restores(cluster: ExploredCluster) -> str:
 
 
 def _table(cluster: ExploredCluster) -> str:
-    """One that is in transition, or has an index that is, or is gone but for what nodes still hold of it."""
+    """Describe a table or index in transition, or leftover replicas of a deleted table."""
     admin = cluster.acting()
     if admin is None or admin.catalog is None:
         return "the control plane has no leader"
@@ -106,7 +105,7 @@ def _table(cluster: ExploredCluster) -> str:
 
 
 def _index(cluster: ExploredCluster) -> str:
-    """Changes of one that are on their way."""
+    """Describe pending index changes."""
     for replica in [replica for replica in _serving(cluster) if replica.proposer.outbox is not None]:
         waiting = rows_of(cluster, replica, *bounds(OUTBOX))
         if waiting:
@@ -125,7 +124,7 @@ def _format(cluster: ExploredCluster) -> str:
 
 
 def _plain_rows(cluster: ExploredCluster) -> str:
-    """What is not encrypted yet of a table that was given a key."""
+    """Describe unfinished encryption of a table that was given a key."""
     admin = cluster.acting()
     if admin is None or admin.catalog is None:
         return "the control plane has no leader"
@@ -144,8 +143,8 @@ def _plain_rows(cluster: ExploredCluster) -> str:
 
 
 def _end_drains(cluster: ExploredCluster) -> None:
-    """Whoever was to take a node back may have met nobody who acts. It is done before anything is waited for, or the
-    time for its replicas' return would begin late."""
+    """Undo remaining drains, since an earlier undo may have found no leader. This precedes all waits, so that replicas
+    have the full time to return."""
     admin = cluster.acting()
     if admin is not None and admin.catalog is not None and (drained := admin.catalog.drained):
         cluster.sim.call(admin.config.name, "drain", {"nodes": drained, "undo": True}, CALL_S)

@@ -1,7 +1,7 @@
-"""A failing scenario made small: fewer actions, shorter, on a smaller cluster, in calm weather.
+"""Shrinks a failing scenario: fewer and shorter actions, a smaller cluster, a reliable network.
 
 Delta debugging (Zeller and Hildebrandt, 2002) over the actions, then one simplification after the other, each kept only
-if the scenario still breaks the same property. Since a scenario decides everything, each try is one run.
+if the scenario still breaks the same property. Scenarios are deterministic, so each try is one run.
 """
 
 from __future__ import annotations
@@ -23,16 +23,16 @@ CALM: Final[tuple[dict[str, Any], ...]] = (
     {"delay_s": 0.0003, "jitter_s": 0.0005}, {"sync_s": [0.0005, 0.002]}, {"lease_s": 1.5, "renewal_s": 0.3},
     {"ops": {"put": 1.0, "get": 1.0}}, {"ops": {"put": 1.0}}, {"rate": 5.0}, {"rate": 2.0},
 )  # fmt: skip
-"""Simplifications, from what matters least."""
+"""Simplifications, least significant first."""
 
 
 class Shrunk(NamedTuple):
-    """What is left of a scenario, what it still breaks, and what it took."""
+    """A shrunk scenario, its finding, and the number of tries."""
 
     scenario: Scenario
     finding: Finding
     before: int
-    """Actions that there were."""
+    """Original action count."""
     tries: int
 
 
@@ -46,7 +46,7 @@ class _Search:
         self.finding: Finding
 
     def first(self, scenario: Scenario) -> bool:
-        """Whether it fails at all; what it breaks is what must stay broken."""
+        """Return whether the scenario fails, and record the finding to preserve."""
         finding = self._play(scenario)
         if finding is None:
             return False
@@ -73,7 +73,7 @@ class _Search:
 def shrink(
     scenario: Scenario, planted: Planted | None, told: Callable[[str], None], tries_max: int = TRIES_MAX
 ) -> Shrunk | None:
-    """Reduce a scenario in at most ``tries_max`` runs; None if it does not fail. ``told`` hears how far it is."""
+    """Reduce a scenario in at most ``tries_max`` runs; None if it does not fail. ``told`` receives progress."""
     search = _Search(planted, told, tries_max)
     before = len(scenario.method)
     if not search.first(scenario):
@@ -87,7 +87,7 @@ def shrink(
             changed = search.keep(calmer) or changed
         for simpler in _shorter(search):
             changed = search.keep(simpler) or changed
-    end = search.finding.at_s  # of the whole run, so the deployment is in it: time to spare
+    end = search.finding.at_s  # includes the deployment time, which leaves a margin
     search.keep(msgspec.structs.replace(search.best, safety_s=round(min(search.best.safety_s, end), 2)))
     title = f"Seed {scenario.seed}, reduced: {search.finding.prop}"
     best = msgspec.structs.replace(search.best, title=title, fails=search.finding.prop)
@@ -110,7 +110,7 @@ def _fewer_actions(search: _Search) -> bool:
 
 
 def _plainer(search: _Search) -> Iterator[Scenario]:
-    """Without the features that are not needed, or with nothing but them."""
+    """Yield variants with one feature removed, or with only transactions."""
     if search.best.pairs:
         yield msgspec.structs.replace(search.best, pairs=0.0)
     if search.best.transactions and not search.best.pairs:  # which only routers can send
@@ -141,8 +141,8 @@ def _plainer(search: _Search) -> Iterator[Scenario]:
 
 
 def _calmer(search: _Search) -> Iterator[Scenario]:
-    """Each simplification, proposed from the best so far, but none that a simpler one has overtaken: going back to two
-    keys from one would be kept as a change every time round, and the search would only end with its tries."""
+    """Yield each simplification of the best scenario, unless a stronger one already applies. Otherwise the search would
+    alternate between one and two keys until it ran out of tries."""
     for at, calm in enumerate(CALM):
         simpler = [later for later in CALM[at + 1 :] if later.keys() == calm.keys()]
         if not any(msgspec.structs.replace(search.best, **later) == search.best for later in simpler):

@@ -9,11 +9,11 @@ from chaos.explore.plants import ExploredPlant, catalogue
 from chaos.explore.workers import explore
 
 SEEDS: Final = 2000
-"""A plant that so many seeds do not find is not found."""
+"""The number of seeds to try for each seeded bug."""
 
 
 class FoundPlant(NamedTuple):
-    """A planted bug, the first seed that finds it, and what that one breaks; None where no seed does."""
+    """A seeded bug, the first seed that finds it, and the violated property; None if no seed does."""
 
     plant: ExploredPlant
     seed: int | None

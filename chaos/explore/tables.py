@@ -1,7 +1,7 @@
-"""Tables that come and go beside the load's, and whether the control plane keeps what it says of them.
+"""Creates and deletes extra tables, and checks the catalog against the control plane's responses.
 
-One table after the other is asked for and deleted under faults, each name by one request at a time. A request that was
-answered with success binds; one without a clear answer may have been carried out at any later time.
+Requests run under faults, one at a time per name. A successful request must have taken effect; one with an unknown
+outcome may take effect at any later time.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def _pick(names: list[str], action: Action) -> str:
 
 
 def _ask(cluster: ExploredCluster, operation: str, table: str, body: dict[str, Any]) -> None:
-    """Ask whoever acts as the control plane; let time pass."""
+    """Send a background request to the control-plane leader."""
     admin = cluster.acting()
     if admin is None or any(asked.table == table and asked.outcome == "pending" for asked in cluster.requests):
         raise Skipped
@@ -60,7 +60,7 @@ def _ask(cluster: ExploredCluster, operation: str, table: str, body: dict[str, A
 
 
 def broken(asked: list[TableRequest], there: list[str]) -> str:
-    """Which of the tables that are ``there``, once all is quiet, is not as people were told; empty: all are."""
+    """Describe a table whose presence in ``there`` contradicts the responses; empty if none."""
     for name in sorted({one.table for one in asked}):
         of_name = [one for one in asked if one.table == name]
         promised = next((one.operation for one in reversed(of_name) if one.outcome == "ok"), DELETED)
@@ -72,7 +72,7 @@ def broken(asked: list[TableRequest], there: list[str]) -> str:
 
 
 def others(cluster: ExploredCluster) -> list[str]:
-    """Those of these tables that the catalog has."""
+    """The extra tables that are in the catalog."""
     admin = cluster.acting()
     known = admin.catalog.tables if admin is not None and admin.catalog is not None else {}
     return sorted(name for name in known if name in NAMES)

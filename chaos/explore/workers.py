@@ -52,7 +52,7 @@ def explore(
     stop: Callable[[], bool] = lambda: False,
     wanted: Collection[str] = (),
 ) -> Iterator[ScenarioOutcome]:
-    """Play seeds and yield their outcomes as they come; no new ones are begun once ``stop`` says so."""
+    """Run seeds and yield outcomes as they finish. No more are started once ``stop`` returns true."""
     if jobs == 1:
         for seed in seeds:
             if stop():

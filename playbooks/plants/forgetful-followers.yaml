@@ -1,5 +1,5 @@
 # Short: zone a, with its leaders and its clients, is an island whose leases are long; at the same moment the followers
-# everywhere else lose power for a blink. Back again, they must remember whose lease they backed, and wait it out.
+# everywhere else lose power briefly. After booting, they must remember whose lease they backed, and wait it out.
 version: 1
 title: "Short: followers restart while an old leader's lease still holds"
 tags: [partition, power, leader, short]

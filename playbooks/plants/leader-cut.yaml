@@ -1,5 +1,5 @@
 # Short: zone a is an island with its leaders, its router and its clients; the rest of the region elects new leaders.
-# Whoever goes on answering strong reads on the island answers with the past.
+# An isolated leader that keeps serving strong reads returns stale data.
 version: 1
 title: "Short: a zone with its leaders and its clients is an island"
 tags: [partition, leader, short]

@@ -1,4 +1,4 @@
-# The small region with leases of twenty seconds: for planted bugs of those who must remember them.
+# The small region with leases of twenty seconds: for planted bugs that make nodes forget a lease.
 version: 1
 name: long-lease
 description: As small, with leases of twenty seconds.

@@ -1,5 +1,5 @@
-# Short: bits flip in B-trees of three nodes, in different groups, and nothing scrubs in the background. Whoever does not
-# look at the checksums of what it reads finds nothing, and the ledger shows it.
+# Short: bits flip in B-trees of three nodes, in different groups, and nothing scrubs in the background. A node that does
+# not verify the checksums of what it reads finds nothing, and the ledger shows it.
 version: 1
 title: "Short: bits flip in three B-trees"
 tags: [corruption, short]

@@ -1,4 +1,4 @@
-# As small, with nothing read in the background and no archive: rot stays where it is until somebody looks.
+# As small, with nothing read in the background and no archive: rot stays where it is until it is read.
 version: 1
 name: unscrubbed
 description: As small, without a background scrub and without an archive.

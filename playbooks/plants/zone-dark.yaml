@@ -1,7 +1,7 @@
-# Short: a zone is dark for long enough to raise alarms; windows are short so that it need not be long. It promises no
-# alarm: what must notice that canaries or alarms are blind is a check of their own.
+# Short: a zone is down for long enough to raise alarms; windows are short so that it need not be long. It expects no
+# alarm: a dedicated check must detect broken canaries or alarms.
 version: 1
-title: "Short: a zone is dark under the eyes of the canaries"
+title: "Short: a zone is down while canaries run"
 tags: [power, canaries, short]
 topology: small
 seed: 1

@@ -1,4 +1,4 @@
-# The smallest region that can lose a zone and keep its promises: three zones of two racks, six storage nodes.
+# The smallest region that can lose a zone and keep its guarantees: three zones of two racks, six storage nodes.
 version: 1
 name: small
 description: Three availability zones of two racks each; six storage nodes and one of every other role per zone; an archive beside them.

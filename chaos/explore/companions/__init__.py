@@ -1,1 +1,1 @@
-"""Clients and regions that an explored cluster starts beside its load. They know only the database beneath it."""
+"""Clients and regions that run beside an explored cluster's load. They depend only on its base class."""

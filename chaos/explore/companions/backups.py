@@ -33,11 +33,11 @@ LIMITS: Final = {"snapshot_look_s": 1.0, "snapshot_log_bytes": 1000}
 ASK_S: Final = 5.0
 LOOK_S: Final = 0.2
 ROUND_TRIP_MAX_S: Final = 4.0
-"""By so much one wrong clock can move a group's time, where links are at their slowest."""
+"""The most that one wrong clock can shift a group's time, on the slowest links."""
 
 
 def draw(rng: Random, safety_s: float, admins: list[str]) -> list[Action]:
-    """A restore, ``back`` being the share of the time so far; often somebody loses power right after."""
+    """Generate a restore, often followed by a power-off. ``back`` is a fraction of the elapsed time."""
     at = round(rng.uniform(0.3, 1.0) * safety_s, 3)
     options = {"how": rng.choice(["time", "time", "latest", "backup"]), "back": round(rng.random() ** 2, 3)}
     later = round(min(safety_s, at + 0.6 * rng.random() ** 2), 3)
@@ -49,7 +49,7 @@ def draw(rng: Random, safety_s: float, admins: list[str]) -> list[Action]:
 
 
 class ExploredRestores:
-    """What was asked for, and how wrong the clocks were."""
+    """Tracks requested restores and clock errors."""
 
     def __init__(self, database: SimulatedDatabase, newest_catalog: Callable[[], Catalog | None]) -> None:
         self._database = database
@@ -59,10 +59,10 @@ class ExploredRestores:
         self._errors: dict[str, float] = {}
         self._begun = self._ended = 0
         self._asked: dict[str, tuple[float, float]] = {}
-        """By new table: when its moment was, at the earliest and the latest."""
+        """Earliest and latest possible restore point, by target table."""
         self._promised: list[str] = []
         self._catalog = Catalog([])
-        """As it was last seen."""
+        """Last catalog seen."""
         self.read: RestoredTables | None = None
 
     def start(self) -> None:
@@ -82,7 +82,7 @@ class ExploredRestores:
         return [config.name for config in self._database.configs if config.role == "autoadmin"]
 
     def _slack_s(self) -> float:
-        """How far a group's time may have been from the truth. One wrong clock hardly counts, unless it is alone."""
+        """Upper bound on the error of a group's time. One wrong clock has little effect, unless it has no peers."""
         second, worst = sorted(self._errors.values())[-2:]
         alone = self._errors[self._admins()[0]] if len(self._admins()) == 1 else 0.0
         return max(second, alone) + min(worst, ROUND_TRIP_MAX_S)
@@ -110,7 +110,7 @@ class ExploredRestores:
         self._ended += 1
 
     async def _ask(self, operation: str, **body: Any) -> Any:
-        """Until a node of the control plane answers. Raises :class:`RpcError` for a refusal that will stay."""
+        """Retry until a control-plane node answers. Raises :class:`RpcError` on a permanent error."""
         while True:
             for admin in self._admins():
                 try:
@@ -128,7 +128,7 @@ class ExploredRestores:
         return f"{running[0]} is still under way" if running else ""
 
     def judge(self, history: History) -> list[CheckResult]:
-        """Lets time pass. A restore may fail where the archive has a hole."""
+        """Check the restores, which may fail if the archive has a gap. Advances time."""
         catalog = self._catalog
         slack_s, holed = self._slack_s(), self._sim.count("archive-restarted") or self._sim.count("archive-limit")
         failures = {
@@ -140,7 +140,7 @@ class ExploredRestores:
             if name in catalog.tables and 2000 * slack_s < SKEW_MS:
                 found = contents(self._items(name), ITEM_BYTES)
             elif name not in catalog.tables and not holed and (name in failures or name in self._promised):
-                found = {"failure": failures.get(name, "nobody says why")}
+                found = {"failure": failures.get(name, "no reason was reported")}
             else:
                 continue
             tables.append(RestoredTable(name=name, source=TABLE, **times | found))
@@ -150,7 +150,7 @@ class ExploredRestores:
         return [result] if result.looked_at else []
 
     def _items(self, table: str) -> list[Any]:
-        """Read anew, by the newest catalog, where leaders are being spread or a partition is split meanwhile."""
+        """Read a table's items, retrying with the newest catalog if leaders move or a partition splits."""
         deadline = self._sim.now + 4 * ASK_S
         while True:
             self._catalog = self._newest_catalog() or self._catalog

@@ -10,7 +10,7 @@ from cluster.node.process import Node
 from cluster.node.storage.node import StorageNode
 
 LARGER = {f"storage-{zone}{number}": 3.0 for zone in ZONES for number in (2, 3)}
-"""So that a replica which is too much for one node has a better place."""
+"""Capacity weights, so that a replica that overloads a node can move to a larger one."""
 
 
 def capacity_of(scenario: Scenario) -> Capacity | None:
@@ -21,7 +21,7 @@ def capacity_of(scenario: Scenario) -> Capacity | None:
 
 
 def end_overload(node: Node, after_s: float) -> None:
-    """Too small a budget is a fault, and ends with the others: writes must succeed then. Replicas still move by it."""
+    """Stop throttling when the other faults end, since writes must then succeed. Balancing still uses the budget."""
 
     def lift() -> None:
         if isinstance(node.role, StorageNode):

@@ -1,7 +1,7 @@
 """A second region beside the explored cluster, and a table that becomes global under load and faults.
 
-The first region has all that its seed draws. The second is small, and is cut off or loses power, whole or in part. The
-global table has a load and a history of its own, since between regions it promises less than the cluster's other table.
+The first region runs the generated scenario. The second is small, and is cut off or loses power, fully or in part. The
+global table has its own load and history, because its guarantees are weaker than those of the other table.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ KEYS: Final = 12
 
 
 def draw(rng: Random) -> Action:
-    """Something that befalls the second region, or the link to it."""
+    """Generate a fault in the second region or on the link to it."""
     names, length = [peer.name for peer in PEERS], round(rng.uniform(0.2, 6), 3)
     kind = rng.randrange(6)
     if kind < 3:
@@ -60,7 +60,7 @@ def joined(config: NodeConfig) -> NodeConfig:
 
 
 class SecondRegion:
-    """Its nodes are in the simulation, and unknown to whatever looks at the cluster."""
+    """The second region's nodes: simulated, but hidden from cluster inspection."""
 
     def __init__(
         self, cluster: SimulatedDatabase, scenario: Scenario, make_node: Callable[[SimWorld, NodeConfig], Node]
@@ -123,7 +123,7 @@ class SecondRegion:
         teach(plan, planned, outcome)
 
     def judge(self) -> list[CheckResult]:
-        """Lets time pass."""
+        """Check convergence. Advances time."""
         sim = self._cluster.sim
         sim.run_for(ANSWER_S)
         if not sim.run(self._made, 20 * LIMIT_S):

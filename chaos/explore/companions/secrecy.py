@@ -21,13 +21,13 @@ PLAIN: Final = b'"pk":{"S"'
 
 
 class Secrecy:
-    """Watches one cluster."""
+    """Checks a cluster's encryption."""
 
     def __init__(self, database: SimulatedDatabase) -> None:
         self._database = database
         self._by_nonce: dict[bytes, bytes] = {}
         self.disabled = (math.inf, 0.0)
-        """From when every node had confirmed it, until when nobody asked to enable it."""
+        """The interval from all nodes confirming that the key is disabled to the request to enable it."""
         self._wrong = ""
 
     def watch(self, replica: Replica) -> None:
@@ -52,7 +52,7 @@ class Secrecy:
         return ""
 
     def wrong(self) -> str:
-        """What was seen; empty for nothing."""
+        """Describe a violation; empty if none."""
         since, until = self.disabled
         for one in self._database.history:
             if one.observes and since < one.invoked_ns / 1e9 and one.ended_ns / 1e9 < until:

@@ -1,4 +1,4 @@
-"""The explored table's stream: followed through all faults, read again at the end, and held against the history."""
+"""The explored table's stream: consumed under faults, read again at the end, and compared with the history."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Streaming:
         self._task = self._database.sim.loop.create_task(self._recording.run())
 
     def judge(self, history: History) -> list[CheckResult]:
-        """Lets time pass. A consumer that was told of a hole, where the archive has one, is judged up to there."""
+        """Check the stream, up to a reported gap if the archive has one. Advances time."""
         sim = self._database.sim
         self._recording.finish(FINISH_S)
         read = self.read = sim.run(self._task, 2 * FINISH_S)

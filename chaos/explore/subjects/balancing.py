@@ -1,4 +1,4 @@
-"""Nodes that are added under way, and the end of all moves (:mod:`chaos.explore.companions.budgets` causes more)."""
+"""Adds nodes during a run, and checks that all moves end (:mod:`chaos.explore.companions.budgets` causes more)."""
 
 from __future__ import annotations
 

@@ -48,8 +48,8 @@ def give_key(faults: ExploredFaults, action: Action, targets: list[str]) -> None
 
 
 def disable_key(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
-    """Once in a scenario, so that no late request to enable can fall into it. Not with streams or backups:
-    their clients rightly give up when they are refused."""
+    """Disable the key, at most once per scenario so that no late enable request can interfere. Skipped with streams or
+    backups, whose clients give up when refused."""
     cluster, scenario = faults.cluster, faults.cluster.scenario
     if cluster.secrecy is None or scenario.streamed or scenario.backups or faults.applied[action.action]:
         raise Skipped
@@ -58,7 +58,7 @@ def disable_key(faults: ExploredFaults, action: Action, targets: list[str]) -> N
 
 
 async def _disable(cluster: ExploredCluster, secrecy: Secrecy, until: float) -> None:
-    """Have the key disabled, and from ``until`` on enabled whenever it is not."""
+    """Disable the key, and keep it enabled from ``until`` on."""
     sim = cluster.sim
     if await _ask(cluster, "disable-key"):
         secrecy.disabled = (sim.now, until)
@@ -73,7 +73,7 @@ async def _disable(cluster: ExploredCluster, secrecy: Secrecy, until: float) -> 
 
 
 async def _ask(cluster: ExploredCluster, action: str) -> bool:
-    """Whether all nodes go by it."""
+    """Change the key; return whether all nodes confirmed."""
     admin, request = cluster.acting(), {"action": action, "name": CUSTOMER_KEY}
     if admin is not None:
         with suppress(RpcError):

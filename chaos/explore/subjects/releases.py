@@ -1,4 +1,4 @@
-"""Two releases side by side: nodes are upgraded and rolled back at random, whatever else befalls them."""
+"""Mixed releases: nodes are upgraded and rolled back at random, under other faults."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def roll_back(faults: ExploredFaults, action: Action, targets: list[str]) -> Non
 
 
 def _switch(faults: ExploredFaults, names: list[str]) -> None:
-    """Each gets the other release. One that is off has it when it comes back."""
+    """Switch nodes to the other release; stopped nodes get it at boot."""
     if not names:
         raise Skipped
     cluster = faults.cluster
@@ -70,7 +70,7 @@ def upgrade_the_rest(faults: ExploredFaults) -> None:
 
 
 def sent_too_early(cluster: ExploredCluster) -> tuple[str, float] | None:
-    """What a node of the older release first failed to read, and when."""
+    """The first message that an older node could not read, and its time."""
     for it in cluster.sim.events:
         if it["event"] == UNREADABLE:
             reader = f"{it['node']}, which reads format {cluster.scenario.format},"

@@ -21,8 +21,8 @@ WATCH_S: Final = 1.5
 
 
 def draw(rng: Random) -> Action:
-    """``off``: who loses power, ``after_s`` from the moment at which the parent stops. ``again``: a second plan for the
-    same parent is asked for then."""
+    """Generate a split. ``off`` selects nodes that lose power ``after_s`` after the parent stops; ``again`` then
+    requests a second split of it."""
     options = {"of": rng.randrange(12), "again": rng.random() < 0.3, "after_s": round(0.03 * rng.random() ** 2, 4)}
     off = rng.choice(["", "", "", "leader", "leader", "storage", "autoadmin"])
     return Action("split", 0, round(rng.uniform(1.0, 3.0), 3), [], {**options, "off": off})
@@ -74,4 +74,4 @@ def unfinished(cluster: ExploredCluster) -> str:
         if not split.slot or split.parent.group not in shards:
             return f"{split.parent.group} is {'not retired' if split.slot else 'still to be split'}"
     left = [name for name in cluster.groups() if name not in admin.catalog.groups]
-    return f"nodes still hold {left[0]}" if left else "" if cluster.whole() else "not every group is whole"
+    return f"nodes still hold {left[0]}" if left else "" if cluster.whole() else "a group is degraded"

@@ -11,7 +11,7 @@ from cluster.topology import NodeSpec, Topology, TopologyError
 NEEDED = {
     "router": "clients send their requests to one",
     "memds": "it tells routers where partitions are",
-    "identity": "it tells routers whose an access key is",
+    "identity": "routers use it to look up access keys",
     "autoadmin": "it creates tables",
 }
 """Roles without which no request is answered, and why. Without a gac, routers admit what they can by themselves."""
@@ -39,5 +39,5 @@ def _lacking(nodes: list[NodeSpec]) -> list[str]:
 def refuse(problems: list[str], file: str) -> None:
     """Raise :class:`TopologyError` where the zones of the topology in ``file`` have problems."""
     if problems:
-        hint = "'blackstart schema topologies --example' prints one that has everything."
+        hint = "'blackstart schema topologies --example' prints a complete topology."
         raise TopologyError(file, [f"zones: {problem}" for problem in problems], hint=hint)

@@ -43,7 +43,7 @@ class Address:
 
     @classmethod
     def parse(cls, url: str) -> Address:
-        """What ``http://host[:port]`` or ``https://host[:port]`` says by itself. Raises :class:`ValueError`."""
+        """Parse ``http://host[:port]`` or ``https://host[:port]`` without resolving it. Raises :class:`ValueError`."""
         wanted = f"endpoint {url!r}: expected http://HOST:PORT or https://HOST:PORT"
         try:
             parts = urlsplit(url)
@@ -53,7 +53,7 @@ class Address:
         if parts.scheme not in PORTS or not parts.hostname:
             raise ValueError(wanted)
         if parts.path not in ("", "/") or parts.query or parts.fragment or "@" in parts.netloc:
-            raise ValueError(f"{wanted}, and nothing besides")
+            raise ValueError(f"{wanted}, and nothing else")
         address = cls(url, parts.hostname, port or PORTS[parts.scheme], parts.scheme == "https")
         try:
             version = ipaddress.ip_address(parts.hostname).version
@@ -73,7 +73,7 @@ class Address:
             raise ValueError(f"endpoint {url!r}: cannot resolve {address.host}: {error}") from error
 
     def at(self, found: Sequence[tuple[Any, ...]]) -> Address:
-        """The same with the first of the addresses that a look-up found."""
+        """A copy with the first resolved IP address."""
         family, _, _, _, place = found[0]
         return replace(self, ip=str(place[0]), family=int(family))
 

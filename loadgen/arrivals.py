@@ -143,7 +143,7 @@ class Arrivals:
 
 
 class Offered:
-    """Counts how many arrivals fell due, from a second copy of the schedule: what was offered, whoever was free."""
+    """Counts how many arrivals fell due, from a second copy of the schedule: offered load, sent or not."""
 
     __slots__ = ("_next", "_times")
 

@@ -1,11 +1,11 @@
-"""Who this process is to a DynamoDB endpoint.
+"""Credentials for a DynamoDB endpoint.
 
 For AWS's endpoints, credentials are found where AWS's own tools look. The environment is read here. Everything else is
 botocore's: profiles, shared files, SSO, roles, the machine's own role, and renewing what expires. It is needed for
 nothing more, and so need not be installed.
 
-Any other endpoint gets keys that are written down, in the environment or in AWS's files, or throw-away ones. Nobody is
-asked for them: the search would end at the machine's metadata address, which is no business of such an endpoint's.
+Any other endpoint gets static keys from the environment or AWS's files, or throw-away ones. No provider is
+queried: the chain ends at the instance metadata service, which must not be used for such an endpoint.
 """
 
 from __future__ import annotations
@@ -18,18 +18,18 @@ from typing import Any, Final
 from loadgen.fleet import Credentials
 
 REGION: Final = "us-east-1"
-"""Where nothing names one: databases other than AWS's take any, or AWS's own ones."""
+"""Default region: other databases accept any region, or any AWS region."""
 THROW_AWAY: Final = "throwaway"
 """Access key and secret key for a database that asks for none: letters alone, as DynamoDB Local wants them. Always the
 same, because some databases give every access key tables of its own."""
 
 
 class NoCredentials(ValueError):
-    """There are none to be used; the message says what to do."""
+    """No usable credentials; the message has the remedy."""
 
 
 class KeyChain:
-    """Credentials as they are at any moment. Raises :class:`NoCredentials` where there are none to begin with.
+    """Provides current credentials. Raises :class:`NoCredentials` if there are none initially.
 
     Only with ``on_aws`` are they searched for beyond the environment and AWS's files.
     """
@@ -38,7 +38,7 @@ class KeyChain:
         self._fixed: tuple[str, str, str] | None = None
         self._renewed: Any = None
         self.throw_away = False
-        """Nobody named any keys."""
+        """True if no keys are configured."""
         access, secret = (environment.get(name, "") for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"))
         if bool(access) != bool(secret):
             missing = "AWS_SECRET_ACCESS_KEY" if access else "AWS_ACCESS_KEY_ID"
@@ -61,7 +61,7 @@ class KeyChain:
             self.region = _region_of_profile(session or _session()) or REGION
 
     def credentials(self) -> Credentials:
-        """Those that hold now; it may take a while where they have to be renewed. Raises :class:`NoCredentials`."""
+        """The current credentials; may block while renewing them. Raises :class:`NoCredentials`."""
         if self._fixed is not None:
             access, secret, token = self._fixed
             return Credentials(access, secret, self.region, token)
@@ -82,7 +82,7 @@ def _session() -> Any:
 
 
 def _region_of_profile(session: Any) -> str:
-    """Empty where it names none. Raises :class:`NoCredentials` for a profile that is not there."""
+    """The profile's region, or empty. Raises :class:`NoCredentials` for an unknown profile."""
     try:
         return (session.get_config_variable("region") if session is not None else None) or ""
     except Exception as error:
@@ -90,9 +90,9 @@ def _region_of_profile(session: Any) -> str:
 
 
 def _written_down(session: Any, profile: str) -> tuple[str, str, str] | None:
-    """The keys that stand in AWS's files, which are read and nothing else; None without any.
+    """Static keys from AWS's files, or None. Only reads the files.
 
-    Raises :class:`NoCredentials` for a ``profile`` that somebody named and that has none.
+    Raises :class:`NoCredentials` if an explicit ``profile`` has no keys.
     """
     if session is None:
         return None
@@ -105,7 +105,7 @@ def _written_down(session: Any, profile: str) -> tuple[str, str, str] | None:
         return access, secret, said.get("aws_session_token") or ""
     if profile:
         raise NoCredentials(
-            f"the profile {profile} has no keys of its own. SSO and roles are asked for endpoints of AWS's only: set "
+            f"the profile {profile} has no keys of its own. SSO and roles are used only for AWS endpoints: set "
             "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or leave out AWS_PROFILE for throw-away keys."
         )
     return None

@@ -169,7 +169,7 @@ def _looked_up(address: Address, timeout_s: float) -> Address:
 
 
 def _checked(response: Response) -> Response:
-    """DynamoDB sends the CRC32 of the body; an answer damaged on the way says nothing."""
+    """Verify the CRC32 of the body; a corrupt response leaves the outcome unknown."""
     crc = response.headers.get("x-amz-crc32")
     if crc is not None and crc != str(zlib.crc32(response.body)):
         raise MaybeSent("ChecksumMismatch")
@@ -177,7 +177,7 @@ def _checked(response: Response) -> Response:
 
 
 class LoadClient:
-    """What one user holds: a connection to each endpoint, and the means to sign."""
+    """One user's connections and request signers, one per endpoint."""
 
     __slots__ = ("_connections", "_signers")
 
@@ -191,7 +191,7 @@ class LoadClient:
         return self._connections[endpoint].exchange(request, lap)
 
     def hang_up(self, endpoint: int) -> None:
-        """The next call at this endpoint connects anew."""
+        """Close the connection; the next call reconnects."""
         self._connections[endpoint].close()
 
     def close(self) -> None:

@@ -164,7 +164,7 @@ def load(path: str | Path) -> LoadConfig:
 
 
 def read_control(path: str | None) -> LoadControl:
-    """What the control file says now. A file that is missing or half-written says nothing yet."""
+    """Read the control file. A missing or partly written file counts as empty."""
     if path is None:
         return LoadControl()
     try:

@@ -43,7 +43,7 @@ class Merger:
         self.totals.add(window)
 
     def leave(self, worker: int) -> None:
-        """A worker has finished or died: nobody waits for it any more."""
+        """Stop waiting for a worker that has finished or died."""
         self._passed.pop(worker, None)
 
     def complete(self) -> Iterator[tuple[int, LoadSecond]]:
@@ -102,7 +102,7 @@ class Master:
             self.stats.write(second_line(second, self.start_s, window))
 
     def reap(self) -> None:
-        """Notice workers that died without a word."""
+        """Detect workers that exited without a report."""
         for index, process in enumerate(self.processes):
             if process.poll() is not None and index not in self.finished:
                 gevent.sleep(CONTROL_POLL_S)  # its last message may still be on the way

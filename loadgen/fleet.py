@@ -1,6 +1,6 @@
 """The load drivers of all zones as one: launched ahead, begun together, read live, stopped together.
 
-Whoever starts processes in the zones' part of the network is handed in as a :class:`Launcher`
+Processes are started in each zone's network by the caller's :class:`Launcher`
 (``cluster.runtime.Cluster.client`` is one; :func:`on_this_host` starts plain processes).
 """
 
@@ -40,7 +40,7 @@ class Launcher(Protocol):
 
 
 class FleetFailed(RuntimeError):
-    """A driver did not do its part; the message has what it said."""
+    """A load driver failed; the message includes its output."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,13 +53,13 @@ class Zone:
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """Who the drivers are to the database."""
+    """The drivers' database credentials."""
 
     access_key: str
     secret_key: str
     region: str
     session_token: str = ""
-    """Comes with temporary ones."""
+    """Set for temporary credentials."""
 
 
 class LoadFleet:
@@ -239,7 +239,7 @@ def _die_with_parent() -> None:
 
 
 def _write(path: Path, content: bytes, mode: int = 0o644) -> None:
-    """Replace a file whole, so that a poller never sees half of it."""
+    """Replace a file atomically, so that a poller never sees half of it."""
     draft = path.with_name(path.name + ".new")
     descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, mode)
     with os.fdopen(descriptor, "wb") as file:

@@ -52,13 +52,13 @@ def _breakdown(session: Session) -> Any:
     """Locust logs an exception in a user and goes on; the operation stays open, and the run must learn of it."""
 
     def listen(user_instance: Any, exception: BaseException, tb: Any, **_: Any) -> None:
-        session.defect = session.defect or f"a user broke down: {type(exception).__name__}: {exception}"
+        session.defect = session.defect or f"a Locust user crashed: {type(exception).__name__}: {exception}"
 
     return listen
 
 
 def _reporter(environment: Any) -> Any:
-    """Feeds Locust's statistics (which its distributed mode adds up) and whoever listens to its request event."""
+    """Feeds Locust's statistics (which its distributed mode adds up) and listeners of its request event."""
     fire = environment.events.request.fire
     errors: dict[str, OperationFailed] = {}
 

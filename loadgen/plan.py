@@ -43,7 +43,7 @@ def key_name(index: int) -> str:
 
 class OperationStream:
     """An endless stream of operations. ``writer`` must be unique in the run: values are ``<writer>.<n>``.
-    ``among`` are the keys to which it keeps, where that is not all of them."""
+    ``among`` restricts it to a subset of the keys."""
 
     __slots__ = (
         "_among",

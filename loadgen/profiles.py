@@ -73,13 +73,13 @@ _ALL = (
     ),
     Profile(
         "careful",
-        "every write names what it replaces, so that an application can try it again; strong reads",
+        "every write is conditional on the old value, so it is safe to retry; strong reads",
         {"cput": 0.35, "update": 0.20, "get": 0.45},
         distribution="uniform",
         conditional_updates=1.0,
     ),
     Profile("puts", "nothing but puts over uniform keys", {"put": 1.0}, distribution="uniform"),
-    Profile("careless", "overwrites and deletes without a look, as a faulty job does", {"put": 0.6, "delete": 0.4}),
+    Profile("careless", "unconditional overwrites and deletes, as a faulty job does", {"put": 0.6, "delete": 0.4}),
     Profile("gets", "nothing but strong reads over uniform keys", {"get": 1.0}, distribution="uniform"),
     Profile(
         "hot-key",
@@ -102,7 +102,7 @@ _ALL = (
     ),
     Profile(
         "streamed",
-        "mostly writes, on a table with a stream: game days read it, and hold it against what was acknowledged",
+        "mostly writes, on a table with a stream: game days compare it with the acknowledged writes",
         {"put": 0.35, "cput": 0.12, "update": 0.20, "delete": 0.08, "get": 0.15, "eget": 0.10},
         streamed=True,
     ),

@@ -1,8 +1,8 @@
-"""How an application tries again without doing anything twice. Pure.
+"""Application retries with at-most-once semantics. Pure.
 
 After an answer that never came, or status 500, a write may have happened. To send it again is safe only where it names
 what it replaces: the second one then fails on the first one's success, and the item shows whose value it is. Other
-writes are left in doubt. What was refused, as by throttling, did not happen, and anybody may ask for it again.
+writes are left in doubt. What was refused, as by throttling, did not happen, and is always safe to retry.
 
 The attempts together are one operation of the history, which takes effect at most once.
 """
@@ -22,7 +22,7 @@ class Attempts:
 
     def __init__(self, operation: PlannedOperation, first: RecordedOutcome, retries: int) -> None:
         self.outcome = first
-        """Of all attempts together."""
+        """The combined outcome of all attempts."""
         self.left = retries
         self.pause_s = PAUSE_S
         self._operation = operation
@@ -35,7 +35,7 @@ class Attempts:
         return self.left > 0 and not settled and (not self._in_doubt or is_repeatable(self._operation))
 
     def add(self, outcome: RecordedOutcome) -> None:
-        """What another attempt came to."""
+        """Record the outcome of a retry."""
         self.left -= 1
         self.pause_s *= 2
         operation = self._operation
@@ -51,6 +51,6 @@ class Attempts:
 
 
 def is_repeatable(operation: PlannedOperation) -> bool:
-    """Whether doing it twice is doing it once: reads, and writes on condition of a value, which no item has ever again.
-    That there is no item can be true again."""
+    """Whether the operation is idempotent: a read, or a write conditional on a value (values never recur).
+    An item's absence can recur, so that condition does not qualify."""
     return operation.op in READS or operation.expect not in (None, ABSENT)

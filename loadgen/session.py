@@ -1,4 +1,4 @@
-"""One generator process at work: the plan meets the clock, the sockets and the recorder.
+"""One load generator process: schedules, sends and records the planned operations.
 
 A :class:`Session` is shared by all users (greenlets) of the process. A user takes the next arrival, waits until it is
 due, carries out one operation and comes back for more; how many there are bounds the requests in flight. Recording
@@ -31,7 +31,7 @@ STOP_SLICE_S = 0.5
 NS = 1_000_000_000
 
 OnComplete = Callable[[PlannedOperation, RecordedOutcome, int], None]
-"""``on_complete(operation, outcome, latency_ns)``, for whoever keeps further statistics (Locust's events)."""
+"""``on_complete(operation, outcome, latency_ns)``, a callback for further statistics (Locust's events)."""
 
 
 class RecordingCaller:
@@ -165,7 +165,7 @@ class Session(RecordingCaller):
 
     @property
     def error(self) -> str | None:
-        """Why the load is not to be trusted: its evidence could not be written, or a user broke down by a defect."""
+        """Why the results are unreliable: the history could not be written, or a user crashed."""
         return str(self.failure) if self.failure else self.defect
 
     def stopped(self) -> bool:
@@ -232,7 +232,7 @@ class Session(RecordingCaller):
         """Close the window of the second that ended ``until_s`` seconds after the start.
 
         In the ``last`` one whatever fell due and was not sent is skipped: the arrivals still queued, and those that a
-        user had taken but woke up for after the stop. From then on offered is sent and skipped, to the operation.
+        user had taken but woke up for after the stop. From then on offered equals sent plus skipped exactly.
         """
         window, totals = self.window, self.totals
         window.offered += self._offered.until(until_s)

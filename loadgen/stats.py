@@ -56,7 +56,7 @@ class LoadSecond:
     sent: int = 0
     skipped: int = 0
     unmet: int = 0
-    """Of the outcomes ``fail``, right answers: a condition that did not hold, a transaction in the way."""
+    """The ``fail`` outcomes that are correct: failed conditions and transaction conflicts."""
     outcomes: Counter[str] = field(default_factory=Counter)
     by_op: dict[str, Counter[str]] = field(default_factory=dict)
     latency: Counter[int] = field(default_factory=Counter)

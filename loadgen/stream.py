@@ -1,4 +1,4 @@
-"""A TCP connection under gevent with the cost taken out.
+"""A low-overhead TCP connection under gevent.
 
 gevent's own socket makes a timeout object for every wait and tries a receive that, after a request was just sent,
 almost always fails. Here one I/O watcher and one timer live as long as the connection: 39 µs of CPU a signed request

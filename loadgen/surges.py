@@ -40,14 +40,14 @@ class Surge(NamedTuple):
         return self.rate * min(1.0, (t - self.start_s) / self.ramp_s) if self.ramp_s else self.rate
 
     def operations_until(self, t: float) -> float:
-        """How many are expected by then."""
+        """Expected number of operations up to ``t``."""
         lasted = max(0.0, min(t, self.end_s) - self.start_s)
         growing = min(lasted, self.ramp_s)
         return self.rate * (lasted - growing + (growing * growing / (2 * self.ramp_s) if growing else 0.0))
 
 
 def divided(surges: Sequence[Surge], generators: int) -> tuple[Surge, ...]:
-    """The share of one of so many generators."""
+    """The surges scaled to one generator's share."""
     return tuple(surge._replace(rate=surge.rate / generators) for surge in surges)
 
 
@@ -64,7 +64,7 @@ def is_within(index: int, span: tuple[float, float]) -> bool:
 
 
 class Mix:
-    """Decides whose each arrival is. ``plan`` and ``rate`` are the steady load's."""
+    """Assigns each arrival to the steady load or a surge. ``plan`` and ``rate`` are the steady load's."""
 
     def __init__(self, plan: OperationStream, rate: float, surges: Sequence[Surge], *, keys: int, seed: int) -> None:
         self._plan = plan

@@ -58,7 +58,7 @@ class Admin:
                 return response.status, msgspec.json.decode(response.body, type=dict[str, Any]) if response.body else {}
             except msgspec.MsgspecError:
                 asked = f"; does it know the region {self._region}?" if response.status >= 500 else ""
-                problems.append(f"{address.url}: HTTP {response.status} with no answer of DynamoDB's{asked}")
+                problems.append(f"{address.url}: HTTP {response.status} is not a DynamoDB response{asked}")
             except (OSError, BadResponse) as error:
                 problems.append(f"{address.url}: {error}")
             self._next = (self._next + 1) % len(self.addresses)

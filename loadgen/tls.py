@@ -1,4 +1,4 @@
-"""TLS over any stream of bytes, so that whoever waits for the network waits in its own way.
+"""TLS over any stream of bytes, so that the caller chooses how to wait for I/O.
 
 Certificates are checked against the machine's authorities, or those in ``AWS_CA_BUNDLE``, as AWS's tools do it.
 """
@@ -25,7 +25,7 @@ class Bytes(Protocol):
 
 @cache
 def context() -> ssl.SSLContext:
-    """Whom this process trusts. Raises :class:`OSError` where ``AWS_CA_BUNDLE`` cannot be read."""
+    """TLS context with the trusted CAs. Raises :class:`OSError` if ``AWS_CA_BUNDLE`` cannot be read."""
     made = ssl.create_default_context(cafile=os.environ.get("AWS_CA_BUNDLE") or None)
     # Early releases of Python 3.11 take a connection that was cut for one that was closed.
     made.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
@@ -80,7 +80,7 @@ class TlsStream:
         self._stream.close()
 
     def _await(self, deadline: float) -> None:
-        """Send what the protocol itself has to say, and take in what comes."""
+        """Send pending TLS records, then wait for input."""
         self._flush(deadline)
         data = self._stream.receive(_left(deadline))
         if data:

@@ -20,7 +20,7 @@ encode = msgspec.json.Encoder().encode
 decode_steps = msgspec.json.Decoder(list[Step]).decode
 
 FIRST_BALANCE = 100
-"""What every account holds before its first transfer, without being there."""
+"""Implicit balance of an account whose item does not exist yet."""
 
 TRANSFER_MAX = 10
 
@@ -46,11 +46,11 @@ class Workload(Protocol):
     def read(self, rng: Random) -> list[Step]: ...
 
     def learn(self, steps: list[Step]) -> None:
-        """A read saw this."""
+        """Record the result of a read."""
         ...
 
     def sweep(self) -> list[list[Step]]:
-        """Reads of everything there may be, for the end."""
+        """Final reads of every key that may exist."""
         ...
 
 
@@ -171,7 +171,7 @@ def _action(table: str, step: Step, indexed: bool) -> dict[str, Any]:
 
 
 def _grouped(update: dict[str, Any], value: str) -> dict[str, Any]:
-    """An update that moves its item in the table's indexes, too, as one to this value of an item written whole does."""
+    """Extend an update to set the indexed attributes, as a put of ``value`` would."""
     group = group_of(value)
     update["UpdateExpression"] += ", v = :v" + (", g = :g" if group is not None else " REMOVE g")
     update["ExpressionAttributeValues"][":v"] = {"S": value}
@@ -185,7 +185,7 @@ def seen_of(steps: list[Step], answer: dict[str, Any]) -> list[Step]:
     answer of another shape."""
     responses = answer["Responses"]
     if len(responses) != len(steps):
-        raise ValueError(f"{len(responses)} answers to {len(steps)} questions")
+        raise ValueError(f"{len(responses)} responses for {len(steps)} reads")
     return [_seen(step, entry.get("Item")) for step, entry in zip(steps, responses, strict=True)]
 
 

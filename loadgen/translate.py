@@ -76,7 +76,7 @@ class RecordedOutcome(NamedTuple):
 
     @property
     def unmet(self) -> bool:
-        """Whether it was refused for what the item is: a condition that does not hold, a transaction in the way."""
+        """Whether the operation was rejected by a failed condition or a transaction conflict."""
         return self.outcome == "fail" and self.error in (CONDITION_FAILED, *CANCELLED)
 
 
@@ -124,7 +124,7 @@ def body_of(operation: PlannedOperation, item_bytes: int, *, indexed: bool = Fal
 
 
 def _put_and_check(table: str, key: str, value: str, pad: str) -> bytes:
-    """Two items, so that partitions have to agree; the second is never there, so that nothing is left of it."""
+    """A transaction on two items, to span partitions; the second is only checked, never written."""
     put = {"TableName": table, "Item": {"pk": {"S": key}, "v": {"S": value}, "pad": {"S": pad}}}
     check = {"TableName": table, "Key": {"pk": {"S": f"no-{key}"}}, "ConditionExpression": "attribute_not_exists(pk)"}
     return msgspec.json.encode({"TransactItems": [{"Put": put}, {"ConditionCheck": check}]})
@@ -196,7 +196,7 @@ def _transaction(operation: PlannedOperation, body: bytes) -> RecordedOutcome:
 
 
 def _undecodable(operation: PlannedOperation, status: int, body: bytes) -> RecordedOutcome:
-    """Not the JSON we know: an item of a foreign shape is itself a finding, anything else says nothing."""
+    """Outcome of an undecodable response: a malformed item is a finding, any other status 200 is unknown."""
     if status != 200:
         return RecordedOutcome(_by_status(status), status, f"HTTP{status}", None)
     try:
@@ -216,7 +216,7 @@ def _by_status(status: int) -> OutcomeName:
 
 
 def teach(plan: OperationStream, operation: PlannedOperation, outcome: RecordedOutcome) -> None:
-    """Tell a plan what an operation of its own has shown of what is stored."""
+    """Update the plan with the stored value that its operation observed."""
     if outcome.outcome == "ok" and operation.op == "tread":
         plan.learn("", outcome.value)
     elif operation.op == "twrite":

@@ -9,10 +9,10 @@ import yaml
 _CONFLICT = re.compile(r"(<{7}|>{7}) ")
 _COLON = "a value with ': ' in it needs quotation marks"
 _ON_THE_LINE = (
-    (r"^\s*(```|~~~)", "", "a fence of Markdown: keep only what stands between the two"),
-    (r"^ *\t", "", "indented with a tab: YAML wants spaces there"),
+    (r"^\s*(```|~~~)", "", "a Markdown code fence: keep only the text inside it"),
+    (r"^ *\t", "", "indented with a tab: YAML requires spaces"),
     (r"^[^#]*:[\u00a0\u2007\u202f\u3000]", "", "a no-break space after the colon: write an ordinary one"),
-    (r"^\s*(- )?[\w-]+\uff1a", "", "a colon of another alphabet: write ':' and a space"),
+    (r"^\s*(- )?[\w-]+\uff1a", "", "a full-width colon: write ':' and a space"),
     (r"[{\[][^'\"]*\$\{", "", 'inside { } and [ ] a variable needs quotation marks: "${NAME}"'),
     (r"(: |- |[{\[,] ?)[>|][^\s\d+-]", "", "a value that begins with > or | needs quotation marks"),
     (r"(: |- |[{\[,] ?)[@`%]", "", "a value that begins with @, % or ` needs quotation marks"),
@@ -23,7 +23,7 @@ _ON_THE_LINE = (
     (
         r"\*",
         "undefined alias",
-        "no '&' above gives this name to a value; a text that begins with * needs quotation marks",
+        "no '&' anchor above has this name; a string that begins with * needs quotation marks",
     ),
     (r"", "expected '-' indicator", "indented differently from the entries above it"),
     (r"", "expected <block end>", "indented differently from the lines above it, or a quotation mark too many"),
@@ -44,7 +44,7 @@ def diagnose(text: str, error: yaml.YAMLError) -> str:
         return f"line {number}: the character {_code(error)} is not allowed in text: delete it"
     for number, row in enumerate(rows, 1):
         if _CONFLICT.match(row):
-            return f"line {number}: a merge conflict that nobody resolved"
+            return f"line {number}: an unresolved merge conflict"
     said = getattr(error, "problem", None) or str(error).splitlines()[0]
     at = min(mark.line + 1, max(1, len(rows))) if mark else 1
     # A value that nothing ended is noticed only on the next line.

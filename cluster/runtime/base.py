@@ -38,7 +38,7 @@ MOUNT_OPTIONS = "noatime"
 
 NEEDS_LINUX = (
     "game days on real nodes need Linux: its namespaces, loop devices and ext4; "
-    "here 'blackstart run az-power-off --runtime embedded' plays the same with all nodes in one process"
+    "here 'blackstart run az-power-off --runtime embedded' runs the same playbook with all nodes in one process"
 )
 """What is said on macOS and elsewhere."""
 

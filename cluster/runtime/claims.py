@@ -130,7 +130,7 @@ class Use:
     def told(self) -> str | None:
         """What somebody who took the cluster away said of it; None while it is there."""
         letter = os.pread(self._file, 4096, self._read).decode(errors="replace").strip()
-        return letter or (None if self._path.exists() else f"cluster {self._cluster} was removed by somebody")
+        return letter or (None if self._path.exists() else f"cluster {self._cluster} was removed externally")
 
 
 def uses(directory: Path) -> list[Claim]:

@@ -212,7 +212,7 @@ class DockerCluster(Cluster):
         try:
             while self.api.inspect_container(container_of(self.id, name))["State"]["Running"]:
                 if time.monotonic() > deadline:
-                    raise RuntimeFailed(f"the engine takes {name} to be running, but it has no process")
+                    raise RuntimeFailed(f"the engine reports {name} as running, but it has no process")
                 time.sleep(POLL_S)
         except docker.errors.NotFound:
             raise NodeFailed(f"{name} cannot be started: its container is gone") from None

@@ -89,7 +89,7 @@ class NoHost:
     """Implements :class:`cluster.runtime.host.Host`: an embedded cluster has nothing on the machine under it."""
 
     def call(self, operation: str, /, **args: Any) -> Any:
-        raise RuntimeFailed(f"an embedded cluster has no '{operation}': its machines are imagined")
+        raise RuntimeFailed(f"an embedded cluster has no '{operation}': its machines are simulated")
 
     def close(self) -> None:
         return
@@ -314,7 +314,7 @@ def refuse_archive_elsewhere(topology: Topology) -> None:
     if topology.archive.url:
         raise RuntimeUnusable(
             f"topology {topology.name}: an embedded cluster cannot write to the archive {topology.archive.url}\n"
-            "Leave archive.url out, or take --runtime docker or local."
+            "Omit archive.url, or use --runtime docker or local."
         )
 
 

@@ -58,7 +58,7 @@ def place() -> EngineAddress:
     endpoints = _read(home / "contexts" / "meta" / digest / "meta.json").get("Endpoints", {})
     url = endpoints.get("docker", {}).get("Host")
     if not url:
-        raise RuntimeFailed(f"there is no Docker context '{name}'; 'docker context ls' lists those that there are")
+        raise RuntimeFailed(f"there is no Docker context '{name}'; 'docker context ls' lists the contexts")
     return EngineAddress(str(url), f"the Docker context '{name}'")
 
 
@@ -125,7 +125,7 @@ def ask(path: str, what: str) -> dict[str, Any]:
         raise ValueError(f"{answer.status} to GET {what}: {body.decode(errors='replace').strip()[:200]}")
     value = json.loads(body)
     if not isinstance(value, dict):
-        raise ValueError(f"no object to GET {what}")
+        raise ValueError(f"the response to GET {what} is not a JSON object")
     return value
 
 

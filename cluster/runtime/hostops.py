@@ -132,7 +132,7 @@ def attach_loop(image: str) -> str:
     finally:
         os.close(file)
         os.close(control)
-    raise OpFailed("no free loop device; 'losetup -a' shows who has them")
+    raise OpFailed("no free loop device; 'losetup -a' lists those in use")
 
 
 def configure_loop(device: str, file: int, flags: int, image: str) -> bool:

@@ -328,7 +328,7 @@ class LocalRuntime(Runtime):
         if sys.platform != "linux":
             return NEEDS_LINUX
         if not is_root():
-            return "it makes network namespaces and loop devices and wants root; run it with sudo"
+            return "it needs root to create network namespaces and loop devices; run it with sudo"
         absent = [tool for tool in TOOLS if shutil.which(tool, path=os.environ.get("PATH", "") + ":/usr/sbin") is None]
         if absent:
             packages = " ".join(sorted({TOOLS[tool] for tool in absent}))

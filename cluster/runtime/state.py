@@ -231,7 +231,7 @@ def lock() -> Iterator[None]:
         file = (home() / "lock").open("a")
     except OSError as error:
         raise StateError(
-            f"no cluster can be remembered in {home()}: {error.strerror}; XDG_STATE_HOME=DIRECTORY names another place"
+            f"cannot save cluster state in {home()}: {error.strerror}; XDG_STATE_HOME=DIRECTORY names another place"
         ) from error
     with file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -351,7 +351,7 @@ def create(
     ``prefix`` is the first three bytes of a network that is there already.
     """
     if cluster_id is not None and not is_id(cluster_id):
-        raise StateError(f"'{cluster_id}' is no cluster id; one is bs and six hexadecimal digits")
+        raise StateError(f"'{cluster_id}' is not a cluster id; expected bs and six hexadecimal digits")
     with lock():
         chosen = cluster_id or _fresh_id()
         directory = clusters() / chosen

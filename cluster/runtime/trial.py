@@ -45,7 +45,7 @@ def attempt(runtime: Runtime, progress: Progress | None = None) -> str | None:
         else:
             _live(runtime, progress)
     except (RuntimeFailed, HostError, StateError, local_base.BaseFailed, OSError) as failure:
-        return f"a node could not be started, or its power not be cut: {failure}"
+        return f"a node could not be started or powered off: {failure}"
     return None
 
 
@@ -55,7 +55,7 @@ def _live(runtime: Runtime, progress: Progress | None) -> None:
         node = cluster.nodes[NODE]
         process = node.process()
         if process is None:
-            raise RuntimeFailed("the node ended by itself")
+            raise RuntimeFailed("the node exited unexpectedly")
         place = {"cgroup": node.cgroup(), "data": node.data_mount()}
         cluster.host.call("power_off", nodes=[{"pid": process.pid, "started": process.started, **place}])
         cluster.wait_dead([NODE], timeout_s=10)
@@ -80,7 +80,7 @@ def import_image(api: Any, tag: str) -> None:
     """Give the engine an image that holds this machine's shell, ``sleep`` and what they load."""
     sleep = shutil.which("sleep", path=local_base.SYSTEM_PATH)
     if sleep is None:
-        raise local_base.BaseFailed("there is no program sleep here")
+        raise local_base.BaseFailed("'sleep' is not installed")
     with tempfile.TemporaryFile() as file:
         local_base.pack_programs(file, {"/bin/sh": Path("/bin/sh"), "/bin/sleep": Path(sleep)})
         local_base.import_image(api, file, tag)

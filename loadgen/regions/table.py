@@ -12,7 +12,7 @@ from reports.rundir.regions import RegionItems
 
 LOOK_S = 0.25
 LIMIT_S = 60.0
-"""For a replica of an empty table to be made, and for regions to become equal once all is healed and quiet."""
+"""Timeout for creating a replica of an empty table, and for idle regions to converge after recovery."""
 
 
 async def make_global(calls: Mapping[str, Call], table: str) -> bool:

@@ -11,7 +11,7 @@ from typing import Any
 
 TARGET = "DynamoDBStreams_20120810."
 PASSING = ("LimitExceededException", "ThrottlingException", "InvalidSignatureException")
-"""Refusals that a later attempt may not meet; a signature is refused by a router whose clock is wrong."""
+"""Retryable errors; a signature is refused by a router whose clock is wrong."""
 
 Json = dict[str, Any]
 Call = Callable[[str, Json], Awaitable[tuple[int, Json]]]
@@ -19,7 +19,7 @@ Call = Callable[[str, Json], Awaitable[tuple[int, Json]]]
 
 
 class CallRefused(Exception):
-    """An answer that asking again would not change. ``kind`` is DynamoDB's name for it."""
+    """A non-retryable error. ``kind`` is DynamoDB's name for it."""
 
     def __init__(self, kind: str, message: str) -> None:
         super().__init__(f"{kind}: {message}")
@@ -57,7 +57,7 @@ class Consumer:
         self._status = ""
         self._outdated = True
         self.answered = True
-        """Whether every call of the last round was."""
+        """Whether every call of the last poll was answered."""
 
     @property
     def ended(self) -> bool:

@@ -38,7 +38,7 @@ class Recording:
         self._disabled = False
 
     def finish(self, limit_s: float) -> None:
-        """No more is written: :meth:`run` is to return, within about so long."""
+        """Signal that writes have ended; :meth:`run` returns within about ``limit_s``."""
         self._deadline_ns = self._now_ns() + int(limit_s * 1e9)
 
     async def run(self) -> StreamReadings:
@@ -55,7 +55,7 @@ class Recording:
             )
 
         try:
-            error = None if await self._consume(deliver) else "it did not come to the stream's end in time"
+            error = None if await self._consume(deliver) else "timed out before the end of the stream"
         except CallRefused as refused:
             error = str(refused)
         return Reading(consumer=name, records=records, error=error)

@@ -95,7 +95,7 @@ def start_container(name: str, devices: Sequence[str]) -> None:
         if processes.start_time(found["Pid"]) is not None:
             return
         if time.monotonic() > deadline:
-            raise OpFailed(f"the engine takes {name} to be running, but it has no process")
+            raise OpFailed(f"the engine reports {name} as running, but it has no process")
         time.sleep(agent.LOOK_S)
     hostops.wait_unmounted(devices)
     ask_engine("POST", f"/containers/{name}/start")
@@ -141,7 +141,7 @@ def grown_files(directory: str, known: Mapping[str, tuple[str, int]]) -> list[tu
 
 def main() -> None:
     if DISKS.exists():
-        sys.exit("an outpost cannot start again: its nodes' loop devices may be somebody else's by now")
+        sys.exit("the agent cannot be restarted: its nodes' loop devices may have been reassigned")
     DISKS.mkdir()
     threading.Thread(target=hostops.serve, args=(SOCKET, (0, 0)), daemon=True).start()
     while True:

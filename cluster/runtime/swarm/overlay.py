@@ -78,7 +78,7 @@ def _joining(manager: str, address: str | None, outside: list[str]) -> list[str]
 
 def _unfit(network: Mapping[str, Any], internal: bool) -> str | None:
     if network["Driver"] != "overlay" or not network["Attachable"]:
-        return "is no attachable overlay"
+        return "is not an attachable overlay"
     pool = (network["IPAM"]["Config"] or [{}])[0]
     if pool.get("IPRange") != pool.get("Subnet", "").removesuffix(".0/24") + ".0/28":
         return "must be a /24 of which Docker gives out only the first /28, because nodes have fixed addresses"

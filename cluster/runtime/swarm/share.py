@@ -36,7 +36,7 @@ class OutpostHost(SocketHost):
         try:
             return super().call(operation, **args)
         except HostError as error:
-            lost = f"no connection to its outpost; {self.path.with_name(link.LOG)} may say why"
+            lost = f"no connection to its agent; see {self.path.with_name(link.LOG)}"
             reason = lost if str(self.path) in error.reason else error.reason
             raise HostError(operation, f"engine {self.place}: {reason}") from error
 

@@ -79,7 +79,7 @@ def extend(tag: str, lease_s: float) -> bool:
 def disarm(tag: str) -> None:
     sign(tag).unlink(missing_ok=True)
     _armed.pop(tag, None)
-    syslog.syslog(f"fault {tag} was lifted")
+    syslog.syslog(f"fault {tag} was reverted")
 
 
 @op
@@ -107,7 +107,7 @@ def reap() -> None:
                 lift(fault.undo)
                 disarm(tag)
             except OpFailed as error:
-                syslog.syslog(syslog.LOG_ERR, f"fault {tag} could not be lifted: {error}")
+                syslog.syslog(syslog.LOG_ERR, f"fault {tag} could not be reverted: {error}")
                 fault.due = boot_clock() + RETRY_S
                 if fault.attempts >= ATTEMPTS_MAX:
                     _armed.pop(tag, None)

@@ -97,7 +97,7 @@ def running(tag: str) -> list[list[int]]:
 def renew_program(tag: str, lease_s: float) -> None:
     """Begin the lease of a detached program again, which has known its length from the start."""
     if not any(kill(running(tag), RENEWAL)):
-        raise OpFailed("the program that kept the fault in has ended")
+        raise OpFailed("the program that kept the fault active has exited")
 
 
 @op

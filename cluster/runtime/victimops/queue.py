@@ -70,7 +70,7 @@ class PacketQueue:
         }
         self._send(CONFIG, settings, REQUEST | ACK)
         if error := struct.unpack_from("=i", self.socket.recv(4096), 16)[0]:
-            raise OpFailed(f"packet queue {number} cannot be had: {os.strerror(-error)}")
+            raise OpFailed(f"packet queue {number} is unavailable: {os.strerror(-error)}")
         self.socket.setblocking(False)
 
     def _send(self, kind: int, attributes: dict[int, bytes], flags: int = REQUEST) -> None:

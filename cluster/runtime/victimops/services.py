@@ -146,7 +146,7 @@ def start(service: Service) -> None:
     if not wait_until(lambda: service_process(service) is not None, START_TIMEOUT_S):
         how = "its start" if "unit" in service else shlex.join(service["start"])
         named = service.get("unit") or service["pidfile"]
-        raise OpFailed(f"{named} names no process {START_TIMEOUT_S:g} s after {how}: start the service by hand")
+        raise OpFailed(f"{named} names no process {START_TIMEOUT_S:g} s after {how}: start the service manually")
 
 
 @op

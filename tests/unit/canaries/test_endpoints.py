@@ -62,8 +62,8 @@ def test_endpoints_have_the_name_given_or_their_host_and_port() -> None:
     [
         (["10.0.0.1:8000"], "expected http://HOST:PORT"),
         (["a=ftp://x"], "expected http://HOST:PORT"),
-        (["a=http://x/path"], "and nothing besides"),
-        (["a=http://key:secret@x"], "and nothing besides"),
+        (["a=http://x/path"], "and nothing else"),
+        (["a=http://key:secret@x"], "and nothing else"),
         (["a b=http://x"], "'a b' is not a name"),
         (["../a=http://x"], "is not a name"),
         (["a=http://x", "a=http://y"], "two are called a"),
@@ -304,7 +304,7 @@ def test_a_server_that_fails_over_the_region_has_it_named(endpoint: OddEndpoint,
     """moto's, say, which answers with a page of its web server."""
     endpoint.answers["DescribeTable"] = lambda body: (500, "<!doctype html>")
     watching = Watching(endpoint.url, tmp_path)
-    with pytest.raises(InputError, match="HTTP 500 with no answer of DynamoDB's; does it know the region local-1"):
+    with pytest.raises(InputError, match="HTTP 500 is not a DynamoDB response; does it know the region local-1"):
         watching.companion.prepare(TABLE)
     watching.end()
 

@@ -41,7 +41,7 @@ def test_without_a_place_for_records_only_the_simulator_is_recommended(
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "file"))
     assert cli.run(["doctor"]) == 4
     out = capfd.readouterr().out
-    assert "MISS  records of clusters: no cluster can be remembered in" in out
+    assert "MISS  records of clusters: cannot save cluster state in" in out
     assert out.rstrip().endswith("blackstart run az-power-off --runtime simulated")
     assert cli.run(["doctor", "--json"]) == 4
     assert json.loads(capfd.readouterr().out)["well"] is False

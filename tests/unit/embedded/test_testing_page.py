@@ -71,7 +71,7 @@ def test_everything_described_is_served(cluster):
     for path, methods in paths.items():
         for method in methods:
             told = asked(cluster, method.upper(), path.replace("{", "").replace("}", ""))
-            assert "there is no" not in told or "there is no fault" in told, f"{method} {path}: {told}"
+            assert "there is no" not in told or re.search("there is no (API )?fault", told), f"{method} {path}: {told}"
 
 
 def asked(cluster, method: str, path: str) -> str:

@@ -108,7 +108,7 @@ def test_other_users_clusters_on_the_engine_are_not_ours(tmp_path: Path, monkeyp
 
 def test_a_runtime_that_was_asked_for_and_cannot_be_used_is_wrong_input(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("BLACKSTART_HELPER", "1")  # as if not root
-    with pytest.raises(runtime.RuntimeUnusable, match=r"the runtime local cannot be used here: .*wants root") as e:
+    with pytest.raises(runtime.RuntimeUnusable, match=r"the runtime local cannot be used here: .*needs root") as e:
         runtime.choose("local")
     assert e.value.exit_code == 2
 
@@ -119,4 +119,4 @@ def test_where_nodes_cannot_have_machines_of_their_own_they_share_a_process(
     monkeypatch.setenv("BLACKSTART_HELPER", "1")
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/dead.sock")
     assert runtime.choose(None).kind == "embedded"
-    assert re.match(r"docker: no Docker engine.*; local: .*wants root", runtime.why_embedded())
+    assert re.match(r"docker: no Docker engine.*; local: .*needs root", runtime.why_embedded())

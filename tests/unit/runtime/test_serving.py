@@ -20,7 +20,7 @@ LACKING = {
     f"{{a: {{a1: {EVERYTHING}, a2: {{storage: 1}}}}, b: {{b1: {{storage: 1}}}}}}": [],
     "{a: {a1: {storage: 1, router: 1}}, b: {b1: {storage: 1}}, c: {c1: {storage: 1}}}": [
         "there is no memds node: it tells routers where partitions are",
-        "there is no identity node: it tells routers whose an access key is",
+        "there is no identity node: routers use it to look up access keys",
         "there is no autoadmin node: it creates tables",
     ],
 }

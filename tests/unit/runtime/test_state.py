@@ -112,7 +112,7 @@ def test_an_address_range_in_use_is_never_chosen() -> None:
 
 
 def test_an_id_is_refused_where_it_is_malformed_or_taken() -> None:
-    with pytest.raises(StateError, match="is no cluster id"):
+    with pytest.raises(StateError, match="is not a cluster id"):
         state.create("local", SMALL, cluster_id="../../etc")
     state.create("local", SMALL, cluster_id="bs0000aa")
     with pytest.raises(StateError, match="exists"):
@@ -151,7 +151,7 @@ def test_a_user_who_can_keep_nothing_has_no_clusters_and_is_told_when_he_starts_
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "file" / "below"))
     assert state.known_ids() == []
     assert state.load("bs00feed") is None
-    with pytest.raises(StateError, match=r"no cluster can be remembered in .*/file/below/blackstart: .*XDG_STATE_HOME"):
+    with pytest.raises(StateError, match=r"cannot save cluster state in .*/file/below/blackstart: .*XDG_STATE_HOME"):
         state.create("local", SMALL)
 
 

@@ -73,7 +73,7 @@ def test_the_overlay_gives_the_addresses() -> None:
         (engine("m"), engine("m"), "are one engine"),
         (engine("m"), engine("x"), "different Swarms"),
         (engine("w"), engine("x"), "node promote w"),
-        (engine("m", Attachable=False), engine("w"), "no attachable overlay"),
+        (engine("m", Attachable=False), engine("w"), "not an attachable overlay"),
         (engine("m", IPAM={"Config": [{"Subnet": "10.9.8.0/24"}]}), engine("w"), "only the first /28"),
         (engine("m", Internal=True), engine("w"), "the archive is outside"),
     ],

@@ -15,7 +15,6 @@ import argparse
 import logging
 import os
 import sys
-from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -33,8 +32,6 @@ from loadgen.seconds import (
 )
 from loadgen.stats import LoadSecond
 from reports.rundir.clock import wait_out_error
-
-Emit = Callable[[dict[str, Any]], None]
 
 
 def run_local(config: LoadConfig) -> int:

@@ -12,7 +12,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from rich.console import Console, Group, RenderableType
 from rich.live import Live
@@ -22,10 +22,8 @@ from rich.table import Table
 from rich.text import Text
 
 from chaos.commands.progress import redraws
+from chaos.planning.prepare import Prepared
 from reports.phrases import action_state
-
-if TYPE_CHECKING:
-    from chaos.planning.prepare import Prepared
 
 PHASES = (
     "resolve", "preflight", "deploy", "warm-up", "steady-before", "method", "steady-after",

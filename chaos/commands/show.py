@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 import re
-from typing import IO, TYPE_CHECKING, Any, cast
+from pathlib import Path
+from typing import IO, Any, cast
 
 from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
+from chaos.planning.planned import Planned
+from chaos.planning.prepare import Prepared
+from chaos.playbook.model import CanarySpec
+from chaos.playbook.probes import StopCondition
 from chaos.playbook.units import format_duration
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from chaos.planning.planned import Planned
-    from chaos.planning.prepare import Prepared
-    from chaos.playbook.model import CanarySpec
-    from chaos.playbook.probes import StopCondition
-    from reports.rundir import Verdict
-
+from reports.rundir import Verdict
 
 NO_EDGE = 10_000
 """The width of non-terminal output, large enough that nothing wraps."""

@@ -7,20 +7,17 @@ active faults, which the checks ignore.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from cluster.node.control.catalog import CREATING, FILLING, RESTORING, SYSTEM_GROUP
+from cluster.node.control.autoadmin import AutoAdmin
+from cluster.node.control.catalog import CREATING, FILLING, RESTORING, SYSTEM_GROUP, Catalog
 from cluster.node.control.node import ControlPlaneNode
 from cluster.node.memds import MemDS
+from cluster.node.process import Node
+from cluster.node.replicas.replica import Replica
 from cluster.node.storage.node import StorageNode
 from cluster.sim.objects import ROLE as ARCHIVE
-
-if TYPE_CHECKING:
-    from cluster.node.control.autoadmin import AutoAdmin
-    from cluster.node.control.catalog import Catalog
-    from cluster.node.process import Node
-    from cluster.node.replicas.replica import Replica
-    from cluster.sim.simulation import Simulation
+from cluster.sim.simulation import Simulation
 
 LOOK_S: Final = 0.02
 """Polling interval."""

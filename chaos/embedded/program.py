@@ -6,13 +6,10 @@ import gc
 import signal
 from collections.abc import Callable
 from types import FrameType
-from typing import TYPE_CHECKING
 
 from chaos.embedded.api import respond
 from chaos.embedded.service import NO_WISHES, Service, Wishes
-
-if TYPE_CHECKING:
-    from cluster.runtime.state import ClusterState
+from cluster.runtime.state import ClusterState
 
 
 def serve(

@@ -6,7 +6,6 @@ The canaries write their probes into the run directory; alarms are evaluated fro
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
 from types import ModuleType
 from typing import TYPE_CHECKING
 
@@ -17,12 +16,12 @@ from canaries.fleet import CanaryFailed, CanaryFleet
 from canaries.watchdog import Watchdog
 from loadgen.fleet import Launcher
 from reports.rundir.clock import boot_s
+from reports.rundir.events import Emit
 
 if TYPE_CHECKING:
     from chaos.playbook.model import CanarySpec
 READY_LIMIT_S = 90.0
 LOOK_S = 0.25
-Emit = Callable[..., object]
 
 
 class RealCanaries:

@@ -20,9 +20,9 @@ from blackstart.nodes import ALL, NOTHING, Disturbance, Hurt
 from chaos.faults.damage import fingerprint, read_range
 from reports.rundir import append_damage, read_ledger
 from reports.rundir.clock import boot_s
+from reports.rundir.events import Emit
 from reports.rundir.ledger import DamageEntry
 
-Emit = Callable[..., object]
 ReadBack = Callable[[DamageEntry], bytes | None]
 """Reads an entry's current bytes; None if the file is gone. Raises if the node is unreachable."""
 

@@ -10,29 +10,25 @@ from __future__ import annotations
 import threading
 from collections.abc import Mapping, Sequence
 from functools import reduce
-from typing import TYPE_CHECKING, NamedTuple
+from typing import Any, NamedTuple
 
+from blackstart.capabilities import Damage
 from blackstart.change import Effect
 from blackstart.errors import InputError, PlatformError, TargetChanged
 from blackstart.fault import Spec
-from blackstart.nodes import ALL, NOTHING, Disturbance
+from blackstart.nodes import ALL, NOTHING, Disturbance, GroupView, NodeRef
+from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.pause import MethodPause
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import Ask, Clock, Injection, Scheduler, Targets, Work
+from chaos.engine.view import View
 from chaos.planning.growth import with_added
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.planning.plan import RunPlan, disturbance, pairs_of, patience_of, resolve_late, to_guard
 from chaos.planning.planned import Planned
 from chaos.playbook.model import Playbook
 from reports.phrases import named
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from blackstart.capabilities import Damage
-    from blackstart.nodes import GroupView, NodeRef
-    from chaos.engine.corruption import CorruptionLedger
-    from chaos.engine.stop import StopRequest
-    from chaos.engine.system import Ask, Clock, Emit, Injection, Scheduler, Targets, Work
-    from chaos.engine.view import View
+from reports.rundir.events import Emit
 
 BUDGET_POLL_S = 0.4
 ATTEMPTS_MAX = 4

@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from chaos.engine.system import Clock, Emit
+    from chaos.engine.system import Clock
+    from reports.rundir.events import Emit
 
 PAUSED = "paused"
 """A run is paused while its directory has this file."""

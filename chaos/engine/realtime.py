@@ -4,14 +4,11 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from chaos.engine.stop import Stopped, StopRequest
+from chaos.engine.system import RunLog, Work
+from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
-
-if TYPE_CHECKING:
-    from chaos.engine.system import RunLog, Work
-    from reports.rundir import RunDir
 
 LOOK_S = 0.5
 

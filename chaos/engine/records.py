@@ -7,10 +7,11 @@ import subprocess
 from datetime import UTC, datetime
 from importlib import metadata
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import yaml
 
+from chaos.engine.system import About, RunOptions
 from chaos.faults.registry import faults as all_faults
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.load import PLAYBOOKS
@@ -18,8 +19,6 @@ from chaos.playbook.units import format_duration
 from cluster.documents.variables import escape
 from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
 
-if TYPE_CHECKING:
-    from chaos.engine.system import About, RunOptions
 ROOT = Path(__file__).resolve().parents[2]
 KINDS = {
     "power-off": "power loss",

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from chaos.engine.load_window import LoadWindow
 from chaos.engine.probes.outside import OutsideProbes, ProbeReading
-from chaos.playbook.probes import Tolerance, holds
-
-if TYPE_CHECKING:
-    from chaos.engine.stop import StopRequest
-    from chaos.engine.system import Clock, Emit, Parts
-    from chaos.playbook.model import Playbook
-    from chaos.playbook.probes import Query, SteadyStateProbe, StopCondition
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import Clock, Parts
+from chaos.playbook.model import Playbook
+from chaos.playbook.probes import Query, SteadyStateProbe, StopCondition, Tolerance, holds
+from reports.rundir.events import Emit
 
 WINDOW_S = 4.0
 LOOK_BACK_S = 30.0

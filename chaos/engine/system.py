@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
 
 from blackstart.system import System
 from chaos.planning.planned import Planned
+from reports.rundir.events import Emit
 
 if TYPE_CHECKING:
     from blackstart.capabilities import Damage
@@ -27,8 +28,6 @@ if TYPE_CHECKING:
     from chaos.engine.view import View
     from reports.rundir import CheckResult, RunDir
 
-Emit = Callable[..., object]
-"""``emit(event, **fields)`` writes an event to the run's timeline."""
 Ask = Callable[[str, float], str | None]
 """``ask(prompt, timeout_s)``: a person's answer, or None without one in time."""
 Line = dict[str, Any]

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
+from chaos.explore.cluster import ExploredCluster
 from chaos.explore.database import TABLE
 from chaos.explore.subjects import balancing, splits
 from chaos.explore.tables import orphans
@@ -24,13 +25,10 @@ from cluster.core.side import END, OUTBOX, bounds, is_side
 from cluster.core.transactions import COMPLETED, LEDGER
 from cluster.node.control.access.encryption import indexes_of, is_all_encrypted
 from cluster.node.control.catalog import TableRecord
+from cluster.node.replicas.replica import Replica
 from cluster.node.router.transaction_ledger import read_row
 from cluster.node.storage.range_reads import read_rows
 from reports.rundir import Scrub, ScrubGroup
-
-if TYPE_CHECKING:
-    from chaos.explore.cluster import ExploredCluster
-    from cluster.node.replicas.replica import Replica
 
 CALL_S: Final = 5.0
 

@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import threading
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from pathlib import Path
+from typing import NamedTuple, Protocol
 
 from blackstart.errors import PlatformError
 from chaos.nemesis.journal import Journal
-from cluster.runtime.base import RuntimeFailed
+from cluster.runtime.base import Cluster, RuntimeFailed
 from cluster.runtime.embedded import EmbeddedCluster
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from cluster.runtime.base import Cluster
 
 ASK_EVERY_S = 0.5
 

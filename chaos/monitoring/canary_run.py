@@ -15,24 +15,22 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 import msgspec
 
 from blackstart.errors import InputError
 from canaries.alarms import ZONE
 from canaries.config import Endpoint
+from canaries.fleet import CanaryFleet
 from canaries.series import copy_database
 from chaos.nemesis.journal import host_boot_id
 from chaos.systems.dynamo.releases.watchers import announce
 from cluster.runtime.state import clusters
+from loadgen.fleet import Credentials, Launcher
 from reports.rundir import EventLog, Plan, Probe, RunDir, read_events
 from reports.rundir.clock import boot_s
 from reports.rundir.tail import Tail
-
-if TYPE_CHECKING:
-    from canaries.fleet import CanaryFleet
-    from loadgen.fleet import Credentials, Launcher
 
 KEEP_BYTES = 16 << 20
 """Probe log size per canary, about 60,000 probes. The series keeps the windows of earlier weeks."""

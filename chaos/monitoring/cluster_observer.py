@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from blackstart.errors import PlatformError
 from canaries.config import Endpoint
+from canaries.fleet import CanaryFleet
 from chaos.monitoring.active_faults import ObservedFault, active_faults
 from chaos.monitoring.canary_run import CanaryRun, MonitorTarget
 from chaos.systems.dynamo.watch import Watcher
@@ -23,8 +23,6 @@ from loadgen.table import Admin, TableFailed, ensure_table
 from reports.phrases import distinct
 from reports.rundir import UNSEEN, NodeInfo, Plan, Probe
 
-if TYPE_CHECKING:
-    from canaries.fleet import CanaryFleet
 POLL_S = 1.0
 TABLE_LIMIT_S = 60.0
 

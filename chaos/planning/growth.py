@@ -5,15 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef
+from chaos.planning.planned import Planned
 from chaos.playbook.actions import GrowAction
 from cluster.growth import Added, plan_growth
-
-if TYPE_CHECKING:
-    from chaos.planning.planned import Planned
 
 KIND = "grow"
 

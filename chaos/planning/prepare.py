@@ -8,7 +8,6 @@ import secrets
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, NOTHING, NodeRef
@@ -28,10 +27,8 @@ from cluster import topology as topologies
 from cluster.core.placement import REPLICAS
 from cluster.documents.source import name_of
 from cluster.documents.variables import Variables, settings
+from cluster.topology import Topology
 from reports.checkers.plug_ins import installed
-
-if TYPE_CHECKING:
-    from cluster.topology import Topology
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,15 +9,12 @@ from __future__ import annotations
 import math
 import random
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
 
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, GroupView, NodeRef, select
 from chaos.playbook.model import TargetSpec, parse_mode
-
-if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster
-    from cluster.topology import Topology
+from cluster.runtime.base import Cluster
+from cluster.topology import Topology
 
 
 def in_regions(nodes: Iterable[NodeRef], topology: Topology) -> list[NodeRef]:

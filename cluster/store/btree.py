@@ -37,7 +37,6 @@ SCAN_ITEMS_MAX = 10_000
 NAME = re.compile(r"[A-Za-z0-9._-]{1,128}")
 
 GET = "SELECT value FROM items WHERE key = ?"
-GET_META = "SELECT value FROM meta WHERE name = ?"
 PUT = "INSERT INTO items(key, value) VALUES(?, ?) ON CONFLICT(key) DO UPDATE SET value = excluded.value"
 DELETE = "DELETE FROM items WHERE key = ?"
 SCAN_FROM = "SELECT key, value FROM items WHERE key >= ? ORDER BY key LIMIT ?"

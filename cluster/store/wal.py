@@ -42,7 +42,6 @@ from cluster.store.recovery import (
 )
 from cluster.world import DiskFailed, LogDirectory, LogFile, Space
 
-RECORD_BYTES_MAX = 32 * 1024 * 1024
 MARK_INTERVAL_S = 0.25
 MARK_INTERVALS_MAX = 8
 """Under steady writing the mark is written every so many intervals only: each costs two syncs beside the log's."""

@@ -48,6 +48,7 @@ from __future__ import annotations
 import errno
 import os
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -56,6 +57,8 @@ import msgspec
 from reports.rundir.clock import boot_ns
 
 Event = dict[str, Any]
+Emit = Callable[..., object]
+"""``emit(event, **fields)`` writes an event to the run's timeline."""
 UNSEEN = "while nobody watched"
 """The detail of a fault that was healed at some time between two runs of canaries."""
 _encode = msgspec.json.Encoder().encode

@@ -6,7 +6,7 @@ import json
 import time
 from collections.abc import Callable
 from datetime import datetime
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 from rich.markup import escape
@@ -15,10 +15,8 @@ from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.commands.progress import working
 from cluster.api.backups import PROGRESS
 from cluster.documents.units import parse_duration
+from cluster.runtime.base import Cluster
 from loadgen.table import Admin, TableFailed
-
-if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster
 
 Json = dict[str, Any]
 TableName = Annotated[str, typer.Argument(metavar="TABLE", help="The table's name.")]

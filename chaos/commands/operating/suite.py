@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 import yaml
@@ -27,6 +27,7 @@ from chaos.engine.hours import Hours
 from chaos.engine.system import RunOptions
 from chaos.nemesis.lockout import LockedOut
 from chaos.planning.playable import ONE_PROCESS
+from chaos.planning.prepare import Prepared
 from chaos.playbook import find
 from chaos.playbook.units import duration
 from cluster.documents.source import read_text
@@ -34,9 +35,6 @@ from cluster.documents.variables import settings
 from cluster.runtime import choose, remove
 from cluster.runtime.claims import RUN
 from reports.render.suite import SUMMARY, Played, exit_code, publish
-
-if TYPE_CHECKING:
-    from chaos.planning.prepare import Prepared
 
 app = typer.Typer(add_completion=False)
 AROUND_S = 120.0

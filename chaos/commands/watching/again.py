@@ -7,20 +7,17 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
+
+import typer
 
 from blackstart.errors import InputError
+from canaries.notify.file import NotifyFile
 from canaries.notify.notifier import Notifier
 from chaos.commands.show import console
 from chaos.commands.watching.notify import report
-from chaos.monitoring.canary_run import CanaryRun, remember, unfinished
+from chaos.monitoring.canary_run import CanaryRun, MonitorTarget, remember, unfinished
 from reports.rundir import RunDir
-
-if TYPE_CHECKING:
-    import typer
-
-    from canaries.notify.file import NotifyFile
-    from chaos.monitoring.canary_run import MonitorTarget
 
 ONCE: Final = ("seconds", "yes", "force")
 """Options that hold for one start only."""

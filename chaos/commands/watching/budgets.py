@@ -7,21 +7,19 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 from rich.table import Table
 from rich.text import Text
 
 from blackstart.errors import ExitCode, InputError
+from canaries.rules.budget import ErrorBudget
 from canaries.rules.file import load
 from canaries.trouble import reads_only_mark
 from chaos.commands.show import results
 from reports.phrases import percent, span
 from reports.rundir import read_events
-
-if TYPE_CHECKING:
-    from canaries.rules.budget import ErrorBudget
 
 
 def print_budgets(

@@ -5,17 +5,15 @@ from __future__ import annotations
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
 from blackstart.errors import InputError
+from canaries.metrics.meter import Meter
 from chaos.commands.serving import only_here
 from chaos.commands.show import console
 from chaos.commands.watching.dashboard import LOOPBACK, bound
-
-if TYPE_CHECKING:
-    from canaries.metrics.meter import Meter
 
 MetricsOption = Annotated[
     int | None,

@@ -7,7 +7,7 @@ import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 
@@ -17,9 +17,7 @@ from canaries.notify.episodes import Notice
 from canaries.notify.file import NotifyFile, Secrets, load
 from canaries.notify.notifier import Notifier, Result
 from chaos.commands.show import console
-
-if TYPE_CHECKING:
-    from chaos.monitoring.canary_run import CanaryRun
+from chaos.monitoring.canary_run import CanaryRun
 
 NotifyOption = Annotated[
     str | None, typer.Option("--notify", metavar="FILE", help="Alarm receivers; see 'blackstart schema notify'.")

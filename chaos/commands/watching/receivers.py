@@ -5,7 +5,9 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
+
+from rich.console import Console
 
 from blackstart.errors import InputError
 from canaries.notify.episodes import Notice
@@ -14,11 +16,7 @@ from canaries.notify.notifier import Notifier, Result
 from canaries.notify.outbox import STANDS_S
 from canaries.notify.silences import NotSilenced, Silence, silence
 from chaos.commands.watching.notify import sentence
-
-if TYPE_CHECKING:
-    from rich.console import Console
-
-    from chaos.planning.prepare import Prepared
+from chaos.planning.prepare import Prepared
 
 AROUND_S: Final = 360.0
 """Time allowed beyond ``safety.max-duration`` to deploy and verify."""

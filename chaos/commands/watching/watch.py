@@ -10,7 +10,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from rich.console import Group, RenderableType
 from rich.live import Live
@@ -22,6 +21,7 @@ from canaries.availability import Window
 from canaries.config import GAME_DAY, Probing
 from canaries.fleet import CanaryFailed, CanaryFleet
 from canaries.metrics.meter import AlarmSeen, Meter
+from canaries.overview import Overview
 from canaries.rules.budget import ErrorBudget, budgets
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.series import Series
@@ -44,8 +44,6 @@ from cluster.documents.units import format_duration
 from cluster.runtime.claims import Use
 from reports.rundir.clock import boot_s
 
-if TYPE_CHECKING:
-    from canaries.overview import Overview
 LOOK_S = 0.25
 DRAW_S = 1.0
 BUDGETS_S = 290.0

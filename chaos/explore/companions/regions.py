@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from random import Random
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import msgspec
 
@@ -19,6 +19,7 @@ from chaos.explore.scenario import OPS, Action, Scenario
 from cluster.node.config import NodeConfig, Region
 from cluster.node.process import Node
 from cluster.sim import deploy
+from cluster.sim.world import SimWorld
 from loadgen.plan import OperationStream
 from loadgen.profiles import Profile
 from loadgen.regions.table import LIMIT_S, make_global, read_regions
@@ -28,9 +29,6 @@ from reports.checkers.dynamo import regions
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult
 from reports.rundir.history import NEVER_NS, Operation
-
-if TYPE_CHECKING:
-    from cluster.sim.world import SimWorld
 
 TABLE: Final = "global"
 HOME, FAR = "simulated-1", "simulated-2"

@@ -4,17 +4,15 @@ answers that a disabled key should have prevented."""
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from chaos.explore.database import TABLE, SimulatedDatabase
 from cluster.core.items import STAMP_BYTES, is_encrypted
 from cluster.core.shape import INDEX_SEPARATOR
 from cluster.core.side import is_side
 from cluster.node.replicas import payload
+from cluster.node.replicas.replica import Replica
 from cluster.store.cipher import nonce_of
-
-if TYPE_CHECKING:
-    from cluster.node.replicas.replica import Replica
 
 PLAIN: Final = b'"pk":{"S"'
 """In the JSON of every item and of every index's row."""

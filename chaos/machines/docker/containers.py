@@ -11,7 +11,7 @@ from concurrent.futures import Future
 from datetime import datetime
 from http import HTTPStatus
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import docker.errors
 from msgspec.structs import replace
@@ -19,13 +19,11 @@ from msgspec.structs import replace
 from blackstart.machine import HealthCheck, Machine
 from chaos.machines.docker import own_disk
 from chaos.machines.docker.sharing import Inspected, mounting
+from chaos.machines.record import TargetRecord
 from cluster.runtime import engine, processes
 from cluster.runtime.base import POLL_S, Process, RuntimeFailed
 from cluster.runtime.engine import STOPPED_TIMEOUT_S
 from cluster.runtime.victimops.inside import pids
-
-if TYPE_CHECKING:
-    from chaos.machines.record import TargetRecord
 
 LOG_LINES = 2000
 NO_DISK = "its data has no file system of its own"

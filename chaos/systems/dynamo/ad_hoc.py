@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from contextlib import closing, suppress
-from typing import TYPE_CHECKING
 
 from blackstart.errors import FaultRefused
 from chaos.engine.ad_hoc import LEDGER, AdHocFault, inject_ad_hoc, plan_ad_hoc, unrecorded
@@ -13,13 +12,11 @@ from chaos.machines.registry import machine_of
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget
 from chaos.planning.targets import node_refs
+from chaos.playbook.model import Playbook
 from chaos.systems.dynamo.evidence.node_events import NodeEvents
 from chaos.systems.dynamo.watch import Watcher
 from cluster.runtime import control
-
-if TYPE_CHECKING:
-    from chaos.playbook.model import Playbook
-    from cluster.runtime.base import Cluster
+from cluster.runtime.base import Cluster
 
 
 def inject_on_cluster(cluster: Cluster, playbook: Playbook, seed: int) -> AdHocFault:

@@ -8,12 +8,12 @@ from pathlib import Path
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet, CanaryPlant
 from chaos.engine.canary import RealCanaries
-from chaos.engine.system import Emit
 from chaos.plants import file_of, module_of
 from chaos.playbook.model import TABLE, CanarySpec
 from cluster.runtime.base import Cluster
 from loadgen.fleet import Credentials
 from reports.rundir import RunDir
+from reports.rundir.events import Emit
 
 
 def canaries_of(

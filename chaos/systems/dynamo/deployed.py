@@ -19,7 +19,7 @@ from chaos.engine.canary import RealCanaries
 from chaos.engine.corruption import reader
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.stop import StopRequest
-from chaos.engine.system import About, Emit, EvidenceReader, Parts, RunOptions, Targets
+from chaos.engine.system import About, EvidenceReader, Parts, RunOptions, Targets
 from chaos.machines.registry import machine_of
 from chaos.nemesis import reaper
 from chaos.nemesis.journal import Journal
@@ -51,6 +51,7 @@ from cluster.topology import Topology
 from loadgen.profiles import profile_named
 from reports.rundir import Leftovers, Scrub
 from reports.rundir.clock import boot_ns
+from reports.rundir.events import Emit
 
 WARM_UP_S: Final = 60.0
 SHARED: Final = (

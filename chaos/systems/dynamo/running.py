@@ -5,21 +5,18 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from blackstart.errors import InputError, PlatformError
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import RunOptions
 from chaos.machines.registry import machine_of
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
+from chaos.planning.prepare import Prepared
 from chaos.systems.dynamo.deployed import ClusterSystem, Progress
 from cluster.runtime import ON_MACHINES, claims, state
+from cluster.runtime.base import Cluster
 from loadgen.table import Admin, TableFailed
-
-if TYPE_CHECKING:
-    from chaos.engine.stop import StopRequest
-    from chaos.engine.system import RunOptions
-    from chaos.planning.prepare import Prepared
-    from cluster.runtime.base import Cluster
 
 DELETION_S = 60.0
 LOOK_S = 0.2

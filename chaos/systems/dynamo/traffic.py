@@ -25,6 +25,7 @@ from loadgen.table import Admin, TableFailed, add_index, ensure_table
 from reports.checkers.dynamo.indexes import ADDED_NOTE
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
+from reports.rundir.events import Emit
 
 READY_LIMIT_S = 90.0
 STOP_LIMIT_S = 20.0
@@ -32,7 +33,6 @@ SWEEP_USERS = 48
 TAIL_S = 0.25
 
 Line = dict[str, Any]
-Emit = Callable[..., object]
 
 
 class Traffic:

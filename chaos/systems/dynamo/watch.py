@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from blackstart.nodes import GroupView
 from chaos.engine.view import EMPTY, SYSTEM, View, WatchedGroup
+from reports.rundir.events import Emit
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster, DeployedNode
@@ -38,7 +39,6 @@ BEHIND = "is behind"
 WATCHED = ("storage", "autoadmin")
 VOTERS = 3
 
-Emit = Callable[..., object]
 Event = dict[str, Any]
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from blackstart.errors import InputError
 from chaos.engine.ad_hoc import LEDGER, AdHocFault, inject_ad_hoc, plan_ad_hoc, unrecorded
@@ -14,6 +13,7 @@ from chaos.nemesis import reaper
 from chaos.nemesis.healing import Healed, heal_all
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.nemesis import Nemesis
+from chaos.playbook import Playbook
 from chaos.systems.external import file
 from chaos.systems.external.health import TargetHealth
 from chaos.systems.external.locks import occupied, records
@@ -21,9 +21,6 @@ from chaos.systems.external.resolve import find, nodes_of, refuse_impossible, sy
 from cluster.documents.variables import Variables
 from cluster.runtime import claims
 from cluster.runtime.engine import at_once
-
-if TYPE_CHECKING:
-    from chaos.playbook import Playbook
 
 
 def inject_on_targets(path: Path, playbook: Playbook, seed: int) -> AdHocFault:

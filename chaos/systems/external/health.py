@@ -7,18 +7,15 @@ import time
 from collections.abc import Callable, Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 
+from blackstart.machine import HealthCheck, Machine
 from blackstart.nodes import GroupView
 from blackstart.system import System
 from chaos.engine.probes.asking import ProbeTarget, objection
 from chaos.engine.view import View, WatchedGroup
 from chaos.playbook.questions import ADDRESS, Question
-
-if TYPE_CHECKING:
-    from blackstart.machine import HealthCheck, Machine
-    from chaos.engine.system import Emit
-    from chaos.systems.external.file import TargetRole
+from chaos.systems.external.file import TargetRole
+from reports.rundir.events import Emit
 
 POLL_S = 0.5
 LOOK_S = 0.05

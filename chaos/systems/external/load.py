@@ -11,36 +11,33 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import msgspec
 
 from blackstart import Node
 from blackstart.errors import InputError, PlatformError
+from blackstart.machine import Machine
 from blackstart.nodes import NodeRef, select
 from canaries.config import CANARY, Endpoint
 from canaries.fleet import CanaryFleet
 from chaos.engine.canary import RealCanaries
 from chaos.engine.load_window import within
 from chaos.engine.probes.asking import execute_here
+from chaos.engine.system import Line, RunRecords
+from chaos.planning.prepare import Prepared
+from chaos.playbook.model import CanarySpec, LoadSpec
 from chaos.playbook.questions import ADDRESS
+from chaos.systems.external.file import OwnLoad
 from cluster.runtime.base import RuntimeFailed, tail
 from cluster.runtime.state import write_private
 from loadgen.custom.driver import SWEPT
 from loadgen.custom.recorder import ORDERS_VARIABLE, STATISTICS, TABLE, Orders
 from loadgen.custom.workload import LISTS, mix_of
 from loadgen.fleet import Credentials, Driver, on_this_host
+from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
 from reports.rundir.history import read_history
 from reports.rundir.tail import Tail
-
-if TYPE_CHECKING:
-    from blackstart.machine import Machine
-    from chaos.engine.system import Line, RunRecords
-    from chaos.planning.prepare import Prepared
-    from chaos.playbook.model import CanarySpec, LoadSpec
-    from chaos.systems.external.file import OwnLoad
-    from reports.rundir import RunDir
 
 DRIVER = (sys.executable, "-m", "loadgen.custom.driver")
 RECORDER = "loadgen.custom.locust_recorder"

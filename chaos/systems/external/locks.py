@@ -5,16 +5,13 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from blackstart.errors import InputError
+from blackstart.machine import Machine
 from chaos.machines.record import TargetRecord, known_ids, load
 from chaos.machines.registry import connect, release
 from chaos.nemesis.journal import Journal
 from cluster.runtime import claims, state
-
-if TYPE_CHECKING:
-    from blackstart.machine import Machine
 
 
 def records(source: Path | None = None) -> list[TargetRecord]:

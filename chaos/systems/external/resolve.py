@@ -8,18 +8,19 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import msgspec
 
 from blackstart.errors import InputError
 from blackstart.fault import Spec
+from blackstart.machine import Machine
 from blackstart.nodes import GroupView, NodeRef, select
 from blackstart.plugins import choose, plug_ins
 from blackstart.system import System
 from chaos.errors import FileProblems
 from chaos.faults.registry import faults
 from chaos.machines.database import Database
+from chaos.machines.record import TargetRecord
 from chaos.machines.registry import connect, release
 from chaos.nemesis.availability import clash
 from chaos.nemesis.nemesis import Nemesis
@@ -35,10 +36,6 @@ from chaos.systems.external.health import groups_of
 from chaos.systems.external.load import check_load
 from cluster.documents.source import name_of
 from cluster.documents.variables import Variables, settings
-
-if TYPE_CHECKING:
-    from blackstart.machine import Machine
-    from chaos.machines.record import TargetRecord
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import contextlib
+import subprocess
 import time
 from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from blackstart.errors import Deviation
 from blackstart.system import System
+from chaos.engine.host_sampler import Unmarked
 from chaos.engine.realtime import RealClock, Threads
-from chaos.engine.system import About, InstrumentedSystem, Parts, Targets
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import About, Canaries, InstrumentedSystem, Parts, Targets
 from chaos.machines.docker.containers import Containers
 from chaos.machines.record import KIND
 from chaos.nemesis import reaper
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.nemesis.nemesis import Nemesis
+from chaos.planning.prepare import Prepared
 from chaos.systems.external.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.external.load import CustomLoad
 from chaos.systems.external.locks import occupied, refuse_taken
@@ -26,14 +29,6 @@ from cluster.runtime import engine
 from cluster.runtime.claims import GAME_DAY
 from reports.phrases import every
 from reports.rundir import CHECKS, CheckResult, Leftovers
-
-if TYPE_CHECKING:
-    import subprocess
-
-    from chaos.engine.host_sampler import Unmarked
-    from chaos.engine.stop import StopRequest
-    from chaos.engine.system import Canaries
-    from chaos.planning.prepare import Prepared
 
 FIRST_ANSWERS_S = 3.0
 HEALTHY_S = 30.0

@@ -4,17 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
+from blackstart.fault import Spec
+from chaos.engine.system import Faults, Injection, Load, Watch
 from chaos.planning.growth import KIND as GROW
 from chaos.systems.dynamo.actions.growth import Growing
 from chaos.systems.dynamo.actions.surge import KIND as SURGE
 from chaos.systems.dynamo.actions.surge import Surging
-
-if TYPE_CHECKING:
-    from blackstart.fault import Spec
-    from chaos.engine.system import Faults, Injection, Load, Watch
-    from loadgen.surges import Surge
+from loadgen.surges import Surge
 
 
 class WithCapacity:

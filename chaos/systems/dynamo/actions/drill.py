@@ -5,19 +5,17 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
 from chaos.playbook.model import TABLE
+from loadgen.streams.consumer import Call, Json
 from loadgen.transactions import FIRST_BALANCE
 from loadgen.translate import filler
 from reports.checkers.dynamo.restores import WINDOW_MAX_S
 from reports.checkers.dynamo.stream import OTHER_WRITERS
 from reports.rundir.restores import RestoredTable
-
-if TYPE_CHECKING:
-    from loadgen.streams.consumer import Call, Json
 
 LOOK_S = 0.1
 CLOCKS_NS = 400_000_000

@@ -5,18 +5,16 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from blackstart.change import Effect
 from blackstart.errors import InputError
 from blackstart.fault import Spec
+from chaos.engine.system import Clock, Faults, Injection, RunRecords
 from chaos.playbook.model import TABLE
 from chaos.systems.dynamo.actions.drill import LOOK_S, Clocks, Drill, NotRestored
+from loadgen.streams.consumer import Call
 from reports.rundir.restores import RestoredTables
-
-if TYPE_CHECKING:
-    from chaos.engine.system import Clock, Faults, Injection, RunRecords
-    from loadgen.streams.consumer import Call
 
 KIND = "restore"
 PATIENCE_S = 60.0

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from base64 import b64decode
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import quote
 
 from cluster.runtime.base import RuntimeFailed
+from cluster.runtime.embedded import EmbeddedCluster
 from cluster.world import ObjectFailed
-
-if TYPE_CHECKING:
-    from cluster.runtime.embedded import EmbeddedCluster
 
 
 class EmbeddedReader:

@@ -7,18 +7,17 @@ being built and no index changes are pending.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
+from chaos.systems.dynamo.watch import NodeCalls
 from cluster.core.items import image_body
 from cluster.core.keys import local_number
 from cluster.core.shape import index_table, is_index_table
 from cluster.core.side import OUTBOX, bounds, is_side
 from reports.rundir import IndexDump, IndexRows, TableDump
 
-if TYPE_CHECKING:
-    from chaos.systems.dynamo.watch import NodeCalls
 CALL_TIMEOUT_S = 5.0
 DRAIN_S = 20.0
 RETRY_S = 0.3

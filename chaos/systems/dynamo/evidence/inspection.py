@@ -6,11 +6,12 @@ from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple, Protocol
 
 from chaos.engine.corruption import CorruptionLedger
-from chaos.engine.system import Clock, Emit, RunRecords, Watch
+from chaos.engine.system import Clock, RunRecords, Watch
 from chaos.playbook.model import Verify
 from chaos.systems.dynamo.evidence.index_dump import Dumper
 from chaos.systems.dynamo.watch import NodeCalls
 from reports.rundir import DamageEntry, Scrub
+from reports.rundir.events import Emit
 
 REPAIR_S = 45.0
 """How long the database has to repair what the last scrub found."""

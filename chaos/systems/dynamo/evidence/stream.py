@@ -6,18 +6,15 @@ import asyncio
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future, wait
-from typing import TYPE_CHECKING
 
 from chaos.playbook.model import TABLE
+from cluster.runtime.base import Cluster
+from loadgen.streams.consumer import Call, Json
 from loadgen.streams.recording import Recording
 from loadgen.table import Admin, TableFailed
+from reports.rundir import RunDir
 from reports.rundir.clock import boot_ns
-
-if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster
-    from loadgen.streams.consumer import Call, Json
-    from reports.rundir import RunDir
-    from reports.rundir.streams import StreamReadings
+from reports.rundir.streams import StreamReadings
 
 FINISH_S = 60.0
 LOOK_S = 0.2

@@ -21,9 +21,9 @@ from cluster.sim.simulation import Simulation
 from loadgen.plan import PlannedOperation
 from loadgen.translate import API, RecordedOutcome, body_of, outcome_of
 from reports.rundir import Probe, ProbeLog, RunDir
+from reports.rundir.events import Emit
 
 ITEM_BYTES: Final = 256
-Emit = Callable[..., object]
 Spawn = Callable[[Coroutine[Any, Any, Any]], asyncio.Task[Any]]
 
 

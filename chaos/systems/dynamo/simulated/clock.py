@@ -5,16 +5,14 @@ from __future__ import annotations
 import heapq
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import msgspec
 
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import RunLog, Work
 from cluster.sim.simulation import NodeBug, Simulation
 from reports.rundir import RunDir
-
-if TYPE_CHECKING:
-    from chaos.engine.stop import StopRequest
-    from chaos.engine.system import RunLog, Work
 
 START_BOOT_S: Final = 1000.0
 """The simulated host's boot clock at the start of the run; reports subtract it."""

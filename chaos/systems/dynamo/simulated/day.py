@@ -8,17 +8,14 @@ played.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from chaos.engine.game import GameDay, Listener
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import RunOptions
+from chaos.planning.prepare import Prepared
 from chaos.systems.dynamo.simulated.system import SimulatedSystem
 from cluster.sim.collector import rare_collections
-
-if TYPE_CHECKING:
-    from chaos.engine.stop import StopRequest
-    from chaos.engine.system import RunOptions
-    from chaos.planning.prepare import Prepared
-    from reports.rundir import Verdict
+from reports.rundir import Verdict
 
 
 class SimulatedDay(GameDay):

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import RunOptions
+from chaos.planning.prepare import Prepared
 from chaos.systems.dynamo.actions.restores import ApiAccess
 from chaos.systems.dynamo.simulated.system import SimulatedSystem
 from cluster.embedded.live import LiveSimulation, client_of
 from cluster.sim.deploy import ACCESS_KEY, SECRET_KEY
-
-if TYPE_CHECKING:
-    from chaos.engine.stop import StopRequest
-    from chaos.engine.system import RunOptions
-    from chaos.planning.prepare import Prepared
 
 SHARED: Final = (
     "All nodes were coroutines of one process, on the machine's clock, with a simulated network and simulated disks.",

@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from blackstart.errors import PlatformError
 from blackstart.nodes import NodeRef
-from chaos.engine.system import About, Emit, EvidenceReader, Parts, RunOptions, Targets
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import About, EvidenceReader, Parts, RunOptions, Targets
 from chaos.faults.damage import read_range
 from chaos.machines.simulated import SimFiles, SimulatedMachine
 from chaos.nemesis.nemesis import Nemesis
@@ -50,9 +51,8 @@ from cluster.sim.world import SimWorld
 from loadgen.profiles import profile_named
 from reports import rundir
 from reports.rundir import CheckResult, Scrub
+from reports.rundir.events import Emit
 
-if TYPE_CHECKING:
-    from chaos.engine.stop import StopRequest
 DEPLOY_S: Final = 30.0
 WARM_UP_S: Final = 60.0
 SHARED: Final = (

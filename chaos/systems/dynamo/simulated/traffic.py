@@ -34,6 +34,7 @@ from loadgen.surges import Mix, Surge, divided, shape_of
 from loadgen.translate import API, RecordedOutcome, body_of, outcome_of, teach
 from reports.checkers.dynamo.indexes import ADDED_NOTE
 from reports.rundir import HistoryWriter, RunDir
+from reports.rundir.events import Emit
 
 ANSWER_S: Final = 3.0
 GATHER_BYTES: Final = 64 * 1024
@@ -43,7 +44,6 @@ RETRY_S: Final = 0.1
 SWEEP_USERS: Final = 16
 DRAIN_S: Final = 30.0
 
-Emit = Callable[..., object]
 _to_json = msgspec.json.Encoder().encode
 
 

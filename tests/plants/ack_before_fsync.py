@@ -1,4 +1,4 @@
-"""The log says "durable" at once and is synced two seconds later: a power cut takes away acknowledged writes."""
+"""The log says "durable" at once and is synced every two seconds: a power cut takes away acknowledged writes."""
 
 from __future__ import annotations
 
@@ -20,20 +20,15 @@ async def _never() -> None:
 
 
 async def _say_durable(host: ReplicaHost) -> None:
-    syncing = False
-
-    async def sync_later() -> None:
-        nonlocal syncing
-        await host.world.sleep(HELD_BACK_S)
-        syncing = False
-        await host.wal.sync()
-
+    # A later write starts the sync, not a timer: a real power-off cuts the network first, and a timer that fired in
+    # that gap would save everything.
+    due = host.world.now() + HELD_BACK_S
     while True:
         waiting = await host._to_sync()
         now = host.world.now()
         for replica in waiting.values():
             replica.persisted(replica.persisting[-1][0] if replica.persisting else 0, now)
         host._turns()
-        if not syncing:
-            syncing = True
-            host.world.spawn(sync_later(), "planted-sync")
+        if now >= due:
+            due = now + HELD_BACK_S
+            host.world.spawn(host.wal.sync(), "planted-sync")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -12,6 +11,7 @@ from canaries.plan import READS, STEPS
 from loadgen.address import Timeouts
 from loadgen.fleet import Credentials
 from loadgen.profiles import OpName
+from reports.rundir.layout import replace_file
 
 EXIT_OK, EXIT_CONFIG, EXIT_FAILED = 0, 2, 4
 TABLE = "blackstart-canaries"
@@ -127,11 +127,7 @@ class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
 
 def write_credentials(path: Path, credentials: Credentials) -> None:
     """Write credentials atomically, readable only by this user."""
-    draft = path.with_name(path.name + ".new")
-    descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
-    with os.fdopen(descriptor, "wb") as file:
-        file.write(msgspec.json.encode(credentials))
-    draft.replace(path)
+    replace_file(path, msgspec.json.encode(credentials), mode=0o600)
 
 
 def read_credentials(path: Path) -> Credentials:

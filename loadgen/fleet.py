@@ -6,7 +6,6 @@ Processes are started in each zone's network by the caller's :class:`Launcher`
 
 from __future__ import annotations
 
-import os
 import signal
 import subprocess
 import sys
@@ -20,6 +19,7 @@ import msgspec
 
 from loadgen.surges import divided
 from reports.rundir.clock import boot_s
+from reports.rundir.layout import replace_file
 
 POLL_S = 0.05
 LOG_TAIL_CHARS = 500
@@ -90,10 +90,10 @@ class LoadFleet:
         (self.run / "load").mkdir(parents=True, exist_ok=True)
         (self.run / "history").mkdir(parents=True, exist_ok=True)
         it = self._credentials
-        _write(self._secret, f"{it.secret_key}\n{it.session_token}".encode(), mode=0o600)
+        replace_file(self._secret, f"{it.secret_key}\n{it.session_token}".encode(), mode=0o600)
         for index, zone in enumerate(self.zones):
             config = self._file(zone.az, "json")
-            _write(config, msgspec.json.encode(self._config(index, zone)))
+            replace_file(config, msgspec.json.encode(self._config(index, zone)))
             argv = ["python", "-m", "loadgen.driver", "--config", str(config)]
             log = self._file(zone.az, "log")
             self._drivers[zone.az] = launcher(zone.az, argv, mounts=[self.run], log=log)
@@ -143,13 +143,13 @@ class LoadFleet:
         """Let the load begin, by default in 0.3 s; returns the boot-clock second."""
         start = boot_s() + 0.3 if start_boot_s is None else start_boot_s
         self._start = start
-        _write(self.control, msgspec.json.encode({"start_boot_s": start}))
+        replace_file(self.control, msgspec.json.encode({"start_boot_s": start}))
         return start
 
     def stop(self, stop_boot_s: float | None = None) -> None:
         """End the load now, or at a boot-clock second; what is in flight ends by itself."""
         stop = boot_s() if stop_boot_s is None else stop_boot_s
-        _write(self.control, msgspec.json.encode({"start_boot_s": self._start, "stop_boot_s": stop}))
+        replace_file(self.control, msgspec.json.encode({"start_boot_s": self._start, "stop_boot_s": stop}))
 
     def seconds(self) -> Iterator[tuple[str, dict[str, Any]]]:
         """The per-second lines that were written since the last call, with their zone."""
@@ -236,12 +236,3 @@ def _die_with_parent() -> None:
 
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
-
-
-def _write(path: Path, content: bytes, mode: int = 0o644) -> None:
-    """Replace a file atomically, so that a poller never sees half of it."""
-    draft = path.with_name(path.name + ".new")
-    descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, mode)
-    with os.fdopen(descriptor, "wb") as file:
-        file.write(content)
-    draft.replace(path)

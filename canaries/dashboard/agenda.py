@@ -14,14 +14,11 @@ from canaries.dashboard.words import (
 from reports import wording
 from reports.phrases import action_state, span
 from reports.rundir import UNSEEN, PlannedFault
+from reports.rundir.events import PHASES
 
 ROT: Final = "bit-rot"
 """Not reverted at a set time: the database must repair it."""
 FAULT_ROWS: Final = 4
-PHASES: Final = (
-    "resolve", "preflight", "deploy", "warm-up", "steady-before", "method", "steady-after",
-    "rollback", "quiesce", "verify", "tear-down", "leftovers", "report",
-)  # fmt: skip
 
 
 def phases(state: PageState) -> list[tuple[str, str]]:

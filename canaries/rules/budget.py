@@ -22,6 +22,7 @@ from canaries.rules.account import Totals, WindowTotals, seconds_watched, slices
 from canaries.rules.objective import DEFAULT, Objective
 from canaries.series import COARSE_S, block_of
 from reports.rundir import read_events
+from reports.rundir.layout import replace_file
 
 OBJECTIVES: Final = "canaries/objectives.json"
 SERIES: Final = "canaries/series.sqlite"
@@ -61,9 +62,7 @@ def store_objectives(directory: Path, objectives: Sequence[Objective] = ()) -> N
     """Keep a rules file's ``objectives`` in a run's directory, in place of earlier ones; none: the default ones."""
     path = directory / OBJECTIVES
     path.parent.mkdir(exist_ok=True)
-    draft = path.with_suffix(".new")
-    draft.write_bytes(_STORED.dump_json(tuple(objectives or DEFAULT), by_alias=True, indent=1))
-    draft.replace(path)
+    replace_file(path, _STORED.dump_json(tuple(objectives or DEFAULT), by_alias=True, indent=1))
 
 
 def budgets(

@@ -25,6 +25,15 @@ if TYPE_CHECKING:
 CALL_TIMEOUT_S = 8.0
 ACTING_TIMEOUT_S = 20.0
 RETRY_S = 0.5
+RESULTS = {
+    "create-access-key": "has a new access key",
+    "delete-access-key": "no longer has {name}",
+    "put-policy": "has the policy {name}",
+    "delete-policy": "no longer has the policy {name}",
+    "delete-user": "is gone",
+    "disable-key": "is disabled",
+    "enable-key": "is enabled",
+}
 
 app = typer.Typer(add_completion=False, no_args_is_help=True, help="Manage users, policies and encryption keys.")
 
@@ -60,10 +69,8 @@ def ask(cluster: Cluster, region: str | None, request: dict[str, str]) -> dict[s
     raise PlatformError("the control plane has no leader", hint=f"See: blackstart cluster status {cluster.id}")
 
 
-def change(
-    cluster: str | None, region: str | None, force: bool, as_json: bool, done: str, **request: str
-) -> dict[str, Any]:
-    """Make a change and print the result: the name of the user or key, followed by ``done``."""
+def change(cluster: str | None, region: str | None, force: bool, as_json: bool, **request: str) -> dict[str, Any]:
+    """Make a change and print the result: the name of the user or key, and its new state."""
     from chaos.commands.show import console
 
     if "/" in request.get("user", ""):
@@ -78,6 +85,7 @@ def change(
         print(json.dumps({"schema": 1, "cluster": made.id, **answer}))
     else:
         late = f"\nnot in force yet on {', '.join(answer['pending'])}" if answer["pending"] else ""
+        done = RESULTS[request["action"]].format_map(request)
         new = "the new user " if answer.get("new") else ""
         console().print(f"{made.id}: {new}{subject} {done}{late}", markup=False, emoji=False, soft_wrap=True)
     return answer
@@ -113,9 +121,7 @@ def create_access_key(
 ) -> None:
     """Create an access key, and the user if necessary. The secret is shown only once."""
     name = USER_KEY_PREFIX + secrets.token_hex(8).upper()
-    made = change(
-        cluster, region, force, as_json, "has a new access key", action="create-access-key", user=user, name=name
-    )
+    made = change(cluster, region, force, as_json, action="create-access-key", user=user, name=name)
     if not as_json:
         print(f"export AWS_ACCESS_KEY_ID={name} AWS_SECRET_ACCESS_KEY={made['secret_key']}")
 
@@ -130,16 +136,7 @@ def delete_access_key(
     as_json: AsJson = False,
 ) -> None:
     """Revoke an access key."""
-    change(
-        cluster,
-        region,
-        force,
-        as_json,
-        f"no longer has {access_key}",
-        action="delete-access-key",
-        user=user,
-        name=access_key,
-    )
+    change(cluster, region, force, as_json, action="delete-access-key", user=user, name=access_key)
 
 
 @app.command()
@@ -166,17 +163,7 @@ def put_policy(
     except RecursionError:
         raise InputError(f"{file} is nested too deeply for a policy") from None
     name = name or file.stem
-    change(
-        cluster,
-        region,
-        force,
-        as_json,
-        f"has the policy {name}",
-        action="put-policy",
-        user=user,
-        name=name,
-        policy=text,
-    )
+    change(cluster, region, force, as_json, action="put-policy", user=user, name=name, policy=text)
     warn_of_unknown_actions(text)
     warn_of_other_regions(text, region or attach(ownership.chosen(cluster).id).region)
 
@@ -216,16 +203,7 @@ def delete_policy(
     as_json: AsJson = False,
 ) -> None:
     """Remove a policy from a user."""
-    change(
-        cluster,
-        region,
-        force,
-        as_json,
-        f"no longer has the policy {name}",
-        action="delete-policy",
-        user=user,
-        name=name,
-    )
+    change(cluster, region, force, as_json, action="delete-policy", user=user, name=name)
 
 
 @app.command()
@@ -237,7 +215,7 @@ def delete_user(
     as_json: AsJson = False,
 ) -> None:
     """Remove a user with its access keys and policies."""
-    change(cluster, region, force, as_json, "is gone", action="delete-user", user=user)
+    change(cluster, region, force, as_json, action="delete-user", user=user)
 
 
 @app.command()
@@ -245,7 +223,7 @@ def disable_key(
     key: Key, cluster: ClusterOption = None, region: Region = None, force: ForceOption = False, as_json: AsJson = False
 ) -> None:
     """Make the tables of a customer key inaccessible. Nothing is deleted."""
-    change(cluster, region, force, as_json, "is disabled", action="disable-key", name=key)
+    change(cluster, region, force, as_json, action="disable-key", name=key)
 
 
 @app.command()
@@ -253,4 +231,4 @@ def enable_key(
     key: Key, cluster: ClusterOption = None, region: Region = None, force: ForceOption = False, as_json: AsJson = False
 ) -> None:
     """Make the tables of a customer key accessible again."""
-    change(cluster, region, force, as_json, "is enabled", action="enable-key", name=key)
+    change(cluster, region, force, as_json, action="enable-key", name=key)

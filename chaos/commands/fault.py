@@ -24,9 +24,9 @@ from chaos.nemesis.lockout import refuse_if_locked
 from chaos.nemesis.one_fault import by_hand, one_action_playbook, options_in
 from chaos.planning.guard import BeyondBudget
 from chaos.playbook import Playbook
-from chaos.playbook.units import format_duration
 from chaos.systems.dynamo.ad_hoc import inject_on_cluster
 from cluster.documents.problems import suggest
+from cluster.documents.units import format_duration
 from cluster.runtime import ON_MACHINES, attach, choose, list_clusters
 from cluster.runtime.base import Cluster, NoSuchCluster
 from cluster.runtime.embedded import EmbeddedCluster, ServerRefused

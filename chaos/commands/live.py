@@ -24,11 +24,8 @@ from rich.text import Text
 from chaos.commands.progress import redraws
 from chaos.planning.prepare import Prepared
 from reports.phrases import action_state
+from reports.rundir.events import PHASES
 
-PHASES = (
-    "resolve", "preflight", "deploy", "warm-up", "steady-before", "method", "steady-after",
-    "rollback", "quiesce", "verify", "tear-down", "leftovers", "report",
-)  # fmt: skip
 SILENT_S = 10.0
 """Wall-clock seconds of silence after which plain output reports a simulation's progress."""
 BARS = "▁▂▃▄▅▆▇█"

@@ -14,7 +14,7 @@ from chaos.planning.planned import Planned
 from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition
-from chaos.playbook.units import format_duration
+from cluster.documents.units import format_duration
 from reports.rundir import Verdict
 
 NO_EDGE = 10_000

@@ -6,12 +6,14 @@ The canaries write their probes into the run directory; alarms are evaluated fro
 from __future__ import annotations
 
 import threading
+from collections.abc import Sequence
 from types import ModuleType
 from typing import TYPE_CHECKING
 
 from blackstart.errors import PlatformError
 from canaries.alarm_board import AlarmBoard, alarm_of, event_of
-from canaries.alarms import ZONE, AlarmChange
+from canaries.alarms import ZONE
+from canaries.availability import Window
 from canaries.fleet import CanaryFailed, CanaryFleet
 from canaries.watchdog import Watchdog
 from loadgen.fleet import Launcher
@@ -56,22 +58,9 @@ class RealCanaries:
     def start(self) -> None:
         """Start evaluating windows. Probes from the warm-up raise no alarm."""
         zones = sorted({endpoint.az for endpoint in self._fleet.endpoints})
-        spec, grace_s = self.spec, self._fleet.grace_s
-        board = AlarmBoard(
-            zones,
-            boot_s(),
-            window_s=spec.window,
-            grace_s=grace_s,
-            threshold=spec.threshold,
-            watchdog=Watchdog(
-                self._fleet.zones, zones, each=ZONE, interval_s=spec.interval, window_s=spec.window, grace_s=grace_s
-            ),
-            judged=lambda window: self.emit("window", **event_of(window, zones)),
+        self._board = open_board(
+            self.spec, self._fleet.zones, zones, boot_s(), self._fleet.grace_s, self.emit, self.plant
         )
-        if self.plant is not None and hasattr(self.plant, "install_board"):
-            self.plant.install_board(board)
-        self.emit("canaries", state="begin", **board.described())
-        self._board = board
         self._attend()
 
     def died(self) -> str | None:
@@ -130,7 +119,34 @@ class RealCanaries:
         for probe in self._fleet.probes():
             board.take(probe)
         for change in board.tick(now_s):
-            self._tell(change)
+            self.emit("alarm", **alarm_of(change, self.spec.threshold))
 
-    def _tell(self, change: AlarmChange) -> None:
-        self.emit("alarm", **alarm_of(change, self.spec.threshold))
+
+def open_board(
+    spec: CanarySpec,
+    canaries: Sequence[str],
+    zones: Sequence[str],
+    begin_s: float,
+    grace_s: float,
+    emit: Emit,
+    plant: ModuleType | None,
+) -> AlarmBoard:
+    """A game day's alarm board. Its settings and windows are written to the timeline."""
+
+    def record(window: Window) -> None:
+        emit("window", **event_of(window, zones))
+
+    watchdog = Watchdog(canaries, zones, each=ZONE, interval_s=spec.interval, window_s=spec.window, grace_s=grace_s)
+    board = AlarmBoard(
+        zones,
+        begin_s,
+        window_s=spec.window,
+        grace_s=grace_s,
+        threshold=spec.threshold,
+        watchdog=watchdog,
+        judged=record,
+    )
+    if plant is not None and hasattr(plant, "install_board"):
+        plant.install_board(board)
+    emit("canaries", state="begin", **board.described())
+    return board

@@ -15,7 +15,7 @@ from chaos.engine.system import About, RunOptions
 from chaos.faults.registry import faults as all_faults
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.load import PLAYBOOKS
-from chaos.playbook.units import format_duration
+from cluster.documents.units import format_duration
 from cluster.documents.variables import escape
 from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
 

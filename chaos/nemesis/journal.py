@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from blackstart.errors import PlatformError
+from cluster.runtime.state import write_private
 
 DIRECTORY = "journal"
 
@@ -74,14 +75,7 @@ class Journal:
         """Make an entry durable: on return it survives a crash of the host."""
         self.directory.mkdir(mode=0o700, exist_ok=True)
         data = json.dumps({"schema": 1, **asdict(entry)}, indent=1).encode()
-        aside = self.directory / f".{entry.id}.new"
-        descriptor = os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
-        try:
-            os.write(descriptor, data)
-            os.fsync(descriptor)
-        finally:
-            os.close(descriptor)
-        aside.rename(self.path(entry.id))
+        write_private(self.path(entry.id), data)
         self.sync()
 
     def remove(self, entry_id: str) -> None:

@@ -26,7 +26,7 @@ from chaos.playbook.actions import (
     SurgeAction,
 )
 from chaos.playbook.model import TABLE, Playbook, method_end
-from chaos.playbook.units import format_duration
+from cluster.documents.units import format_duration
 
 
 class RunPlan(NamedTuple):

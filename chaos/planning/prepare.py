@@ -21,11 +21,11 @@ from chaos.planning.targets import in_regions
 from chaos.planning.unmet import unmet
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook, load
-from chaos.playbook.units import format_duration
 from cluster import serving
 from cluster import topology as topologies
 from cluster.core.placement import REPLICAS
 from cluster.documents.source import name_of
+from cluster.documents.units import format_duration
 from cluster.documents.variables import Variables, settings
 from cluster.topology import Topology
 from reports.checkers.plug_ins import installed

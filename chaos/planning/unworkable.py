@@ -13,7 +13,7 @@ from canaries.rules.feasibility import ProbeSchedule, never_firing
 from chaos.planning.plan import RunPlan, patience_of
 from chaos.playbook.model import Expect, Playbook
 from chaos.playbook.probes import outcomes
-from chaos.playbook.units import format_duration
+from cluster.documents.units import format_duration
 from loadgen.profiles import profile_named
 from reports.metrics import WITHOUT_RECOVERY
 from reports.rundir.history import CHANGES

@@ -15,12 +15,11 @@ from pydantic import (
 )
 
 from blackstart.options import Strict
-from chaos.faults.fields import NAME_PATTERN
+from chaos.faults.fields import NAME_PATTERN, Duration
 from chaos.faults.registry import AnyFault, faults
 from chaos.playbook.capacity import GrowOptions, SurgeOptions
 from chaos.playbook.deploy import DeployOptions
 from chaos.playbook.restores import RestoreOptions
-from chaos.playbook.units import Duration
 
 
 class _Action(Strict):

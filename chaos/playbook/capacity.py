@@ -7,7 +7,7 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, field_validator, model_validator
 
 from blackstart.options import Strict
-from chaos.playbook.units import Duration
+from chaos.faults.fields import Duration
 from loadgen.profiles import PROFILES
 
 TABLE = "load"

@@ -8,7 +8,7 @@ from typing import Final, Literal
 from pydantic import Field
 
 from blackstart.options import Strict
-from chaos.playbook.units import Duration
+from chaos.faults.fields import Duration
 
 INSTALLED: Final = "installed"
 LABEL_PATTERN: Final = r"^[\w.:+/@-]{0,60}$"

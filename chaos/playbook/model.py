@@ -17,14 +17,13 @@ from pydantic import (
 )
 
 from blackstart.options import Strict
-from chaos.faults.fields import NAME_PATTERN, Selectors
+from chaos.faults.fields import NAME_PATTERN, Duration, Selectors
 from chaos.playbook.actions import (
     Action,
 )
 from chaos.playbook.capacity import TABLE as TABLE
 from chaos.playbook.capacity import Provisioned, TableName, TableSpec, ThrottlePromise
 from chaos.playbook.probes import ALARM_PATTERN, AlarmName, Hypothesis, StopCondition
-from chaos.playbook.units import Duration
 from loadgen.profiles import PROFILES
 
 MODE_PATTERN = r"^(all|one|(count|percent|random)\(\d+\)|leader-of\([A-Za-z0-9_.:-]+\))$"

@@ -11,9 +11,8 @@ from typing import Annotated, Literal, NamedTuple
 from pydantic import Field, ValidationInfo, field_validator, model_validator
 
 from blackstart.options import Strict
-from chaos.faults.fields import NAME_PATTERN
+from chaos.faults.fields import NAME_PATTERN, Duration
 from chaos.playbook.questions import ADDRESS, Question, Url
-from chaos.playbook.units import Duration
 
 TOLERANCE_PATTERN = r"^(?:p(\d\d(?:\.\d+)?|100)\s*)?(>=|<=|>|<|==)\s*(\d+(?:\.\d+)?)\s*(ms|s)?$"
 ALARM_PATTERN = r"^cfa-(availability|zone-[a-z0-9][a-z0-9_.-]*)$"

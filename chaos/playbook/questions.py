@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, field_validator, model_validator
 
 from blackstart.options import Strict
-from chaos.playbook.units import Duration
+from chaos.faults.fields import Duration
 
 ADDRESS = "{address}"
 """Placeholder for the address of the probed node."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pydantic import Field
 
 from blackstart.options import Strict
-from chaos.playbook.units import Duration
+from chaos.faults.fields import Duration
 
 
 class RestoreOptions(Strict):

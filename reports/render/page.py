@@ -182,8 +182,8 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             places=_places(plan, verdict.faults),
             fault_place={fault.name: wording.place(fault.targets, plan.nodes) for fault in verdict.faults},
             sections=[(it["title"], it["lines"]) for it in evidence.events if it["event"] == "section"],
-            shared=plan.shared or _shared(plan),
-            not_tested=plan.not_tested or _not_tested(plan),
+            shared=plan.shared,
+            not_tested=plan.not_tested,
             events=_event_rows(evidence.events),
             events_total=len(evidence.events),
             play_again=again.play_again(evidence.run, plan),
@@ -423,33 +423,6 @@ def _places(plan: Plan, faults: Sequence[FaultRecord]) -> list[dict[str, Any]]:
         }
         for az, racks in sorted(zones.items())
     ]
-
-
-def _shared(plan: Plan) -> list[str]:
-    """What the zones of a run on one machine have in common, whatever they simulate."""
-    if plan.runtime not in ("docker", "local"):
-        return []
-    return [
-        "one kernel: a panic or a full page cache would take all zones at once",
-        "one physical disk below all file systems: its latency, and its failure, are common",
-        "one clock: the zones' clocks cannot disagree unless a fault makes them",
-        "one power supply: the power cut is simulated per node, with the loss of what was not synced",
-        "the same processors: a zone under load slows the others",
-    ]
-
-
-def _not_tested(plan: Plan) -> list[str]:
-    kinds = {fault.kind for fault in plan.faults}
-    missing = {
-        "power-off": "loss of power",
-        "partition": "network partitions",
-        "bit-rot": "damaged disks",
-        "clock-skew": "disagreeing clocks",
-        "latency": "slow or lossy links",
-        "disk-full": "full disks",
-        "slow-disk": "slow disks",
-    }
-    return [f"{text} (no fault of kind {kind})" for kind, text in missing.items() if kind not in kinds]
 
 
 _QUIET = {"t", "boot", "wall", "event"}

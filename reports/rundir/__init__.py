@@ -1,18 +1,7 @@
 """The run directory: the contract between those who write evidence and those who judge and read it.
 
 A leaf package. It needs only ``msgspec``, ``google-crc32c`` and the standard library, and imports quickly, because the
-load driver in a client container imports it. The layout is that of the design::
-
-    runs/<utc time>-<playbook>-<seed>/
-      playbook.yaml    as resolved            plan.json        what was decided before anything was touched (Plan)
-      events.jsonl     one timeline (EventLog)                 nodes/<node>.jsonl   each node's own events
-      history/<writer>.log  every client operation (HistoryWriter, read_history)
-      load/<az>.jsonl  per-second load statistics              canaries/<az>.jsonl   every probe (Probe)
-      scrub.json       digests per replica (Scrub)             leftovers.json       host before and after (Leftovers)
-      corruption.jsonl the ledger of injected damage (DamageEntry)
-      indexes.json     tables with indexes, row by row (IndexRows)
-      host.jsonl       who used the machine's CPUs (HostSample)
-      verdict.json     the machine-readable result (Verdict)   report.html, junit.xml
+load driver in a client container imports it. ``README.md`` beside this file lists the files of a run.
 
 Times are seconds since the run began, or boot-clock (``CLOCK_BOOTTIME``) seconds or nanoseconds where a name says so.
 """

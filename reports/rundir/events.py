@@ -59,6 +59,10 @@ from reports.rundir.clock import boot_ns
 Event = dict[str, Any]
 Emit = Callable[..., object]
 """``emit(event, **fields)`` writes an event to the run's timeline."""
+PHASES = (
+    "resolve", "preflight", "deploy", "warm-up", "steady-before", "method", "steady-after",
+    "rollback", "quiesce", "verify", "tear-down", "leftovers", "report",
+)  # fmt: skip
 UNSEEN = "while nobody watched"
 """The detail of a fault that was healed at some time between two runs of canaries."""
 _encode = msgspec.json.Encoder().encode

@@ -162,10 +162,7 @@ class RunDir:
 
     @staticmethod
     def _write(path: Path, value: Any) -> None:
-        """Replace a file atomically, so that neither a reader nor a crash meets a partial one."""
-        draft = path.with_name(path.name + ".new")
-        draft.write_bytes(msgspec.json.format(msgspec.json.encode(value), indent=1) + b"\n")
-        draft.replace(path)
+        replace_file(path, msgspec.json.format(msgspec.json.encode(value), indent=1) + b"\n")
 
     @staticmethod
     def _read(path: Path, kind: type[T]) -> T:
@@ -175,3 +172,12 @@ class RunDir:
             raise RunDirError(f"cannot read {path}: {error.strerror}") from error
         except msgspec.DecodeError as error:
             raise RunDirError(f"{path} is damaged or of another version: {error}") from error
+
+
+def replace_file(path: Path, content: bytes, mode: int = 0o666) -> None:
+    """Replace a file atomically, so that a reader never sees half of it."""
+    draft = path.with_name(path.name + ".new")
+    descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, mode)
+    with os.fdopen(descriptor, "wb") as file:
+        file.write(content)
+    draft.replace(path)

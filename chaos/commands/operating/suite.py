@@ -25,11 +25,11 @@ from chaos.commands.run import play
 from chaos.commands.show import console, results, show_plan, show_verdict
 from chaos.engine.hours import Hours
 from chaos.engine.system import RunOptions
+from chaos.faults.fields import duration
 from chaos.nemesis.lockout import LockedOut
 from chaos.planning.playable import ONE_PROCESS
 from chaos.planning.prepare import Prepared
 from chaos.playbook import find
-from chaos.playbook.units import duration
 from cluster.documents.source import read_text
 from cluster.documents.variables import settings
 from cluster.runtime import choose, remove

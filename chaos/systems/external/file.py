@@ -17,10 +17,9 @@ from blackstart.nodes import CLIENT
 from blackstart.options import Strict
 from blackstart.plugins import NAME_PATTERN
 from chaos.errors import FileProblems
-from chaos.faults.fields import Selectors
+from chaos.faults.fields import Duration, Selectors
 from chaos.playbook.load import SELECTOR
 from chaos.playbook.questions import Question, Words
-from chaos.playbook.units import Duration
 from cluster.documents import source
 from cluster.documents.check import DocumentKind
 from cluster.documents.problems import in_order, nearest, suggest

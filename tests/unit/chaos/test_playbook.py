@@ -11,8 +11,8 @@ import yaml
 
 from blackstart.errors import InputError
 from chaos.errors import FileProblems
+from chaos.faults.fields import duration
 from chaos.playbook import Playbook, find, json_schema, load, parse
-from chaos.playbook.units import duration
 from cluster import topology
 from tests.helpers.places import PLAYBOOKS
 

@@ -8,11 +8,10 @@ from collections.abc import Awaitable, Callable, Coroutine
 from types import ModuleType
 from typing import Any, Final
 
-from canaries.alarm_board import AlarmBoard, alarm_of, event_of
-from canaries.alarms import ZONE
+from canaries.alarm_board import AlarmBoard, alarm_of
 from canaries.availability import OVERDUE, RECORD_S, overdue_after
 from canaries.plan import STEPS, Judged, Round, Rounds
-from canaries.watchdog import Watchdog
+from chaos.engine.canary import open_board
 from chaos.machines.simulated import canary_of
 from chaos.playbook.model import TABLE, CanarySpec
 from chaos.systems.dynamo.simulated.clock import HostClock
@@ -69,21 +68,8 @@ class SimCanaries:
 
     def start(self) -> None:
         """Let every canary begin, and judge windows from now on."""
-        spec, grace_s = self._spec, self._overdue_s + RECORD_S
-        self._board = AlarmBoard(
-            self._zones,
-            self._clock.boot_s(),
-            window_s=spec.window,
-            grace_s=grace_s,
-            threshold=spec.threshold,
-            watchdog=Watchdog(
-                self._zones, self._zones, each=ZONE, interval_s=spec.interval, window_s=spec.window, grace_s=grace_s
-            ),
-            judged=lambda window: self._emit("window", **event_of(window, self._zones)),
-        )
-        if self._plant is not None and hasattr(self._plant, "install_board"):
-            self._plant.install_board(self._board)
-        self._emit("canaries", state="begin", **self._board.described())
+        zones, grace_s = self._zones, self._overdue_s + RECORD_S
+        self._board = open_board(self._spec, zones, zones, self._clock.boot_s(), grace_s, self._emit, self._plant)
         for index, az in enumerate(self._zones):
             self._logs[az].append({"event": "ready", "boot": self._clock.boot_s(), "az": az})
             self._spawn(self._canary(index, az))

@@ -20,6 +20,7 @@ from cluster.core.paxos import causes
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.paxos.group import Group, Role
 from cluster.core.paxos.messages import DATA, Entry
+from cluster.core.retention import HELD_BYTES_MAX, SnapshotHolds
 from cluster.core.routing import GroupStanding, MemberView
 from cluster.core.shape import SHAPE, Shape
 from cluster.core.side import CLOCK, TXN, rest
@@ -55,6 +56,7 @@ class HostServices(Carrier, Protocol):
     """All that a replica asks of the :class:`~cluster.node.replicas.host.ReplicaHost` that holds it."""
 
     config: NodeConfig
+    replicas: dict[str, Replica]
     clocks: WallClocks
     on_missing_log: Callable[[Replica], None]
     on_birth: Callable[[Replica, int, payload.Payload], None]
@@ -129,6 +131,7 @@ class Replica(GroupDriver):
         self._loading = False
         self._limits = host.config.limits
         self._trim_marks: deque[int] = deque()
+        self.holds = SnapshotHolds()
         self._bytes_since_mark = 0
         self._unsealed_bytes = 0
         self._said: tuple[object, ...] = ()
@@ -438,12 +441,18 @@ class Replica(GroupDriver):
         the last slot that went, or 0.
 
         What is not archived (``archived``: all up to there is; None: there is no archive) is kept up to ``hold_bytes``
-        beyond the usual; then it goes all the same.
+        beyond the usual; then it goes all the same. So is the log after a snapshot that is being copied,
+        up to its own limit.
         """
         marks, kept = self._trim_marks, self._limits.tail_steps
         kept_max = kept + hold_bytes // self._limits.tail_step_bytes
-        target = 0
+        group, now, target = self.group, self.host.world.now(), 0
+        held = self.holds.limit(group.first_slot - 1, self.trimmable(checkpoint), group.acked, now)
+        holders = sum(bool(replica.holds) for replica in self.host.replicas.values()) if self.holds else 0
+        held_max = kept + HELD_BYTES_MAX // max(1, holders) // self._limits.tail_step_bytes
         while len(marks) > kept and marks[0] <= checkpoint:
+            if marks[0] > held and len(marks) <= held_max:
+                break
             if archived is not None and marks[0] > archived and len(marks) <= kept_max:
                 break
             target = marks.popleft()

@@ -107,7 +107,7 @@ class Transfer:
         key = (replica.spec.group, member.replica)
         if now - self._offered.get(key, -OFFER_INTERVAL_S) < OFFER_INTERVAL_S:
             return
-        self._offered[key] = now
+        self._offered = {other: at for other, at in self._offered.items() if now - at < OFFER_INTERVAL_S} | {key: now}
         if member.log_only:
             group = replica.group
             base = Snapshot(*group.snapshot_point(group.first_slot - 1), group.ballot)
@@ -132,7 +132,13 @@ class Transfer:
         snapshot = Snapshot(*replica.group.snapshot_point(view.position), replica.group.ballot)
         number = self._rpc.new_id()  # a read that outlives a restart must not get the rows of another session
         self._sessions[number] = _Session(replica, view, self._world.now())
+        self._hold_log(self._sessions[number], sender)
         return number, snapshot
+
+    def _hold_log(self, session: _Session, receiver: str) -> None:
+        for member in session.replica.group.config.members():
+            if member.node == receiver and not member.log_only:
+                session.replica.holds.renew(member.replica, session.view.position, session.used_at)
 
     async def _on_read(self, sender: str, params: tuple[int, int]) -> Any:
         number, chunk = params
@@ -140,6 +146,7 @@ class Transfer:
         if session is None:
             raise RpcError("no-session", number)
         session.used_at = self._world.now()
+        self._hold_log(session, sender)
         try:
             rows = await self._world.offload(session.read, chunk, self._rows_per_chunk)
         except SnapshotExpired as error:

@@ -240,3 +240,27 @@ def test_a_read_from_before_the_sources_restart_gets_no_rows_of_another_group() 
     with pytest.raises(RpcError, match="no-session"):
         db.sim.call(name, "snapshot-read", (before, 1))
     assert db.sim.call(name, "snapshot-read", (after, 1))
+
+
+def test_a_follower_heals_with_one_snapshot_although_the_copy_outlasts_the_usual_log():
+    limits = Limits(checkpoint_s=0.5, checkpoint_log_bytes=1000, tail_step_bytes=1000, tail_steps=2, snapshot_rows=1)
+    db = SimDatabase(1, partitions=1, limits=limits)
+    with db.sim:
+        db.rate = 20
+        db.sim.run_for(2)
+        leader = db.leaders()[0]
+        follower = next(member for member in leader.group.config.voters if member.node != leader.host.name)
+
+        async def slow_read(sender, params):
+            await leader.host.world.sleep(0.1)
+            return await leader.host.transfer._on_read(sender, params)
+
+        leader.host.rpc.register_async("snapshot-read", slow_read, tuple[int, int])
+        db.power_off([follower.node])
+        db.sim.run_for(3)
+        db.power_on([follower.node])
+        db.sim.run_until(lambda: leader.group.acked(follower.replica) >= leader.applied, 15, every_s=0.05)
+        assert db.sim.count("snapshot-installed") == 1
+        db.sim.run_for(2)
+        assert leader.applied - leader.group.first_slot < 40, "the log is trimmed as usual again"
+        assert {result.result for result in db.finish()} == {"ok"}

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from cluster.node.config import ScrubConfig
 from cluster.node.metrics import NodeMetrics
+from tests.helpers.database import SimDatabase
 from tests.helpers.in_process.scrubbing import ScrubbedDatabase
 
 
@@ -32,3 +34,17 @@ def test_a_comparison_that_nobody_answers_is_reported_and_not_counted() -> None:
         db.write_some()
         assert set(db.await_event("scrub-incomplete", 75)["missing"]) == set(db.members)
         assert db.scrubber.status()["compared"] == db.compared_before
+
+
+def test_a_partition_that_is_being_written_is_compared_no_faster_than_the_rate():
+    db = SimDatabase(1, partitions=1, scrub=ScrubConfig(bytes_per_s=50, every_s=2.0))
+    with db.sim:
+        db.rate = 40
+        db.sim.network.default = db.sim.network.default._replace(delay_s=0.02)  # writes arrive during a comparison
+        db.sim.run_for(6)
+        leader = db.leaders()[0]
+        scrubber = db.nodes[leader.host.name].role.scrubber
+        before = scrubber.compared
+        assert leader.digests[max(leader.digests)].bytes > 50 * 15
+        db.sim.run_for(8)
+        assert scrubber.compared == before > 0

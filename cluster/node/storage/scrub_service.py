@@ -36,7 +36,7 @@ class ScrubService:
         self._disk = disk
         self._config = host.config.scrub
         self._compared: dict[str, tuple[float, int]] = {}
-        """By group: when its replicas were last compared, and at which slot."""
+        """By group: when its next comparison is due, and the slot at the end of the last one."""
         self._retries: dict[str, float] = {}
         """By group whose last comparison was incomplete: the seconds for each digest of the next one."""
         self.rounds = 0
@@ -135,12 +135,7 @@ class ScrubService:
             return False
         if not replica.serving or not replica.spec.table or replica.group.config.joint:
             return False
-        now = self._host.world.now()
-        if last is None:
-            return True
-        digest = replica.digests.get(last[1])
-        wait_s = max(self._config.every_s, (digest.bytes if digest else 0) / self._config.bytes_per_s)
-        return now - last[0] >= wait_s
+        return last is None or self._host.world.now() >= last[0]
 
     async def _compare(self, replica: Replica) -> None:
         group = replica.spec.group
@@ -149,7 +144,9 @@ class ScrubService:
         result = await scrub_group(
             self, group, self._host.name, members, heal=True, found=lambda d: self._tell(group, d), digest_s=digest_s
         )
-        self._compared[group] = (self._host.world.now(), max(result.slot, replica.applied))
+        size = replica.digests[max(replica.digests)].bytes if replica.digests else 0
+        wait_s = max(self._config.every_s, size / self._config.bytes_per_s)
+        self._compared[group] = (self._host.world.now() + wait_s, max(result.slot, replica.applied))
         if result.error is None and not result.missing:
             self.compared += 1
         else:

@@ -129,6 +129,8 @@ class Routes:
         self._scaled = config.capacity.enforced
         self._nodes = [peer.name for peer in config.of_role("memds", near=config.az)]
         self._avoid: dict[str, float] = {}
+        self._failing: set[str] = set()
+        """The MemDS nodes that have failed since the last answer from any."""
         self._tables: dict[str, CachedTable] = {}
         self._version = -1
         """Of the newest map that MemDS or the control plane spoke of."""
@@ -151,6 +153,11 @@ class Routes:
     @property
     def tables(self) -> list[CachedTable]:
         return list(self._tables.values())
+
+    @property
+    def unavailable(self) -> bool:
+        """Whether every MemDS node has failed, the last one just now. Each request's lookup keeps this up to date."""
+        return len(self._failing) == len(self._nodes) and max(self._avoid.values(), default=0.0) > self._world.now()
 
     async def fetch_table(self, name: str) -> CachedTable | None:
         """Ask MemDS for a table; None where two nodes agree that there is none. Raises :class:`MapUnavailable`."""
@@ -178,6 +185,7 @@ class Routes:
             except RpcError as error:
                 self._failed(node, error.code)
                 continue
+            self._failing.clear()
             if table is not None and version >= newest:
                 self._install(table).stale = version < self._version
                 return True
@@ -317,6 +325,7 @@ class Routes:
                     del self._tables[table.table.name]
 
     def _learn(self, version: int, routes: list[tuple[str, Route]]) -> None:
+        self._failing.clear()
         self.changed(version)
         for name, route in routes:
             cached = self._tables.get(name)
@@ -329,4 +338,5 @@ class Routes:
 
     def _failed(self, node: str, code: str) -> None:
         if code in ("timeout", "cold"):
+            self._failing.add(node)
             self._avoid[node] = self._world.now() + AVOID_S

@@ -124,7 +124,8 @@ class RouterServices:
     async def _known(self, name: str, *, fresh: bool = False) -> CachedTable | None:
         """A table in whatever state."""
         table = self._routes.table(name)
-        if table is None or table.stale or fresh or table.table.status not in SERVED:
+        # Any change of the catalog makes every table stale. Without MemDS, waiting would end with the cached one too.
+        if table is None or (table.stale and not self._routes.unavailable) or fresh or table.table.status not in SERVED:
             try:
                 table = await self._routes.fetch_table(name)
             except MapUnavailable as error:

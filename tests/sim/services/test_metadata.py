@@ -109,3 +109,32 @@ def test_a_new_node_gets_a_map_that_changes_more_often_than_it_can_be_copied() -
         fleet.sim.run_for(0.25)
     assert len(digests) > 2
     assert routing.plan.digest() == digests[routing.version]
+
+
+def test_a_warm_table_does_not_wait_for_an_unavailable_memds_because_another_table_was_created():
+    scene = Scene()
+    scene.make(OURS, table("orders"))
+    sim, memds = scene.sim, [name for name in scene.nodes if name.startswith("memds")]
+    client = SimClient(sim, "client-b", "router-b", access_key=OURS)
+    took = []
+
+    async def read():
+        while True:
+            began = sim.now
+            await client.call("GetItem", {"TableName": "orders", "Key": {"pk": {"S": "a"}}})
+            took.append(sim.now - began)
+            await asyncio.sleep(0.05)
+
+    reading = sim.loop.create_task(read())
+    sim.run_for(1)
+    heal = sim.partition(memds, ["router-b"])
+    sim.run_for(2)
+    took.clear()
+    scene.make(OURS, table("other"))
+    sim.run_for(5)
+    cached = scene.nodes["router-b"].role.routes.tables[0]
+    assert cached.stale
+    assert max(took) < 0.05
+    heal()
+    sim.run_until(lambda: not cached.stale, 1)
+    assert reading.cancel()

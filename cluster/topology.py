@@ -72,13 +72,13 @@ class Timing(Block):
     """The lease between nodes, in seconds, and the bound on the drift between two boot clocks, as a fraction."""
 
     lease: Seconds = setting(1.5, ge=0.1, le=60, description="how long a leader may serve without being renewed")
-    renewal: Seconds = setting(0.3, ge=0.02, le=20, description="between two renewals; at most half of the lease")
+    renewal: Seconds = setting(0.3, ge=0.02, le=20, description="between two renewals; at most a third of the lease")
     drift: float = setting(0.01, ge=0, le=0.5, description="how far two clocks may drift apart, as a fraction")
 
     def __post_init__(self) -> None:
-        """A lease must survive one lost renewal."""
-        if self.renewal * 2 > self.lease:
-            raise ValueError(f"renewal ({self.renewal} s) must be at most half of the lease ({self.lease} s)")
+        """A lease must survive lost renewals. Nodes apply the same rule."""
+        if self.renewal * 3 > self.lease:
+            raise ValueError(f"renewal ({self.renewal} s) must be at most a third of the lease ({self.lease} s)")
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from cluster.core.capacity.buckets import THROTTLED
 from cluster.core.commands import Command
 from cluster.core.errors import ApiError
 from cluster.core.formats import SPLITS
@@ -259,6 +260,8 @@ def _index_vote(outbox: IndexOutbox, command: Command, current: bytes | None, pe
     """A vote once it is known whether the table's indexes can hold what the item would become, and what they take."""
     if pending.check:
         return vote
+    if outbox.full:
+        return Vote(THROTTLED)
     if pending.image is not None:
         try:
             outbox.check(pending.image, updating=command.kind == "update")

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from cluster.core.capacity.buckets import THROTTLED
 from cluster.core.errors import ApiError
 from cluster.core.indexes import IndexChange
 from cluster.core.keys import KeyAttribute, KeySchema
 from cluster.core.shape import IndexShape, Shape
+from cluster.core.transactions import Vote
 from cluster.node.replicas.index_outbox import HELD_BYTES_MAX, IndexOutbox, row_key
 from cluster.node.replicas.write_batch import WriteBatch
+from cluster.node.storage.transaction_participant import _index_vote
 
 KEY = KeySchema(KeyAttribute("pk", "S"), None)
 ONE = IndexShape("one", "1", 0, (KeyAttribute("a", "S"),), ())
@@ -129,3 +133,13 @@ def test_the_changes_of_one_write_are_never_parted_by_the_end_of_a_window() -> N
     written(outbox, 3, "1")
     assert [sent.position for sent in outbox.window("1", 2, 1 << 20)] == [1, 2, 2]
     assert [sent.position for sent in outbox.window("1", 100, outbox.held_bytes // 2)] == [1, 2, 2]
+
+
+@pytest.mark.parametrize(
+    ("check", "image", "code"), [(False, b"item", THROTTLED), (False, None, THROTTLED), (True, None, "")]
+)
+def test_a_full_outbox_throttles_a_transactions_puts_and_deletes_but_not_its_checks(check, image, code):
+    outbox = leading()
+    written(outbox, 1, "2", size=HELD_BYTES_MAX)
+    pending = SimpleNamespace(check=check, image=image)
+    assert _index_vote(outbox, SimpleNamespace(kind="put", key=b"x"), None, pending, Vote()).code == code

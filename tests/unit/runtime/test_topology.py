@@ -70,7 +70,7 @@ BAD = {
     "name: x\nzones:\n  a: {a1: {storage: 1}}\n  b: {b1: {}}\n  c: {c1: {}}\n  d: {d1: {}}": "room for 1 to 3",
     "name: x\nname: y\nzones: {a: {a1: {storage: 1}}}": "line 2: 'name' is given twice",
     "name: x\nzones: {a: {a1: {storage: 1}}}\ntiming:\n  lease: soon": "line 4: timing.lease: 'soon' is not a duration",
-    "name: x\nzones: {a: {a1: {storage: 1}}}\ntiming: {lease: 1s, renewal: 900ms}": "at most half of the lease",
+    "name: x\nzones: {a: {a1: {storage: 1}}}\ntiming: {lease: 1s, renewal: 400ms}": "at most a third of the lease",
     "name: x\nzones: {a: {a1: {storage: 1}}}\ndisks: {storage: big}": "'big' is not a size",
     "name: x\nzones: {a: {a1: {storage: 1}}}\nregional: {archive: 2}": "line 3: regional.archive",
     "name: x\nzones: {a: {a1: {storage: 1}}}\nregional: {router: 1}": "line 3: regional.router",

@@ -53,7 +53,6 @@ class AlarmBoard:
         """The newest window that was judged."""
 
     def take(self, probe: Probe) -> None:
-        """Count one probe."""
         result = result_of(probe.outcome, probe.status, probe.error)
         sample = Sample(probe.boot, probe.az, probe.endpoint_az, probe.op, probe.good, probe.ms, result)
         if self.windows.add(sample) and self.watchdog is not None:

@@ -275,6 +275,5 @@ class Tally:
         self.count += so
 
     def clear(self) -> None:
-        """Forget all windows."""
         self._last.clear()
         self.count = 0

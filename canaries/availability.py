@@ -75,7 +75,6 @@ class Window:
     """By endpoint's zone, operation and result; a window that was stored has none."""
 
     def add(self, sample: Sample) -> None:
-        """Count one probe."""
         cell = self.cells.setdefault((sample.canary, sample.zone, sample.op), Timed())
         for count in (self.counts.setdefault((sample.canary, sample.zone), Count()), cell):
             count.sent += 1

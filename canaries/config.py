@@ -118,7 +118,6 @@ class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
         return Timeouts(self.timeout_s, self.timeout_s)
 
     def credentials(self) -> Credentials:
-        """Read the canary's credentials from their file."""
         try:
             return read_credentials(Path(self.credentials_file))
         except (OSError, msgspec.MsgspecError) as error:

@@ -34,7 +34,6 @@ class RecentPhases:
         self._times: dict[tuple[str, str, str], deque[float]] = defaultdict(lambda: deque(maxlen=RECENT))
 
     def take(self, probe: Probe) -> None:
-        """Count one probe."""
         for connection, phase, ms in phases_of(probe):
             self._times[probe.endpoint_az, connection, phase].append(ms)
 

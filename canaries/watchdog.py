@@ -39,7 +39,6 @@ class Silence:
         self._never_heard = set(self._silent_s)
 
     def heard(self, reporter: str) -> None:
-        """Note a report."""
         if reporter in self._silent_s:
             self._silent_s[reporter] = 0.0
             self._never_heard.discard(reporter)

@@ -91,7 +91,6 @@ COUNTED = ("durability", "alarms")
 
 
 def of_check(name: str) -> Figure:
-    """A check's result as a figure."""
 
     def read(verdict: Verdict) -> FigureValue:
         result = next((check.result for check in verdict.checks if check.name == name), NOT_RECORDED)

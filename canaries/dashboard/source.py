@@ -145,7 +145,6 @@ class Follower:
         return now if by_wall or self.state.t - 5 <= now <= self.state.t + 60 else self.state.t
 
     def close(self) -> None:
-        """Let go of the files."""
         for tail in [self._events, *self._probes.values(), *self._load.values()]:
             tail.close()
 

@@ -174,7 +174,6 @@ def redundancy(state: PageState, now_s: float) -> dict[str, Any] | None:
 
 
 def checks(verdict: Verdict) -> list[dict[str, str]]:
-    """What the checkers said."""
     return [
         {"name": check.name.replace("_", " "), "result": check.result, "why": check.why} for check in verdict.checks
     ]

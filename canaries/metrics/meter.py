@@ -53,12 +53,10 @@ class Histogram:
         self.total_s = 0.0
 
     def add(self, seconds: float) -> None:
-        """Count one answer."""
         self.counts[bisect_left(BUCKETS_S, seconds)] += 1
         self.total_s += seconds
 
     def samples(self, **labels: str) -> Iterator[MetricSample]:
-        """Its series."""
         sums = [*accumulate(self.counts)]
         for limit, count in zip((*BUCKETS_S, math.inf), sums, strict=True):
             yield MetricSample({**labels, "le": "+Inf" if limit == math.inf else f"{limit:g}"}, count, "_bucket")
@@ -90,7 +88,6 @@ class Meter:
                 self._place(canary, az)
 
     def take(self, probe: Probe) -> None:
-        """Count one probe."""
         with self._lock:
             canary, az = self._place(probe.az, probe.endpoint_az)
             self._probes[canary, az, probe.op][probe.outcome] += 1

@@ -49,7 +49,6 @@ class Sender:
         self._thread = threading.Thread(target=self._speak, name=f"notify {receiver.name}", daemon=True)
 
     def start(self) -> None:
-        """Start the thread."""
         self._thread.start()
 
     def add(self, notice: Notice) -> None:

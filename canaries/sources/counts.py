@@ -98,7 +98,6 @@ class UnreadableSource(Exception):
 
 
 def together(parts: Iterable[Requests]) -> Requests:
-    """Their sum."""
     parts = list(parts)
     return Requests(*(sum(getattr(part, result) for part in parts) for result in RESULTS))
 

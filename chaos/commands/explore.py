@@ -156,7 +156,6 @@ def _options(plant: str | None, wanted: list[str]) -> str:
 
 
 def replay_command(seed: int, options: str) -> str:
-    """The command that replays a seed."""
     return f"blackstart explore --start {seed} --seeds 1 --jobs 1{options}"
 
 

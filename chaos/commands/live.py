@@ -139,7 +139,6 @@ class Display:
                 self._say(self.simulated(), f"still simulating: {self.state.phase}")
 
     def progress(self, what: str, done: int, total: int) -> None:
-        """Update the deployment's progress."""
         with self._lock:
             self.state.deploy = f"{what} {done}/{total}"
 
@@ -150,7 +149,6 @@ class Display:
         return ask_terminal(self.console, self._live, prompt, timeout_s)
 
     def picture(self) -> RenderableType:
-        """Render the current state."""
         with self._lock:
             state = self.state
             parts: list[RenderableType] = [self._phases(), self._zones(), self._faults()]

@@ -76,7 +76,6 @@ def recheck(
 
 
 def show_verdict(verdict: Verdict, *, beside_json: bool = False) -> None:
-    """Print a verdict as text."""
     out = results(beside_json=beside_json)
     colour = COLOURS.get(verdict.verdict, "yellow")
     out.print(f"[bold {colour}]{verdict.verdict.upper()}[/]  {escape(verdict.why[0] if verdict.why else '')}")

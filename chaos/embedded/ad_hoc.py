@@ -135,7 +135,6 @@ class FaultsByHand:
         return ended
 
     def heal_overdue(self) -> None:
-        """Revert expired faults."""
         for fault_id, entry in list(self._standing.items()):
             if entry.ends_s <= self._sim.now:
                 self._end(fault_id)

@@ -261,7 +261,6 @@ class ExploredCluster(SimulatedDatabase):
         return self.leader_of(group) or next(iter(dormant), None)
 
     def leader_of(self, group: str) -> str | None:
-        """The node that leads a group now."""
         for host in self.hosts():
             replica = host.replicas.get(group)
             if replica is not None and replica.serving:

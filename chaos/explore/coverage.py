@@ -104,7 +104,6 @@ class Coverage:
         self.calls: set[str] = set()
 
     def add(self, seen: dict[str, dict[str, int]], calls: Iterable[str] | None) -> None:
-        """Add one run's coverage."""
         for section, counts in seen.items():
             self.seen.setdefault(section, Counter()).update(counts)
         self.calls.update(calls or ())

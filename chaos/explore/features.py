@@ -76,7 +76,6 @@ CHECKS: Final = {
 
 
 def of(scenario: Scenario) -> list[str]:
-    """The features that a scenario has."""
     there = {
         "transactions": scenario.transactions, "indexes": scenario.indexed, "archive": scenario.archive,
         "pairs": scenario.pairs, "tables": scenario.tables, "expiry": scenario.expiry,

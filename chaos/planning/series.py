@@ -119,7 +119,6 @@ def members_of(name: str, playbook: Playbook, nodes: Sequence[NodeRef], seed: in
 
 
 def rolling(action: RollingRestartAction, members: Sequence[NodeRef], number: int) -> list[Action]:
-    """One restart after the other."""
     options, name = action.with_, action.name or f"rolling restart {number + 1}"
     return [
         _action(

@@ -77,7 +77,6 @@ class FoldedReads(msgspec.Struct, gc=False):
     ends_first: Operation
 
     def add(self, operation: Operation) -> None:
-        """Take in one more read."""
         if operation.invoked_ns > self.starts_last.invoked_ns:
             self.starts_last = operation
         if operation.ended_ns < self.ends_first.ended_ns:

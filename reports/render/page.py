@@ -142,7 +142,6 @@ def environment() -> Environment:
 
 
 def render(evidence: Evidence, verdict: Verdict) -> str:
-    """The page as text."""
     plan = evidence.plan
     skipped = [c for c in verdict.checks if c.result == "skipped" and (c.name in plan.checks or not plan.foreign)]
     verdict = verdict.for_display()

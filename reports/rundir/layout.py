@@ -105,7 +105,6 @@ class RunDir:
         return self._read(self.plan, Plan)
 
     def write_scrub(self, scrub: Scrub) -> None:
-        """Store what the replicas' digests were."""
         self._write(self.scrub, scrub)
 
     def read_scrub(self) -> Scrub | None:
@@ -113,7 +112,6 @@ class RunDir:
         return self._read(self.scrub, Scrub) if self.scrub.exists() else None
 
     def write_index_rows(self, rows: IndexRows) -> None:
-        """Store what tables with indexes and these indexes held."""
         self._write(self.indexes, rows)
 
     def read_index_rows(self) -> IndexRows | None:
@@ -121,7 +119,6 @@ class RunDir:
         return self._read(self.indexes, IndexRows) if self.indexes.exists() else None
 
     def write_restores(self, restored: RestoredTables) -> None:
-        """Store what the tables held that were restored."""
         self._write(self.restores, restored)
 
     def read_restores(self) -> RestoredTables | None:
@@ -129,7 +126,6 @@ class RunDir:
         return self._read(self.restores, RestoredTables) if self.restores.exists() else None
 
     def write_stream(self, read: StreamReadings) -> None:
-        """Store what the consumers of the load's stream were given."""
         self._write(self.stream, read)
 
     def read_stream(self) -> StreamReadings | None:
@@ -137,7 +133,6 @@ class RunDir:
         return self._read(self.stream, StreamReadings) if self.stream.exists() else None
 
     def write_regions(self, read: RegionItems) -> None:
-        """Store what each region had of the load's table."""
         self._write(self.regions, read)
 
     def read_regions(self) -> RegionItems | None:
@@ -145,7 +140,6 @@ class RunDir:
         return self._read(self.regions, RegionItems) if self.regions.exists() else None
 
     def write_leftovers(self, leftovers: Leftovers) -> None:
-        """Store the host's state before and after."""
         self._write(self.leftovers, leftovers)
 
     def read_leftovers(self) -> Leftovers | None:
@@ -153,7 +147,6 @@ class RunDir:
         return self._read(self.leftovers, Leftovers) if self.leftovers.exists() else None
 
     def write_verdict(self, verdict: Verdict) -> None:
-        """Store the verdict."""
         self._write(self.verdict, verdict)
 
     def read_verdict(self) -> Verdict | None:

@@ -127,5 +127,4 @@ def when(seconds: float, precision: str = "seconds") -> str:
 
 
 def tell(api: ApiClient, as_json: bool, text: str, **members: Any) -> None:
-    """Print a result as text or JSON."""
     print(json.dumps({"schema": 1, "cluster": api.cluster.id, **members}) if as_json else text)

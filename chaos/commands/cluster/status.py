@@ -179,7 +179,6 @@ def width_of(out: Console, table: Table) -> int:
 
 
 def node_table(rows: list[dict[str, Any]], columns: list[str]) -> Table:
-    """A row for each node, with these columns."""
     table = Table(box=None, pad_edge=False, padding=(0, 1), header_style="bold")
     for column in columns:
         right = column in {"up", "memory", "groups", "leads", "usage"}

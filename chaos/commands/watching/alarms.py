@@ -108,7 +108,6 @@ def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
 
 
 def lines(outcome: CaseOutcome, by_moments: bool) -> list[str]:
-    """Format a test case's outcome."""
     if not outcome.differences:
         return [f"ok     {outcome.name}: {counted(outcome.windows, 'window')}, {counted(outcome.alarms, 'alarm')}"]
     found = [f"FAILED {outcome.name}"]

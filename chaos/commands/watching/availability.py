@@ -61,7 +61,6 @@ def refusal_lines(window: Window | None, each: str, errors: Mapping[str, str]) -
 
 
 def source_line(reading: SourceReading) -> str:
-    """Format a source's reading of a window."""
     it = reading.requests
     if reading.problem or not it.total:
         return f"source {reading.source} {reading.problem or 'has no data'}"
@@ -72,7 +71,6 @@ def source_line(reading: SourceReading) -> str:
 
 
 def budget_line(budget: ErrorBudget) -> str:
-    """Format an objective's error budget."""
     about = f"objective {budget.title}{f' ({budget.az})' if budget.az else ''}, {budget.promise}"
     if budget.left is None:
         return f"{about}: no data"

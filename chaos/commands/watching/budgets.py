@@ -63,7 +63,6 @@ def print_budgets(
 
 
 def _show(budgets: Sequence[ErrorBudget]) -> None:
-    """Print one objective's budgets."""
     since = datetime.fromtimestamp(min(budget.since for budget in budgets), UTC)
     mark = reads_only_mark([name for budget in budgets for name in budget.read_only])
     print(f"\n{budgets[0].title}: {budgets[0].promise}, since {since:%Y-%m-%d %H:%M} UTC{mark}")

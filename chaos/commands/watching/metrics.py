@@ -41,7 +41,6 @@ def listening(port: int | None, address: str | None) -> socket.socket | None:
 
 @contextmanager
 def serving(meter: Meter, listener: socket.socket | None) -> Iterator[None]:
-    """Serve metrics within the context."""
     if listener is None:
         yield
         return

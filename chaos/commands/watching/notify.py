@@ -85,6 +85,5 @@ def report(canary_run: CanaryRun, receiver: str, result: Result, notices: Sequen
 
 
 def sentence(receiver: str, result: Result, notices: Sequence[Notice], why: str) -> str:
-    """Describe a delivery result."""
     what = ", ".join(f"{notice.alarm} {notice.state}" for notice in notices) or "heartbeat"
     return f"{receiver} {WORDS[result]}: {what} ({why})"

@@ -210,7 +210,6 @@ class CanaryWatch:
         self.budgets = budgets(self.canary_run.run.path, read_only=self.read_only)
 
     def budget_lines(self) -> list[str]:
-        """One line per error budget."""
         return [budget_line(budget) + reads_only_mark(budget.read_only) for budget in self.budgets]
 
     def _announce(self, changes: Iterable[AlarmChange]) -> None:
@@ -271,7 +270,6 @@ def clock() -> str:
 
 
 def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overview, as_json: bool) -> None:
-    """Print the final summary."""
     share = watch.good / watch.probes if watch.probes else None
     cpu: Mapping[str, float] = {az: end["cpu_s"] for az, end in sorted(fleet.finished.items())}
     if as_json:

@@ -63,8 +63,8 @@ def stored(out: Path, *, newest_first: bool = False) -> Iterator[tuple[Path, Ver
                 yield path.parent, verdict
 
 
-def _known(number: float | None, text: Callable[[float], str], absent: str = NOT_RECORDED) -> FigureValue:
-    return FigureValue(None, absent) if number is None else FigureValue(number, text(number))
+def _known(number: float | None, text: Callable[[float], str]) -> FigureValue:
+    return FigureValue(None, NOT_RECORDED) if number is None else FigureValue(number, text(number))
 
 
 def _availability(verdict: Verdict) -> FigureValue:

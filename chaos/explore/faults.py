@@ -150,10 +150,10 @@ class ExploredFaults:
         self.sim.crash(name, lose_unsynced=lose)
         return True
 
-    def boot(self, name: str, *, wipe: bool = False) -> None:
+    def boot(self, name: str) -> None:
         """Start a node if it is off."""
         if self.sim.nodes[name].state in ("off", "exited"):
-            self.sim.restart(name, wipe=wipe)
+            self.sim.restart(name)
 
     def resume(self, name: str) -> None:
         """Resume a node if it is paused."""

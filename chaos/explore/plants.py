@@ -8,7 +8,6 @@ from __future__ import annotations
 import difflib
 import json
 from collections.abc import Collection
-from pathlib import Path
 from typing import Final, NamedTuple
 
 from blackstart.errors import InputError, PlatformError
@@ -39,9 +38,9 @@ class ExploredPlant(NamedTuple):
     needs: tuple[str, ...] = ()
 
 
-def catalogue(directory: Path = plants.DIRECTORY) -> list[ExploredPlant]:
+def catalogue() -> list[ExploredPlant]:
     """All seeded bugs, sorted. Raises :class:`PlatformError`."""
-    path = directory / plants.EXPLORED / plants.CATALOGUE
+    path = plants.DIRECTORY / plants.EXPLORED / plants.CATALOGUE
     try:
         entries = json.loads(path.read_text())["plants"]
         found = [
@@ -50,7 +49,7 @@ def catalogue(directory: Path = plants.DIRECTORY) -> list[ExploredPlant]:
         ]
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise PlatformError(f"the catalogue of plants {path} cannot be read: {error!r}") from error
-    known = [plant for plant in plants.catalogue(directory) if plant.caught_by in LOOKED_AT]
+    known = [plant for plant in plants.catalogue() if plant.caught_by in LOOKED_AT]
     found += [ExploredPlant(p.name, p.breaks, p.caught_by, NEEDS.get(p.caught_by, ())) for p in known]
     return sorted(found)
 
@@ -61,11 +60,11 @@ def scenario_of(seed: int, plant: str | None, wanted: Collection[str] = ()) -> S
     return generate(seed, plant, {*wanted, *needs})
 
 
-def planted(name: str, directory: Path = plants.DIRECTORY) -> Planted:
+def planted(name: str) -> Planted:
     """Load a seeded bug. Raises :class:`InputError`, with suggestions, if it is unknown."""
-    names = [plant.name for plant in catalogue(directory)]
+    names = [plant.name for plant in catalogue()]
     if name not in names:
         near = difflib.get_close_matches(name, names, n=1)
         hint = f"Did you mean '{near[0]}'?" if near else f"There are {', '.join(names)}."
         raise InputError(f"there is no planted bug '{name}'", hint=hint)
-    return load_plant(name, directory)
+    return load_plant(name, plants.DIRECTORY)

@@ -56,7 +56,7 @@ class RunPlan(NamedTuple):
         }
 
 
-def make_plan(playbook: Playbook, nodes: Sequence[NodeRef], seed: int, groups: Sequence[GroupView] = ()) -> RunPlan:
+def make_plan(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> RunPlan:
     """Resolve a playbook against a topology. Raises :class:`InputError` for targets that are empty or collide."""
     end = method_end(playbook.method)
     actions: list[Planned] = []

@@ -22,6 +22,7 @@ LEFT = 64
 RIGHT = 16
 BINS_MAX = 240
 TIME_STEPS = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21600)
+DAY_S = 86400.0
 STRIP = 16
 LABEL_ROW = 20
 LABEL_GAP = 10
@@ -173,19 +174,19 @@ def _newest(columns: Sequence[Bin]) -> float:
     return full[-1] if full else columns[0].begin_s if columns else 0.0
 
 
-def days(rows: Sequence[tuple[str, Sequence[tuple[float, float | None]]]], axis: Axis, day_s: float = 86400.0) -> str:
+def days(rows: Sequence[tuple[str, Sequence[tuple[float, float | None]]]], axis: Axis) -> str:
     """Availability over days: a row for each zone, (begin, share) in order; times are Unix seconds, days are UTC."""
     y, out = 16.0, []
     for label, columns in rows:
         out.append(_row_name(y, label))
         out.append(_strip([(begin, share_class(share)) for begin, share in columns], axis, y))
         y += STRIP + 3
-    moment = math.ceil(axis.begin_s / day_s) * day_s
+    moment = math.ceil(axis.begin_s / DAY_S) * DAY_S
     while moment < axis.end_s:
         x = axis.x(moment)
         out.append(f'<line class="axis" x1="{x:g}" x2="{x:g}" y1="12" y2="{y + 4:g}"/>')
         out.append(_text(x + 4, y + 14, time.strftime("%a %d %b", time.gmtime(moment)), "tick"))
-        moment += day_s
+        moment += DAY_S
     return (
         f'<svg class="timeline" viewBox="0 0 {WIDTH} {y + 20:g}" role="img" aria-label="Availability over days">'
         f"{HATCH}{''.join(out)}</svg>"

@@ -155,14 +155,14 @@ def directory_of_plant(name: str | None) -> Path | None:
     return for_game_days(name).path
 
 
-def wait_serving(made: Cluster, timeout_s: float = SERVING_TIMEOUT_S) -> None:
+def wait_serving(made: Cluster) -> None:
     """Wait until every zone's router answers ListTables, which needs the control plane. Raises on a timeout."""
-    deadline = time.monotonic() + timeout_s
+    deadline = time.monotonic() + SERVING_TIMEOUT_S
     for az, url in sorted(made.endpoints.items()):
         while (problem := refused(made, url)) is not None:
             if time.monotonic() > deadline:
                 raise PlatformError(
-                    f"zone {az} at {url} does not serve after {timeout_s:g} s: {problem}",
+                    f"zone {az} at {url} does not serve after {SERVING_TIMEOUT_S:g} s: {problem}",
                     hint=f"It is still up, for you to look: blackstart cluster status {made.id}; "
                     f"the nodes' logs are in {made.state_dir}/events; blackstart cluster down {made.id}.",
                 )

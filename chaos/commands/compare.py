@@ -12,6 +12,7 @@ from rich.markup import escape
 from rich.table import Table
 
 from blackstart.errors import ExitCode
+from chaos.commands.ownership import AsJson
 from chaos.commands.show import COLOURS, results
 from chaos.commands.which_run import HELP, game_day
 from reports import regressions
@@ -43,7 +44,7 @@ class ComparedRuns(NamedTuple):
 def compare(
     before: Annotated[str, typer.Argument(metavar="RUN", help=HELP)],
     after: Annotated[str, typer.Argument(metavar="RUN", help="The run to compare with the first.")],
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Show regressions from the first run to the second. Exit code 1 if there are any."""
     found = hold_against(before, after, beside_json=as_json)

@@ -10,11 +10,11 @@ import sys
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Annotated
 
 import typer
 from rich.markup import escape
 
+from chaos.commands.ownership import AsJson
 from chaos.commands.show import results
 from chaos.nemesis.availability import which
 from cluster.runtime import list_clusters, processes, state
@@ -166,7 +166,7 @@ def install_line(findings: list[Diagnosis]) -> str | None:
 
 
 @app.command()
-def doctor(as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False) -> None:
+def doctor(as_json: AsJson = False) -> None:
     """Check what works on this machine. Exit code 4 if neither the docker nor the local runtime does."""
     findings = examine()
     well = all(f.good for f in findings if f.needed)

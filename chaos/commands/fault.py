@@ -11,7 +11,7 @@ import typer
 
 from blackstart.errors import Deviation, ExitCode, InputError, PlatformError
 from chaos.commands.operating.environment import Environment, TargetsOption
-from chaos.commands.ownership import ClusterOption, ForceOption, attach_to_change
+from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
 from chaos.commands.show import console, results
 from chaos.faults.registry import faults
 from chaos.machines.record import known_ids, load
@@ -33,7 +33,6 @@ from cluster.runtime.embedded import EmbeddedCluster, ServerRefused
 from reports.rundir.clock import boot_s
 
 app = typer.Typer(add_completion=False, no_args_is_help=False, help="List, inject and heal ad hoc faults.")
-JsonOption = Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")]
 OR_UNSAFE = "Active faults count too (blackstart fault list). Choose fewer targets, or use --unsafe."
 
 
@@ -67,7 +66,7 @@ def in_force(machine_id: str) -> list[ListedFault]:
 
 
 @app.command("list")
-def list_faults(cluster: ClusterOption = None, as_json: JsonOption = False) -> None:
+def list_faults(cluster: ClusterOption = None, as_json: AsJson = False) -> None:
     """List the faults, the machines that support each, what this host lacks for them, and the active ones."""
     ids = [cluster] if cluster is not None else sorted({*list_clusters(), *known_ids()})
     entries = []
@@ -111,7 +110,7 @@ def heal(
     cluster: ClusterOption = None,
     targets: TargetsOption = None,
     force: ForceOption = False,
-    as_json: JsonOption = False,
+    as_json: AsJson = False,
 ) -> None:
     """Undo every fault that the journal knows of; idempotent, also after the controller was killed."""
     Environment(cluster=cluster, targets=targets).check()
@@ -173,7 +172,7 @@ def inject(
     cluster: ClusterOption = None,
     targets: TargetsOption = None,
     force: ForceOption = False,
-    as_json: JsonOption = False,
+    as_json: AsJson = False,
 ) -> None:
     """Inject one fault; the reaper reverts it when it expires, even after this command has exited.
 
@@ -227,7 +226,7 @@ def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, A
 def selftest(
     kinds: Annotated[list[str] | None, typer.Argument(help="Only these; by default all, plug-ins included.")] = None,
     runtime: Annotated[str | None, typer.Option(help="docker or local; by default the first that works.")] = None,
-    as_json: JsonOption = False,
+    as_json: AsJson = False,
 ) -> None:
     """On a temporary cluster: inject each fault, SIGKILL the controller, and prove nodes and host unchanged."""
     for kind in kinds or ():

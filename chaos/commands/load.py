@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import time
-from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
@@ -15,7 +14,7 @@ import typer
 
 from blackstart.errors import ExitCode, InputError, PlatformError
 from chaos.broken_pipe import hangup_interrupts
-from chaos.commands.ownership import ClusterOption, ForceOption, attach_to_change
+from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change, use_of
 from chaos.commands.show import console as notes
 from cluster.runtime.base import Cluster
 from cluster.runtime.claims import Use
@@ -46,7 +45,7 @@ def load(
     seed: Annotated[int, typer.Option(help="The same seed gives the same operations and arrivals.")] = 1,
     out: Annotated[Path, typer.Option(help="Where histories and statistics go.")] = Path("runs"),
     force: ForceOption = False,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Generate load against a cluster from every zone, record every operation, and show the results."""
     if profile == "list":
@@ -75,7 +74,7 @@ def load(
     except OSError as error:
         raise InputError(f"cannot make {run}: {error.strerror}", hint="Choose another place with --out.") from error
     fleet = LoadFleet(run, target.zones, credentials, shared)
-    with hangup_interrupts(), _use_of(target.cluster) as use:
+    with hangup_interrupts(), use_of(target.cluster, "load") as use:
         finished, interrupted = _drive(fleet, target.launcher, admin, seconds, use)
     _summary(run, finished, as_json)
     if interrupted:
@@ -149,11 +148,6 @@ def _cluster_target(cluster_id: str | None, *, force: bool) -> LoadTarget:
     zones = [Zone(az, tuple(it.zone_endpoints(az))) for az in home]
     credentials = Credentials(it.access_key, it.secret_key, it.region)
     return LoadTarget(zones, credentials, it.client, [it.endpoints[az] for az in home], it)
-
-
-def _use_of(cluster: Cluster | None) -> AbstractContextManager[Use | None]:
-    """Let others see that the cluster is in use."""
-    return nullcontext() if cluster is None else Use(cluster.state_dir, "load")
 
 
 def _drive(

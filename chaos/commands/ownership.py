@@ -7,6 +7,7 @@ must be named, and the change confirmed at the terminal or with ``--force``.
 from __future__ import annotations
 
 import sys
+from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
@@ -15,7 +16,7 @@ from blackstart.errors import InputError
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster
-    from cluster.runtime.claims import Claim
+    from cluster.runtime.claims import Claim, Use
 
 ClusterOption = Annotated[
     str | None, typer.Option("--cluster", help="Cluster id; by default the one that you started yourself.")
@@ -171,6 +172,13 @@ def allow(asked: ClusterFacts, *, force: bool, alone: bool = False, stays: bool 
         raise InputError(text, hint="Nothing was done to it. Use --force to proceed.")
     if not typer.confirm(f"{text}\nContinue anyway?", err=True):
         raise InputError(f"cluster {asked.id} was left alone")
+
+
+def use_of(cluster: Cluster | None, what: str) -> AbstractContextManager[Use | None]:
+    """Let others see that the cluster is in use."""
+    from cluster.runtime.claims import Use
+
+    return nullcontext() if cluster is None else Use(cluster.state_dir, what)
 
 
 def at_terminal() -> bool:

@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from blackstart.errors import Deviation
-from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
+from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
 from chaos.commands.show import show_plan
 
 app = typer.Typer(add_completion=False)
@@ -23,10 +23,7 @@ def plan(
     cluster: RunningOption = None,
     targets: TargetsOption = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Override the playbook's seed.")] = None,
-    values: Annotated[
-        list[str] | None,
-        typer.Option("--set", metavar="NAME=VALUE", help="A value for ${NAME} in the playbook; repeatable."),
-    ] = None,
+    values: ValuesOption = None,
     as_json: Annotated[bool, typer.Option("--json", help="Print plan.json on stdout.")] = False,
 ) -> None:
     """Resolve a playbook: targets, times, what each fault does and how it is undone. Nothing is touched."""

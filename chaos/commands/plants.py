@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING
 
 import typer
 from rich.table import Table
 
 from blackstart.errors import InputError
+from chaos.commands.ownership import AsJson
 from chaos.plants import Plant, Planted, catalogue, find_plant
 
 if TYPE_CHECKING:
@@ -18,7 +19,7 @@ app = typer.Typer(add_completion=False)
 
 
 @app.command()
-def plants(as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False) -> None:
+def plants(as_json: AsJson = False) -> None:
     """List the seeded bugs, what each breaks, and what catches it: a game day's check or 'blackstart explore'."""
     from chaos.commands.show import console, results
 

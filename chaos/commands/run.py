@@ -15,7 +15,7 @@ from rich.markup import escape
 
 from blackstart.errors import ExitCode, InputError
 from chaos.commands.live import Display
-from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
+from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
 from chaos.commands.ownership import ForceOption
 from chaos.commands.plants import for_exploring, for_game_days
 from chaos.commands.show import console, results, show_plan, show_verdict
@@ -47,10 +47,7 @@ def run(
     targets: TargetsOption = None,
     force: ForceOption = False,
     seed: Annotated[int | None, typer.Option(min=0, help="Override the playbook's seed.")] = None,
-    values: Annotated[
-        list[str] | None,
-        typer.Option("--set", metavar="NAME=VALUE", help="A value for ${NAME} in the playbook; repeatable."),
-    ] = None,
+    values: ValuesOption = None,
     out: Annotated[Path, typer.Option(help="Where the run's directory goes.")] = Path("runs"),
     as_json: Annotated[
         bool, typer.Option("--json", help="Print verdict.json on stdout; with --dry, the plan.")

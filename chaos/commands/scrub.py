@@ -12,7 +12,7 @@ import msgspec
 import typer
 
 from blackstart.errors import ExitCode, PlatformError
-from chaos.commands.ownership import ClusterOption, ForceOption, attach_to_change
+from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
 from chaos.engine.view import EMPTY
 from chaos.systems.dynamo.watch import WATCHED
 from reports.phrases import counted
@@ -37,7 +37,7 @@ def scrub(
     heal: Annotated[bool, typer.Option(help="Rebuild replicas that differ from those that agree.")] = True,
     disks: Annotated[bool, typer.Option(help="Also read every disk, bypassing caches.")] = True,
     force: ForceOption = False,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Compare the replicas of every partition at one log position. Exit code 1 if a problem is found.
 

@@ -15,7 +15,8 @@ from typing import Annotated, NamedTuple
 import typer
 
 from blackstart.errors import InputError, PlatformError
-from chaos.commands.fault import JsonOption, heal_everything
+from chaos.commands.fault import heal_everything
+from chaos.commands.ownership import AsJson
 from chaos.commands.show import console, results
 from chaos.machines import record, registry
 from chaos.nemesis import lockout, reaper
@@ -44,7 +45,7 @@ def stop(
     everyone: Annotated[bool, typer.Option("--everyone", help="The faults of all users here; needs root.")] = False,
     unlock: Annotated[bool, typer.Option("--unlock", help="Allow faults again.")] = False,
     no_lock: Annotated[bool, typer.Option("--no-lock", hidden=True)] = False,
-    as_json: JsonOption = False,
+    as_json: AsJson = False,
 ) -> None:
     """Revert all your faults on clusters, containers and hosts; end your game days; block new faults until --unlock."""
     if everyone and os.geteuid() != 0:

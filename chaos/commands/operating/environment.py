@@ -22,6 +22,10 @@ TargetsOption = Annotated[
         "--targets", metavar="FILE", help="Target your own system; see 'blackstart schema targets --example'."
     ),
 ]
+ValuesOption = Annotated[
+    list[str] | None,
+    typer.Option("--set", metavar="NAME=VALUE", help="A value for ${NAME} in the playbook; repeatable."),
+]
 RunningOption = Annotated[
     str | None, typer.Option("--cluster", metavar="ID", help="Use this running cluster, which stays up.")
 ]

@@ -23,6 +23,7 @@ from canaries.promtool import trial as promtool_trial
 from canaries.promtool.origin import ExportedRules
 from canaries.rules.file import load, parse
 from canaries.rules.trial import CaseOutcome, tried
+from chaos.commands.ownership import AsJson
 from chaos.commands.watching.budgets import print_budgets
 from chaos.commands.watching.canaries import WatchRequest, checked, wanted_by
 from chaos.commands.watching.rules import LocatedRules
@@ -55,7 +56,7 @@ def play_tests(
     ] = None,
     interval: Annotated[str | None, typer.Option(help="The same for canaries with this --interval.")] = None,
     window: Annotated[str | None, typer.Option(help="The same for canaries with this --window.")] = None,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Run tests of alarm rules. Exit code 1 if an alarm does not fire exactly when expected."""
     asked = {name: value for name, value in (("interval", interval), ("window", window)) if value is not None}

@@ -17,6 +17,7 @@ from blackstart.errors import ExitCode, InputError
 from canaries.rules.budget import ErrorBudget
 from canaries.rules.file import load
 from canaries.trouble import reads_only_mark
+from chaos.commands.ownership import AsJson
 from chaos.commands.show import results
 from reports.phrases import percent, span
 from reports.rundir import read_events
@@ -32,7 +33,7 @@ def print_budgets(
     check: Annotated[
         bool, typer.Option("--check", help="Exit with 1 if a budget is used up or has no data of the last hour.")
     ] = False,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Print how much of each objective's error budget is left, and how fast it burns."""
     from canaries.rules.budget import OBJECTIVES, SERIES, budgets

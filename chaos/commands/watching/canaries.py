@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
+from contextlib import closing, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, NamedTuple
@@ -23,7 +23,7 @@ from canaries.rules.budget import store_objectives
 from canaries.series import Series
 from canaries.watch.file import SecondSource, load
 from chaos.broken_pipe import hangup_interrupts
-from chaos.commands.ownership import ClusterOption, ForceOption, at_terminal, attach_to_change
+from chaos.commands.ownership import ClusterOption, ForceOption, at_terminal, attach_to_change, use_of
 from chaos.commands.show import console
 from chaos.commands.watching.again import command_of, take_leave
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
@@ -35,7 +35,6 @@ from chaos.monitoring.canary_run import KEEP_BYTES, CanaryRun, Companion, Monito
 from chaos.monitoring.cluster_observer import cluster_target
 from chaos.monitoring.endpoints import EndpointCanarySpec, endpoints_watched, is_paid, parse_endpoints
 from chaos.playbook.model import CanarySpec
-from cluster.runtime.base import Cluster
 from cluster.runtime.claims import Use
 from loadgen.aws_credentials import KeyChain, NoCredentials
 from reports.phrases import named
@@ -130,7 +129,7 @@ def canaries(
     listener = listening(metrics, listen)
     canary_run = CanaryRun(watched, out, command_of(context, watched.id if target else None))
     store_objectives(canary_run.run.path, written.file.objectives if written else ())
-    with hangup_interrupts(), use_of(target) as use, running(canary_run, wanted, use) as parts:
+    with hangup_interrupts(), use_of(target, "canaries") as use, running(canary_run, wanted, use) as parts:
         fleet, companion, series, overview = parts
         take_leave(canary_run, receivers)
         tell_receivers(receivers, canary_run, (OF + 1) * spec.window)
@@ -250,11 +249,6 @@ def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
         raise InputError("the cost was not accepted", hint="Use --yes; a longer --interval costs less.")
     if not typer.confirm("Go on?", err=True):
         raise InputError("nothing was sent")
-
-
-def use_of(cluster: Cluster | None) -> AbstractContextManager[Use | None]:
-    """Let others see that the cluster is in use."""
-    return nullcontext() if cluster is None else Use(cluster.state_dir, "canaries")
 
 
 def fleet_on(watched: MonitorTarget, endpoints: Sequence[Endpoint], run: RunDir, wanted: WatchRequest) -> CanaryFleet:

@@ -13,13 +13,11 @@ from reports.rundir.probes import Probe
 
 
 class AlarmBoard:
-    """``begin_s``: boot-clock second from which windows count. ``grace_s``: how long an answer may take to come.
-
-    ``each`` says in the alarms' names what the zones are. ``rules`` are the user's own, instead of those at
-    ``threshold``. ``judged`` is called with every window once it is over, before the alarms are. Canaries that are
-    ``excusing`` client errors and throttles have alarms for these besides. With ``early``, and without ``rules``, a
-    total outage fires before its windows end. A ``watchdog`` adds its alarms.
-    """
+    """Counts probes in windows and evaluates alarms on each. Windows start at ``begin_s`` (boot clock) and wait
+    ``grace_s`` for answers. ``each`` is the word for a zone in alarm names. ``rules`` replace the defaults at
+    ``threshold``. ``judged`` gets each closed window before the alarms do. ``excusing`` adds alarms for client errors
+    and throttles, a ``watchdog`` its own. With ``early`` and no ``rules``, a total outage fires before its windows
+    end."""
 
     def __init__(
         self,
@@ -61,7 +59,7 @@ class AlarmBoard:
             self._outage_seen = self._outage.take(probe)
 
     def tick(self, now_s: float) -> list[AlarmChange]:
-        """Judge the windows that are over by now; which alarms fired or cleared."""
+        """Close finished windows and evaluate the alarms on them; return the alarms that fired or cleared."""
         changes = self._early_changes(now_s)
         for window in self.windows.close(now_s, self.grace_s):
             self.last = window
@@ -70,7 +68,7 @@ class AlarmBoard:
         return changes + (self.watchdog.tick(now_s) if self.watchdog else [])
 
     def _early_changes(self, now_s: float) -> list[AlarmChange]:
-        """A total outage fires the alarms that its windows would fire later, so that receivers hear of it once."""
+        """On a total outage, fire now the alarms that its windows would fire later, so receivers are notified once."""
         if not self._outage_seen:
             return []
         self._outage_seen = False
@@ -91,7 +89,7 @@ class AlarmBoard:
         return changes + (self.watchdog.evaluated(window.end_s, errors) if self.watchdog else [])
 
     def resume(self, windows: Sequence[Window], firing: Iterable[str], dead: Collection[str] = ()) -> None:
-        """Go on where an earlier board stopped: the windows that it judged last, and the alarms that it left on.
+        """Restore the alarms' state after a restart from the last evaluated windows and the alarms left firing.
 
         Windows are on the clock of this board's own. Each alarm forgets those that are too old for it. Alarms that
         can no longer fire (``dead``) inherit nothing, because no later window could clear them.
@@ -108,7 +106,7 @@ class AlarmBoard:
 
     @property
     def look_back_s(self) -> float:
-        """How old a window may be to matter to any alarm."""
+        """The age in seconds of the oldest window that can still affect any alarm."""
         return max(alarm.rule.look_back_s(self.windows.length_s) for alarm in self.alarms)
 
     def described(self) -> dict[str, object]:

@@ -28,9 +28,9 @@ EPSILON: Final = 1e-9
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """When an alarm fires: availability under ``threshold`` in ``windows`` of the last ``of`` windows.
+    """An alarm rule that fires when availability is under ``threshold`` in ``windows`` of the last ``of`` windows.
 
-    ``zone`` is the one that it is about, as the middle one of the canaries sees it; None is all requests together.
+    ``zone`` is the zone it watches, as the median over the canaries; None means all requests together.
     """
 
     name: str
@@ -67,18 +67,18 @@ class Rule:
 
     @property
     def good_from(self) -> float:
-        """Availability from which a window is good."""
+        """The minimum availability at which a window counts towards clearing the alarm."""
         return self.threshold if self.clear_threshold is None else self.clear_threshold
 
     def look_back_s(self, window_s: float) -> float:
-        """How old a window may be to matter still."""
+        """The age in seconds of the oldest window that can still affect this rule."""
         return (max(self.of, self.clear_windows) + 1) * window_s + self.for_s
 
 
 @dataclass(frozen=True, slots=True)
 class BurnRate(Rule):
-    """Availability under ``threshold`` over a long stretch of time and over a short one: the long one shows that it
-    matters, the short one that it still goes on."""
+    """An alarm rule that fires when availability is under ``threshold`` over both a long and a short period: the long
+    one shows that the problem matters, the short one that it continues."""
 
     long_s: float = 3600.0
     short_s: float = 300.0
@@ -89,7 +89,7 @@ class BurnRate(Rule):
 
 @dataclass(frozen=True, slots=True)
 class Composite(Rule):
-    """At least ``count`` of other alarms are on."""
+    """An alarm rule that fires when at least ``count`` of its member alarms are firing."""
 
     members: tuple[str, ...] = ()
     count: int = 1
@@ -97,7 +97,7 @@ class Composite(Rule):
 
 @dataclass(frozen=True, slots=True)
 class RefusalRule(Rule):
-    """Too few requests are accepted. By AWS's rules, canaries whose keys have expired would see a perfect database."""
+    """An alarm rule on client errors and throttles, which AWS's availability ignores; it catches expired keys."""
 
     def measure(self, window: Window) -> float | None:
         return window.accepted(self.zone)
@@ -162,7 +162,7 @@ def alarms_for(rules: Iterable[Rule]) -> tuple[Alarm, ...]:
 
 
 class Alarm:
-    """One alarm over time."""
+    """The state of one alarm: evaluates its rule on successive windows, and fires or clears."""
 
     def __init__(self, rule: Rule) -> None:
         self.rule = rule
@@ -175,11 +175,11 @@ class Alarm:
 
     @property
     def shares(self) -> Sequence[float | None]:
-        """What the last windows showed, the newest last."""
+        """The availability in each of the recent windows, newest last."""
         return tuple(self._shares)
 
     def take(self, window: Window) -> AlarmChange | None:
-        """Judge the next window; the change, if it made one."""
+        """Evaluate the rule on the next window; return the change if the alarm fires or clears."""
         seen = self._see(window)
         self._low.add(seen.bad)
         self._fine.add(seen.good)
@@ -195,7 +195,7 @@ class Alarm:
         return None
 
     def switch(self, on: bool, at_s: float, why: str) -> list[AlarmChange]:
-        """Fire or clear between two windows; the change, if it is one. Earlier good windows no longer clear it."""
+        """Force the alarm to fire or clear, and return the change, if any. Earlier good windows no longer clear it."""
         self._fine.clear()
         changed, self.firing = on != self.firing, on
         return [AlarmChange(self.rule, "fired" if on else "cleared", at_s, (), why)] if changed else []
@@ -216,7 +216,7 @@ class Alarm:
 
 
 class BurnAlarm(Alarm):
-    """An alarm over two stretches of time; its shares are the availability over the long one and the short one."""
+    """A burn-rate alarm; its shares are the availability over the rule's long period and its short period."""
 
     def __init__(self, rule: BurnRate) -> None:
         super().__init__(rule)
@@ -248,7 +248,7 @@ class BurnAlarm(Alarm):
 
 
 class CompositeAlarm(Alarm):
-    """An alarm over others, which have judged the window before."""
+    """An alarm that fires when enough of its member alarms do. The members must evaluate each window first."""
 
     def __init__(self, rule: Composite, members: Sequence[Alarm]) -> None:
         super().__init__(rule)

@@ -45,7 +45,7 @@ class Sample(NamedTuple):
 
 @dataclass(slots=True)
 class Count:
-    """Probes sent and answered rightly."""
+    """The number of probes sent, and of those answered correctly."""
 
     sent: int = 0
     good: int = 0
@@ -58,14 +58,14 @@ class Count:
 
 @dataclass(slots=True)
 class Timed(Count):
-    """Probes of one operation, and how long the right answers took."""
+    """The probe counts of one operation, with the latencies of the correct answers."""
 
     times_ms: list[float] = field(default_factory=list)
 
 
 @dataclass(slots=True)
 class Window:
-    """One stretch of time, from ``begin_s`` up to ``end_s``: counts by (canary, endpoint's zone), and by operation."""
+    """Probe counts from ``begin_s`` up to ``end_s``, by (canary, endpoint's zone) and by operation."""
 
     begin_s: float
     end_s: float
@@ -93,7 +93,7 @@ class Window:
             count.good += good
 
     def only(self, zones: Collection[str], operations: Collection[str]) -> Window:
-        """What was sent to these zones' endpoints with these operations; empty: all. Without the times."""
+        """A copy of the window's counts, without latencies, filtered by zone and operation (empty means all)."""
         found = Window(self.begin_s, self.end_s)
         for cell, count in self.cells.items():
             if (not zones or cell[1] in zones) and (not operations or cell[2] in operations):
@@ -101,12 +101,12 @@ class Window:
         return found
 
     def moved(self, by_s: float) -> Window:
-        """The same window on another clock."""
+        """A copy of the window with its start and end shifted by ``by_s`` seconds."""
         return replace(self, begin_s=self.begin_s + by_s, end_s=self.end_s + by_s)
 
     @property
     def sent(self) -> int:
-        """Probes of all canaries."""
+        """The number of probes that all canaries sent in this window."""
         return sum(count.sent for count in self.counts.values())
 
     def overall(self) -> float | None:
@@ -114,19 +114,19 @@ class Window:
         return _share(self.counts.values())
 
     def through(self, canary: str, zone: str) -> float | None:
-        """What one canary sees of one zone's endpoint."""
+        """The availability of one zone's endpoint as measured by one canary."""
         count = self.counts.get((canary, zone))
         return count.share if count else None
 
     def of_canary(self, canary: str) -> float | None:
-        """What one canary sees through all endpoints."""
+        """The availability measured by one canary across all endpoints."""
         return _share(count for (who, _), count in self.counts.items() if who == canary)
 
     def of_zone(self, zone: str) -> float | None:
-        """A zone's availability: through its endpoint, as the middle one of the canaries sees it.
+        """The availability of a zone's endpoint: the median over the canaries.
 
-        The middle one, because a zone that is cut off must raise its own alarm and not those of the zones that its
-        canary can no longer reach. Of two canaries the worse one counts.
+        The median, because a zone that is cut off must raise its own alarm and not those of the zones that its canary
+        can no longer reach. Of two canaries the worse one counts.
         """
         seen = [count.share for (_, where), count in sorted(self.counts.items()) if where == zone and count.sent]
         return statistics.median_low([share for share in seen if share is not None]) if seen else None
@@ -146,7 +146,7 @@ def _share(counts: Iterable[Count]) -> float | None:
 
 
 class Windows:
-    """Windows of ``length_s`` seconds one after another from ``begin_s``; probes sent before that are not counted."""
+    """Groups probes into consecutive windows of ``length_s`` seconds from ``begin_s``, ignoring earlier probes."""
 
     def __init__(self, begin_s: float, length_s: float) -> None:
         if length_s <= 0:
@@ -170,7 +170,7 @@ class Windows:
         return True
 
     def close(self, now_s: float, grace_s: float) -> list[Window]:
-        """The windows that ended at least ``grace_s`` ago, empty ones too, in order; each is returned once."""
+        """Remove and return the windows that ended at least ``grace_s`` ago, in order, including empty ones."""
         ended: list[Window] = []
         while self.begin_s + (self.closed + 1) * self.length_s + grace_s <= now_s:
             ended.append(self._window(self.closed))
@@ -179,7 +179,7 @@ class Windows:
         return ended
 
     def unfinished(self, now_s: float) -> list[Window]:
-        """The windows that have probes and are not judged yet, as far as they have come."""
+        """The open windows that contain probes, truncated at ``now_s``."""
         return [replace(window, end_s=min(window.end_s, now_s)) for _, window in sorted(self._open.items())]
 
     def _window(self, number: int) -> Window:

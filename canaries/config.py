@@ -54,7 +54,7 @@ class Endpoint(msgspec.Struct, frozen=True):
 
 
 class Probing(msgspec.Struct, frozen=True, kw_only=True):
-    """What a canary tries and records. The defaults are a game day's."""
+    """Settings for which probes a canary sends and what it records. The defaults are those of a game day."""
 
     operations: tuple[OpName, ...] = STEPS
     fresh_every: int = 0
@@ -69,7 +69,7 @@ GAME_DAY = Probing()
 
 
 class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True, kw_only=True):
-    """``<az>.json``. ``name`` begins the canary's keys and must be unique in the table; times are in seconds.
+    """One canary's configuration (``<az>.json``), times in seconds. The key prefix ``name`` is unique in the table.
 
     ``timeout_s`` bounds connecting and answering, each. ``keep_bytes`` is how much of the record is kept, at least half
     of it and at most all; 0 keeps everything. ``offset`` is where the canary begins among the
@@ -130,7 +130,7 @@ def write_credentials(path: Path, credentials: Credentials) -> None:
 
 
 def read_credentials(path: Path) -> Credentials:
-    """What :func:`write_credentials` stored. Raises :class:`OSError` or :class:`msgspec.MsgspecError`."""
+    """Read credentials from a JSON file. Raises :class:`OSError` or :class:`msgspec.MsgspecError`."""
     return msgspec.json.decode(path.read_bytes(), type=Credentials)
 
 

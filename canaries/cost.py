@@ -22,7 +22,7 @@ WRITE_UNITS: Final[dict[OpName, float]] = {"put": 1.0, "update": 1.0, "delete": 
 
 
 def monthly_usd(interval_s: float, steps: Iterable[OpName] = STEPS) -> float:
-    """Dollars a month for one endpoint."""
+    """Estimate the monthly AWS cost, in dollars, of probing one endpoint."""
     steps = tuple(steps)
     reads = sum(READ_UNITS.get(op, 0.0) for op in steps)
     writes = sum(WRITE_UNITS.get(op, 0.0) for op in steps)

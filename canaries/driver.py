@@ -54,7 +54,7 @@ SPREAD_S = 1.0
 
 
 class Canary:
-    """The rounds of one zone on the wire."""
+    """One zone's canary: sends rounds of probes to the endpoints and records the results."""
 
     def __init__(self, config: CanaryConfig, record: ProbeLog) -> None:
         self.config = config
@@ -90,11 +90,11 @@ class Canary:
         ]
 
     def stop(self) -> None:
-        """Begin no further round."""
+        """Tell the canary to start no further rounds of probes."""
         self._stopped.set()
 
     def run(self) -> None:
-        """Rounds until stopped or until one could not be recorded; what is in flight may end."""
+        """Send rounds of probes every interval until stopped or recording fails; then wait for those in flight."""
         interval_s = self.config.interval_s
         # Turns are counted on the boot clock, which all canaries of a machine share: every endpoint is tried in every
         # interval, by one canary after the other.
@@ -133,7 +133,7 @@ class Canary:
             self._renew()
 
     def _renew(self) -> None:
-        """Take up new credentials, if some have come."""
+        """Switch to renewed credentials if the controller has written any, and delete their file."""
         fresh = Path(self.config.record).parent / f"{RENEWED}{self.config.az}"
         taken = fresh.with_name(fresh.name + ".taken")
         try:
@@ -165,7 +165,7 @@ class Canary:
             idle.append(client)
 
     def _probe(self, client: LoadClient, current: Round, operation: PlannedOperation) -> None:
-        """One attempt: sent, judged, recorded."""
+        """Send one probe, check its answer and record the result."""
         endpoint = self.config.endpoints[current.endpoint]
         began_s, stopwatch, probing = boot_s(), Stopwatch(), self.config.probing
         outcome = self._attempt(client, current.endpoint, operation, stopwatch)
@@ -219,7 +219,7 @@ def install(plant: Path, canary: Canary) -> None:
 
 
 def run(config: CanaryConfig, plant: Path | None = None) -> int:
-    """One canary to its end; the exit code."""
+    """Run one canary until it stops; return the exit code."""
     record = ProbeLog(config.record, config.keep_bytes)
     canary = Canary(config, record)
     if plant is not None:
@@ -241,7 +241,7 @@ def run(config: CanaryConfig, plant: Path | None = None) -> int:
 
 
 def main(argv: list[str] | None = None) -> int:
-    """The exit code of one canary."""
+    """Parse the command line and run one canary; return the exit code."""
     parser = argparse.ArgumentParser(prog="python -m canaries.driver", description="One zone's canary.")
     parser.add_argument("--config", required=True, metavar="FILE", help="see canaries/config.py")
     parser.add_argument("--plant", type=Path, metavar="FILE", help="a seeded bug, to see that it is caught")

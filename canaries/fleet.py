@@ -35,7 +35,7 @@ class CanaryPlant(NamedTuple):
 
 
 class CanaryFleet:
-    """One canary a zone. ``endpoints`` are as the canaries see them; files go to ``directory``.
+    """Runs one canary process per zone, with files in ``directory``. ``endpoints`` are as the canaries see them.
 
     ``mount`` is what a canary's container must see: the run directory. Credentials stay in their file only until every
     canary has read them. ``apart``: the endpoints are databases of their own. ``window_s`` is that of the alarms.
@@ -132,7 +132,7 @@ class CanaryFleet:
         )
 
     def await_ready(self, limit_s: float) -> None:
-        """Return when every canary probes. Raises :class:`CanaryFailed`."""
+        """Wait until every canary is ready, then delete the credentials file. Raises :class:`CanaryFailed`."""
         deadline = time.monotonic() + limit_s
         while True:
             self.probes()

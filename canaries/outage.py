@@ -12,7 +12,7 @@ OUTAGE_S: Final = 30.0
 
 
 class TotalOutage:
-    """Whether all probes to all ``zones`` have failed for :data:`OUTAGE_S`. Probes may come out of order."""
+    """Detects that all probes to all ``zones`` have failed for :data:`OUTAGE_S`. Probes may come out of order."""
 
     def __init__(self, zones: Iterable[str]) -> None:
         self._zones = set(zones)

@@ -20,7 +20,7 @@ CLOSE_S: Final = 3.0
 
 
 class Overview:
-    """``directory`` is that of the canaries' files; ``table`` is used at endpoints that have none of their own."""
+    """Stores the request counts of canaries and other sources in ``directory``. ``table`` is the endpoints' default."""
 
     def __init__(
         self, directory: Path, endpoints: Iterable[Endpoint], table: str, sources: Iterable[SecondSource] = ()
@@ -42,11 +42,11 @@ class Overview:
         self._readers.ask(span)
 
     def look(self) -> list[SourceReading]:
-        """What the other sources have answered since the last look."""
+        """Store and return the readings that the other data sources have delivered since the last call."""
         return [self._keep(reading) for reading in self._readers.readings()]
 
     def close(self) -> None:
-        """Store the answers that are still on their way, too."""
+        """Wait briefly for pending source readings, store them, and close the database."""
         self._readers.close(CLOSE_S)
         self.look()
         self._store.close()

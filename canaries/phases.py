@@ -28,7 +28,7 @@ def phases_of(probe: Probe) -> Iterator[tuple[str, str, float]]:
 
 
 class RecentPhases:
-    """Of the last :data:`RECENT` right answers for each endpoint and kind of connection."""
+    """Request phase timings of the last :data:`RECENT` correct answers, per endpoint and kind of connection."""
 
     def __init__(self) -> None:
         self._times: dict[tuple[str, str, str], deque[float]] = defaultdict(lambda: deque(maxlen=RECENT))
@@ -38,7 +38,7 @@ class RecentPhases:
             self._times[probe.endpoint_az, connection, phase].append(ms)
 
     def medians(self) -> dict[str, dict[str, dict[str, float]]]:
-        """Milliseconds by endpoint, kind of connection and phase."""
+        """The median duration of each request phase in milliseconds, by endpoint, kind of connection and phase."""
         found: dict[str, dict[str, dict[str, float]]] = {}
         for (endpoint, connection, phase), times in sorted(self._times.items()):
             found.setdefault(endpoint, {}).setdefault(connection, {})[phase] = round(median(times), 2)

@@ -65,7 +65,7 @@ class Key:
         self.writes = 0
 
     def next_value(self) -> str:
-        """A value that was never written before."""
+        """Generate a unique value for the next write to this key."""
         self.writes += 1
         return f"{self.name}.{self.writes}"
 
@@ -89,7 +89,7 @@ class Key:
 
 
 class Round(NamedTuple):
-    """One round: where it is sent, and on which key."""
+    """One round of a canary's probes: its number, endpoint, key and table."""
 
     number: int
     endpoint: int
@@ -97,13 +97,13 @@ class Round(NamedTuple):
     table: str
 
     def operation(self, op: OpName) -> PlannedOperation:
-        """The next operation; ``op`` is one of :data:`ALL_OPERATIONS`."""
+        """Plan the operation ``op`` (of :data:`ALL_OPERATIONS`) on this round's key, with a new value if it writes."""
         value = self.key.next_value() if op in ("put", "update", "transaction") else None
         return PlannedOperation(op, self.table, self.key.name, value, None)
 
 
 class Rounds:
-    """The endless rounds of one canary. ``name`` must be unique in the table, as keys begin with it.
+    """Picks the endpoint and key of each round of one canary. The key prefix ``name`` must be unique in the table.
 
     ``offset`` is where it begins among the endpoints, so that the canaries of the zones do not walk in step.
     """
@@ -127,7 +127,7 @@ class Rounds:
                 return Key(name)
 
     def begin(self, turn: int | None = None) -> Round:
-        """The next round. A key is in one round at a time: while it is not free (slow answers) there is a new one.
+        """Start the next round of probes, on a free key, or on a new one if a slow round still uses that key.
 
         ``turn`` chooses the endpoint. Canaries that count turns on one clock meet a different endpoint each at any
         time, so that every endpoint is tried in every interval; without it turns are counted from the first round.
@@ -139,6 +139,6 @@ class Rounds:
         return Round(number, ((number if turn is None else turn) + self.offset) % self.endpoints, key, self.table)
 
     def end(self, done: Round) -> None:
-        """The round is over; its key may be used again if it is known what it holds."""
+        """Release a finished round's key for reuse, unless its value is uncertain."""
         if done.key.sure:
             self._free.setdefault(band_of(done.key.name), done.key)

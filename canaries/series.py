@@ -41,7 +41,7 @@ INSERT INTO {name} VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET
 
 
 class StoredStretch(NamedTuple):
-    """One zone's endpoint over a stretch of time that ended at ``end`` (Unix seconds)."""
+    """The probe counts of one zone's endpoint over a period that ended at ``end`` (Unix seconds)."""
 
     end: float
     zone: str
@@ -50,7 +50,7 @@ class StoredStretch(NamedTuple):
 
 
 class Series:
-    """The writer. ``wall`` gives Unix seconds."""
+    """Stores the canaries' windows in a SQLite database of bounded size. ``wall`` returns Unix seconds."""
 
     def __init__(self, path: Path, wall: Callable[[], float] = time.time) -> None:
         self._db = open_to_write(path)
@@ -73,7 +73,7 @@ class Series:
                 keep_newest(self._db, "coarse", BLOCKS_KEPT)
 
     def since(self, start: float, length_s: float) -> list[Window]:
-        """The windows that ended after ``start``, on Unix seconds and by time; those without data are not among them.
+        """Read the stored windows that ended after ``start`` (Unix seconds), oldest first, omitting empty ones.
 
         What is too old to be kept window by window comes as longer ones.
         """
@@ -100,12 +100,12 @@ class Series:
 
 
 def slow(cell: Timed) -> float | None:
-    """The 99th percentile of a cell's right answers."""
+    """The 99th percentile latency of a cell's correct answers, in milliseconds."""
     return percentile(cell.times_ms, 0.99)
 
 
 def read_days(path: Path, since_wall: float) -> list[StoredStretch]:
-    """Every zone's endpoint in stretches of :data:`COARSE_S`, by time; empty where there is no series to be read."""
+    """Read each zone's probe counts per :data:`COARSE_S` period, oldest first; empty if the database is unreadable."""
     query = "SELECT end, zone, sum(sent), sum(good) FROM coarse WHERE end > ? AND end <= ? GROUP BY 1, 2 ORDER BY 1, 2"
     return [StoredStretch(*row) for row in select(path, query, since_wall, block_of(time.time()))]
 
@@ -116,7 +116,7 @@ def block_of(wall: float) -> float:
 
 
 def open_to_write(path: Path) -> sqlite3.Connection:
-    """A database that others can read meanwhile."""
+    """Open or create a SQLite database for writing, in WAL mode so that others can read it concurrently."""
     path.parent.mkdir(parents=True, exist_ok=True)
     # The thread that looks is not the one that opened; there is only ever one at a time.
     db = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
@@ -135,14 +135,14 @@ def _open_to_read(path: Path) -> sqlite3.Connection:
 
 
 def keep_newest(db: sqlite3.Connection, table: str, windows: int) -> None:
-    """Delete all but so many windows. Later ones use the pages again, so the file stops growing."""
+    """Delete all but the newest ``windows`` windows from a table. Freed pages are reused, so the file stops growing."""
     # Not as a subquery: there, some versions of SQLite answer with the last row that OFFSET skipped.
     newest_to_go = db.execute(f"SELECT DISTINCT end FROM {table} ORDER BY end DESC LIMIT 1 OFFSET ?", (windows,))
     db.executemany(f"DELETE FROM {table} WHERE end <= ?", newest_to_go.fetchall())
 
 
 def select(path: Path, query: str, *values: float) -> list[Any]:
-    """Rows of a database that may be being written; none where it is missing or damaged."""
+    """Run a read-only query on a possibly live SQLite database; return no rows if it is missing or damaged."""
     try:
         with closing(_open_to_read(path)) as db:
             return db.execute(query, values).fetchall()

@@ -29,7 +29,7 @@ class _Slice:
 
 
 class Stretch:
-    """The last ``length_s`` seconds."""
+    """A moving average of availability over the last ``length_s`` seconds."""
 
     def __init__(self, length_s: float) -> None:
         self.length_s = length_s
@@ -38,7 +38,7 @@ class Stretch:
         self._lost = 0
 
     def add(self, begin_s: float, end_s: float, share: float | None) -> None:
-        """The next window and its availability; None where there are no data."""
+        """Add the next window's availability (None without data) to the average, and drop expired windows."""
         while self._slices and self._slices[0].end_s <= end_s - self.length_s + EPSILON_S:
             old = self._slices.popleft()
             self._known -= old.known
@@ -57,7 +57,7 @@ class Stretch:
 
     @property
     def share(self) -> float | None:
-        """The availability; None without data."""
+        """The mean availability over the period; None without data."""
         return 1 - self._lost / (self._known * PARTS) if self._known else None
 
     @property

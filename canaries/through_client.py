@@ -40,7 +40,7 @@ class ClientCanary:
         self._lock = threading.Lock()
 
     def run(self) -> None:
-        """Until :attr:`stopping` is set; what is in flight may end."""
+        """Probe every node each interval until :attr:`stopping` is set; then wait for the probes in flight."""
         running: list[threading.Thread] = []
         while not self.stopping.wait(self._config.interval_s):
             running = [thread for thread in running if thread.is_alive()]

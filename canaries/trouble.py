@@ -25,7 +25,7 @@ def denial_of(endpoint: Endpoint, operations: Iterable[OpName]) -> str:
 
 
 class Trouble:
-    """By the endpoint's zone. Probes may come in any order."""
+    """Tracks which endpoints are silent or refuse probes, by zone. Probes may come in any order."""
 
     def __init__(self) -> None:
         self.refused = 0
@@ -35,7 +35,7 @@ class Trouble:
         self._answered_s: dict[str, float] = {}
 
     def take(self, probe: Probe) -> None:
-        """Note one probe; an error is an answer, too."""
+        """Record when a probe's endpoint was last probed and answered, and any refusal; an error is an answer too."""
         az, at_s = probe.endpoint_az, probe.boot
         self._asked_s[az] = max(at_s, self._asked_s.get(az, at_s))
         if self._answered_s.setdefault(az, at_s) < at_s and (probe.status or probe.good):
@@ -54,5 +54,5 @@ class Trouble:
 
 
 def reads_only_mark(endpoints: Sequence[str]) -> str:
-    """What to append to a figure that says nothing about writes at these endpoints."""
+    """The suffix "(reads only at ...)" for a figure that excludes writes at these endpoints; empty without any."""
     return f" (reads only at {', '.join(endpoints)})" if endpoints else ""

@@ -23,7 +23,7 @@ STEP_MAX_S: Final = 5.0
 
 
 class SwitchedAlarm(Alarm):
-    """An alarm that windows do not change."""
+    """An alarm that ignores windows and is fired or cleared only by :meth:`switch`."""
 
     def take(self, window: Window) -> None:
         return None
@@ -44,7 +44,7 @@ class Silence:
             self._never_heard.discard(reporter)
 
     def tick(self, now_s: float, passed_s: float) -> Iterator[AlarmChange]:
-        """Let time pass. An alarm that was on before a restart clears only when everybody has reported since."""
+        """Advance the silence timers and fire or clear the alarm. After a restart, all must report before it clears."""
         for reporter in self._silent_s:
             self._silent_s[reporter] += passed_s
         if silent := [reporter for reporter, silent_s in self._silent_s.items() if silent_s >= self.limit_s]:
@@ -54,7 +54,8 @@ class Silence:
 
 
 class Watchdog:
-    """``grace_s`` is how long a probe may take to be recorded; ``each`` is what ``zones`` are called."""
+    """Fires alarms when a canary or data source falls silent, or a rule crashes. ``grace_s`` is how long a probe may
+    take to be recorded; ``each`` is what ``zones`` are called."""
 
     def __init__(
         self,
@@ -79,22 +80,22 @@ class Watchdog:
         self.alarms = (self._canaries.alarm, *(silence.alarm for silence in self._sources.values()), self._crashed)
 
     def probed(self, canary: str, zone: str) -> None:
-        """Note a probe, good or bad, that came in time to be counted."""
+        """Reset the silence timers of a canary and a zone after a probe, good or bad, arrived in time to be counted."""
         self._canaries.heard(f"canary {canary}")
         self._canaries.heard(f"{self._each} {zone}")
 
     def read(self, source: str) -> None:
-        """Note that a source had figures for a window."""
+        """Reset a data source's silence timer after it delivered counts for a window."""
         self._sources[source].heard(f"source {source}")
 
     def tick(self, now_s: float) -> list[AlarmChange]:
-        """The silence alarms that fire or clear now."""
+        """Advance all silence timers; return the alarms that fire or clear as a result."""
         passed_s = 0.0 if self._ticked_s is None else min(now_s - self._ticked_s, STEP_MAX_S)
         self._ticked_s = now_s
         return [change for one in (self._canaries, *self._sources.values()) for change in one.tick(now_s, passed_s)]
 
     def evaluated(self, now_s: float, errors: Mapping[str, Exception]) -> list[AlarmChange]:
-        """All rules were evaluated on a window; ``errors`` has those that crashed, by the alarm's name."""
+        """Fire the alarm for crashed rules if a window's evaluation had ``errors`` (by alarm name); else clear it."""
         crashes = [f"{name} ({type(error).__name__}: {error})" for name, error in errors.items()]
         why = f"cannot evaluate {shortened(crashes)}" if crashes else "all rules are evaluated again"
         return self._crashed.switch(bool(crashes), now_s, why)

@@ -20,7 +20,7 @@ _REGION = re.compile(r"[a-z]{2,4}(-[a-z]+)+-\d")
 
 @dataclass(frozen=True, slots=True)
 class Timeouts:
-    """Bounds of one attempt, in seconds."""
+    """The connect and response timeouts of one request attempt, in seconds."""
 
     connect_s: float = 1.0
     answer_s: float = 3.0
@@ -32,7 +32,7 @@ class Timeouts:
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """Where an endpoint URL leads. Without an ``ip`` its name is looked up for each connection."""
+    """A parsed endpoint URL. Without an ``ip``, its host name is resolved for each connection."""
 
     url: str
     host: str
@@ -63,7 +63,7 @@ class Address:
 
     @classmethod
     def of(cls, url: str) -> Address:
-        """Parse, and look the name up once, so that no operation waits for it. Raises :class:`ValueError`."""
+        """Parse a URL and resolve its host once, so that no operation waits for DNS. Raises :class:`ValueError`."""
         address = cls.parse(url)
         if address.ip:
             return address
@@ -85,7 +85,7 @@ class Address:
 
 
 class Diversions:
-    """The DNS of one of our clusters: while a deployment restarts a router, a file names another in its place."""
+    """Redirects connections from a router that a deployment restarts to another, by a file that acts as DNS."""
 
     TTL_S: Final = 0.1
 
@@ -95,7 +95,7 @@ class Diversions:
         self._until = 0.0
 
     def ip_for(self, ip: str) -> str:
-        """Where to connect now."""
+        """The IP address to connect to: the substitute for ``ip`` while that is diverted, else ``ip`` itself."""
         now = time.monotonic()
         if now >= self._until:
             self._until = now + self.TTL_S

@@ -41,16 +41,16 @@ class LoadCurve:
 
     @classmethod
     def ramp(cls, start: float, end: float, seconds: float) -> LoadCurve:
-        """From ``start`` to ``end`` operations per second over ``seconds``, then flat."""
+        """A load curve that goes from ``start`` to ``end`` operations per second over ``seconds``, then stays flat."""
         return cls(((0.0, start), (seconds, end)))
 
     @classmethod
     def spike(cls, base: float, peak: float, at: float, seconds: float) -> LoadCurve:
-        """``base``, but ``peak`` during ``[at, at + seconds)``."""
+        """A load curve at the rate ``base`` that jumps to ``peak`` during ``[at, at + seconds)``."""
         return cls(((0.0, base), (at, base), (at, peak), (at + seconds, peak), (at + seconds, base)))
 
     def scaled(self, factor: float) -> LoadCurve:
-        """The same shape for one of several generators that share the load."""
+        """A copy of the curve with all rates multiplied by ``factor``, for generators that share the load."""
         return LoadCurve(tuple((at, rate * factor) for at, rate in self.points))
 
     def rate_at(self, t: float) -> float:
@@ -124,7 +124,7 @@ class Arrivals:
         self.skipped = 0
 
     def take(self, now: float) -> float | None:
-        """The due time of the next arrival that is still worth sending; None when the schedule has ended."""
+        """Dequeue the next unexpired arrival and return its due time; None when the schedule has ended."""
         self.expire(now)
         due = self._next
         if due is not None:
@@ -152,7 +152,7 @@ class Offered:
         self._next = next(times, None)
 
     def until(self, t: float) -> int:
-        """Arrivals due before ``t`` that no earlier call counted."""
+        """Count the arrivals due before ``t`` that no earlier call counted."""
         count = 0
         while self._next is not None and self._next < t:
             count += 1

@@ -40,13 +40,13 @@ class Stopwatch:
         self._last = time.monotonic()
 
     def lap(self, phase: str) -> None:
-        """A phase has ended."""
+        """Record the time since the previous lap as the duration of ``phase``."""
         began, self._last = self._last, time.monotonic()
         self.phases_ms[phase] = round((self._last - began) * 1000, 2)
 
 
 def _untimed(phase: str) -> None:
-    """The load times whole operations only."""
+    """A no-op phase timer, for the load, which times only whole operations."""
 
 
 Lap = Callable[[str], None]
@@ -95,7 +95,7 @@ class Connection:
         return _checked(response)
 
     def _read_on(self, stream: SocketStream | TlsStream, deadline: float) -> list[Response]:
-        """An answer that comes in pieces: the time bound is for all of them."""
+        """Read the rest of a partly received HTTP response; ``deadline`` bounds all reads together."""
         while True:
             left = deadline - time.monotonic()
             if left <= 0:
@@ -113,8 +113,7 @@ class Connection:
         return [last]
 
     def _ready(self, lap: Lap) -> SocketStream | TlsStream:
-        """A connection that the peer has not closed meanwhile. One found closed here is replaced: nothing was sent
-        yet, so this is not a retry."""
+        """Return an open connection, reconnecting if the peer closed it; nothing was sent yet, so this is no retry."""
         if _diversions is not None and (ip := _diversions.ip_for(self.address.ip)) != self._ip:
             self._ip = ip
             self.close()
@@ -158,7 +157,7 @@ class Connection:
 
 
 def _looked_up(address: Address, timeout_s: float) -> Address:
-    """Ask the name servers, while other greenlets run. Raises :class:`NotSent`."""
+    """Resolve the address's host name without blocking other greenlets. Raises :class:`NotSent`."""
     try:
         with gevent.Timeout(timeout_s, TimeoutError):
             return address.at(gevent.socket.getaddrinfo(address.host, address.port, type=gevent.socket.SOCK_STREAM))
@@ -202,7 +201,7 @@ class LoadClient:
 def signers_for(
     addresses: tuple[Address, ...], access_key: str, secret_key: str, region: str, session_token: str = ""
 ) -> tuple[Signer, ...]:
-    """One signer an endpoint, shared by all users of the process."""
+    """Create one request signer per endpoint, to be shared by all users of the process."""
     return tuple(
         Signer(access_key, secret_key, region, address.host_header, session_token=session_token)
         for address in addresses

@@ -26,7 +26,7 @@ class ConfigError(ValueError):
 
 
 class LoadConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
-    """``load.json``. Only the first block is needed; the rest has defaults."""
+    """The configuration of one load driver (``load.json``). Only the first block of fields is required."""
 
     az: str
     endpoints: tuple[str, ...]
@@ -98,7 +98,7 @@ class LoadConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_onl
 
     @property
     def writer(self) -> str:
-        """The stem of the history file, which may not exist yet: so no two writers of a run share values."""
+        """This driver's writer name, the stem of its new history file; it keeps written values unique in a run."""
         return Path(self.history).stem
 
     @property
@@ -129,7 +129,7 @@ class LoadConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_onl
         return secret_key, session_token
 
     def worker(self, index: int) -> LoadConfig:
-        """The share of worker ``index`` of ``workers``: its own writer and history, a part of the rate and users."""
+        """The configuration for worker ``index``: its own writer and history, and its share of the rate and users."""
         history = Path(self.history)
         users = self.users // self.workers + (1 if index < self.users % self.workers else 0)
         return msgspec.structs.replace(
@@ -143,7 +143,7 @@ class LoadConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_onl
 
 
 class LoadControl(msgspec.Struct, frozen=True):
-    """The polled control file; unknown fields are the engine's own business."""
+    """The load's start and stop times, from the control file that drivers poll; unknown fields are ignored."""
 
     start_boot_s: float | None = None
     stop_boot_s: float | None = None

@@ -37,7 +37,7 @@ class Merger:
         self.totals = LoadSecond()
 
     def add(self, worker: int, second: int, window: LoadSecond) -> None:
-        """A worker's window; one that comes after its second was given out counts in the next."""
+        """Merge a worker's statistics for one second; if that second was already emitted, they count in the next."""
         self._passed[worker] = max(self._passed.get(worker, -1), second)
         self._windows.setdefault(max(second, self._next), LoadSecond()).add(window)
         self.totals.add(window)
@@ -47,7 +47,7 @@ class Merger:
         self._passed.pop(worker, None)
 
     def complete(self) -> Iterator[tuple[int, LoadSecond]]:
-        """The seconds that are now complete, in order."""
+        """Remove and yield, in order, the merged statistics of each second that all live workers have reported."""
         limit = min(self._passed.values()) if self._passed else max(self._windows, default=-1)
         while self._next <= limit:
             yield self._next, self._windows.pop(self._next, LoadSecond())
@@ -55,7 +55,7 @@ class Merger:
 
 
 class Master:
-    """The processes of the workers, and what they report."""
+    """The Locust master of one zone's load: starts the worker processes and merges their statistics."""
 
     def __init__(self, config: LoadConfig, config_path: str) -> None:
         from loadgen.locustuser import environment_for
@@ -133,7 +133,7 @@ class Master:
         return True
 
     def close(self) -> str | None:
-        """End what still runs, write the last line; the errors of the workers, or None."""
+        """Stop the workers and write the final statistics line; return the workers' errors, or None."""
         self.terminate()
         for process in self.processes:
             try:
@@ -164,7 +164,7 @@ def run_master(config: LoadConfig, config_path: str) -> int:
 
 
 def run_worker(config: LoadConfig, index: int, master_port: int) -> int:
-    """One worker: a session of its own, its users dispatched by the master."""
+    """Run one Locust worker process, which sends its share of the load and reports to the master."""
     from loadgen.locustuser import environment_for
     from loadgen.session import Session
 
@@ -195,6 +195,6 @@ def run_worker(config: LoadConfig, index: int, master_port: int) -> int:
 
 
 def _stop_if_orphaned(session: Any, parent: int) -> None:
-    """A worker whose master was killed has nobody to report to: it stops loading."""
+    """Stop a worker's load if its master process has died."""
     if os.getppid() != parent:
         session.stop()

@@ -28,7 +28,7 @@ def _check_keys(keys: int) -> None:
 
 
 class Uniform:
-    """Every key is as likely as any other."""
+    """A key distribution in which every key is equally likely."""
 
     __slots__ = ("keys",)
 
@@ -60,7 +60,7 @@ class Zipfian:
 
 
 class Hot:
-    """``share`` of the operations go to the first ``fraction`` of the keys (at least one), the rest anywhere else."""
+    """A key distribution that sends ``share`` of operations to the first ``fraction`` of the keys (at least one)."""
 
     __slots__ = ("_hot", "keys", "share")
 

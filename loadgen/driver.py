@@ -35,7 +35,7 @@ from reports.rundir.clock import wait_out_error
 
 
 def run_local(config: LoadConfig) -> int:
-    """One process: Locust's local runner."""
+    """Run the load in this process with Locust's local runner; return the exit code."""
     from loadgen.locustuser import environment_for
     from loadgen.session import Session
 
@@ -57,7 +57,7 @@ def run_local(config: LoadConfig) -> int:
 
 
 def _finish(session: Any, stats: StatsFile) -> int:
-    """Close the history and write the last line; exit code."""
+    """Close the history and write the final statistics line; return the exit code."""
     if session.failure is None:
         session.close()
     stats.write(finished_line(session.totals, session.error))
@@ -65,7 +65,7 @@ def _finish(session: Any, stats: StatsFile) -> int:
 
 
 def run_sweep(config: LoadConfig) -> int:
-    """The closing strong reads; no Locust."""
+    """Run the final strongly consistent read of every key, without Locust; return the exit code."""
     from loadgen.sweep import Sweep
 
     stats = StatsFile(config.stats)
@@ -89,7 +89,7 @@ def parse(argv: list[str] | None) -> argparse.Namespace:
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run one driver to its end; the exit code."""
+    """Parse the command line and run one load driver to its end; return the exit code."""
     logging.basicConfig(level=logging.ERROR, stream=sys.stderr)
     arguments = parse(argv)
     try:

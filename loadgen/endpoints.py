@@ -25,7 +25,7 @@ class _State:
 
 
 class Endpoints:
-    """The endpoints in order of preference. ``probe_s`` bounds how long one trial keeps others away (the timeouts)."""
+    """Tracks endpoint health and fails over in order of preference. A recovery trial blocks others for ``probe_s``."""
 
     __slots__ = ("_probe_s", "_states", "urls")
 
@@ -49,20 +49,20 @@ class Endpoints:
         return min(range(len(self._states)), key=lambda i: (self._states[i].out_until, i))
 
     def succeeded(self, index: int) -> None:
-        """A proper answer came (any status that is not a server's own failure)."""
+        """Mark an endpoint healthy after any response other than a server error."""
         state = self._states[index]
         if state.penalty_s or state.errors:
             self._states[index] = _State()
 
     def errored(self, index: int, now: float) -> None:
-        """The endpoint answered, but with a failure of its own (500, 503)."""
+        """Count a server error (500, 503) of an endpoint; take it out of use after :data:`ERRORS_MAX` in a row."""
         state = self._states[index]
         state.errors += 1
         if state.errors >= ERRORS_MAX:
             self.failed(index, now)
 
     def failed(self, index: int, now: float) -> None:
-        """No connection, a lost one, or no answer in time. Operations that were under way together count once."""
+        """Suspend an endpoint, with backoff, after a connection failure or timeout. Concurrent failures count once."""
         state = self._states[index]
         if state.penalty_s and now < state.out_until:
             return

@@ -26,7 +26,7 @@ LOG_TAIL_CHARS = 500
 
 
 class Driver(Protocol):
-    """A started program."""
+    """A handle to a started driver process, which can be polled, terminated or killed."""
 
     def poll(self) -> int | None: ...
     def terminate(self) -> None: ...
@@ -63,7 +63,7 @@ class Credentials:
 
 
 class LoadFleet:
-    """One driver a zone. ``load`` has the fields of :class:`loadgen.config.LoadConfig` that all share.
+    """Runs one load driver per zone. ``load`` has the fields of :class:`loadgen.config.LoadConfig` that all share.
 
     ``rate`` and ``users`` are those of the whole fleet and are divided; a sweep (``mode``) divides the keys and gives
     every zone all ``users``. Files go to ``run``/load and ``run``/history; the secret key stays there only until the
@@ -125,7 +125,7 @@ class LoadFleet:
         }
 
     def await_ready(self, limit_s: float = 30.0) -> None:
-        """Return when every driver has said ``ready``. Raises :class:`FleetFailed`."""
+        """Wait until every driver is ready, then delete the secret key's file. Raises :class:`FleetFailed`."""
         waiting = {zone.az for zone in self.zones}
         deadline = time.monotonic() + limit_s
         while waiting:
@@ -223,7 +223,7 @@ def log_tail(log: Path) -> str:
 
 
 def on_this_host(az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path) -> Driver:
-    """A :class:`Launcher` for targets that are reached from here: a plain process of our own interpreter."""
+    """A :class:`Launcher` that starts the driver as a local subprocess, with our own Python interpreter."""
     command = [sys.executable if argv[0] == "python" else argv[0], *argv[1:]]
     with log.open("ab") as out:
         # A session of its own: Ctrl-C at the terminal is the controller's to handle.
@@ -231,7 +231,7 @@ def on_this_host(az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: P
 
 
 def _die_with_parent() -> None:
-    """A controller killed with SIGKILL leaves no load behind, where the kernel offers that."""
+    """On Linux, have the kernel kill this process when its parent dies, so a killed controller leaves no load."""
     import ctypes
 
     if sys.platform == "linux":

@@ -49,7 +49,7 @@ def environment_for(session: Session | None) -> Any:
 
 
 def _breakdown(session: Session) -> Any:
-    """Locust logs an exception in a user and goes on; the operation stays open, and the run must learn of it."""
+    """Create a listener that records a Locust user's crash as a session error; Locust would only log it and go on."""
 
     def listen(user_instance: Any, exception: BaseException, tb: Any, **_: Any) -> None:
         session.defect = session.defect or f"a Locust user crashed: {type(exception).__name__}: {exception}"
@@ -58,7 +58,7 @@ def _breakdown(session: Session) -> Any:
 
 
 def _reporter(environment: Any) -> Any:
-    """Feeds Locust's statistics (which its distributed mode adds up) and listeners of its request event."""
+    """Create a callback that reports each completed operation to Locust's statistics and request listeners."""
     fire = environment.events.request.fire
     errors: dict[str, OperationFailed] = {}
 

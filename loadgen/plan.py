@@ -92,7 +92,7 @@ class OperationStream:
         )
 
     def conditional_put(self, key: str) -> PlannedOperation:
-        """A conditional put of a key of the caller's choice."""
+        """Plan a put of ``key`` that is conditional on its last known value, or on its absence."""
         return PlannedOperation("cput", self.table, key, self._value(), self._known.get(key, ABSENT))
 
     def _value(self) -> str:
@@ -105,7 +105,7 @@ class OperationStream:
         return PlannedOperation(op, self.table, "", encode(steps).decode(), None)
 
     def learn(self, key: str, value: str | None) -> None:
-        """The newest value this generator saw of ``key``, None where the item is absent; of a transaction its steps."""
+        """Remember the latest value seen for ``key`` (None if absent), or a transaction's steps, for conditions."""
         if self._workload is not None and not key:
             if value is not None:
                 self._workload.learn(decode_steps(value))

@@ -18,7 +18,7 @@ ITEM_BYTES_MAX = 400 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Profile:
-    """Shares of the operations (any positive numbers), the key distribution, and the size of an item in bytes.
+    """A load profile: operation weights (any positive numbers), key distribution, and item size in bytes.
 
     ``conditional_updates`` is the share of updates that carry a condition on the value they expect to replace.
     """

@@ -18,7 +18,7 @@ PAUSE_S = 0.05
 
 
 class Attempts:
-    """The attempts at one operation, of which the first was made."""
+    """Tracks the retries of one operation after its first attempt, and combines their outcomes."""
 
     def __init__(self, operation: PlannedOperation, first: RecordedOutcome, retries: int) -> None:
         self.outcome = first
@@ -30,7 +30,7 @@ class Attempts:
 
     @property
     def go_on(self) -> bool:
-        """Whether there is to be another attempt."""
+        """Whether to retry: the operation is unsettled, retries remain, and repeating it is safe."""
         settled = self.outcome.outcome == "ok" or self.outcome.unmet
         return self.left > 0 and not settled and (not self._in_doubt or is_repeatable(self._operation))
 

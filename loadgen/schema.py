@@ -30,7 +30,7 @@ KEYS_ONLY = {"ProjectionType": "KEYS_ONLY"}
 
 
 def group_of(value: str) -> str | None:
-    """The group of an item with this value; None: none."""
+    """The secondary index key ``g`` for an item, hashed from its value; None if the item is to have none."""
     number = crc32(value.encode()) % GROUPS
     return f"g{number:02}" if number >= SPARSE else None
 

@@ -21,7 +21,7 @@ NS = 1_000_000_000
 
 
 class StatsFile:
-    """JSON lines, each one ``write`` in append mode."""
+    """Appends load statistics to a JSON Lines file, with one ``write`` per line."""
 
     def __init__(self, path: str) -> None:
         Path(path).parent.mkdir(parents=True, exist_ok=True)
@@ -32,18 +32,18 @@ class StatsFile:
 
 
 def second_line(second: int, start_s: float, window: LoadSecond) -> dict[str, Any]:
-    """The line of second ``second`` since the start."""
+    """Build the statistics file's line for one second of load; ``second`` counts from the start."""
     return {"second": second, "boot": round(start_s + second, 3), **window.line()}
 
 
 def finished_line(totals: LoadSecond, error: str | None) -> dict[str, Any]:
-    """The last line: totals of the whole load, and why it ended early if it did. The totals are apart, so that whoever
-    adds up the lines of a file does not count everything twice."""
+    """Build the statistics file's last line: the load's totals, and why it ended early if it did. The totals are
+    nested, so that summing the lines of a file does not count everything twice."""
     return {"event": "finished", "boot": boot_ns() / NS, "error": error, "totals": totals.line()}
 
 
 def run_seconds(session: Any, busy: Callable[[], bool], emit: Callable[[int, LoadSecond], None]) -> None:
-    """Wait for the start, then close a window every second until the session stopped and nobody is ``busy``.
+    """Wait for the load to start, then emit statistics every second until it has stopped and no user is ``busy``.
 
     After the stop the users have one attempt's time bound and a margin to finish; then they are given up.
     """

@@ -51,14 +51,14 @@ class RecordingCaller:
         self._indexed = config.profile_.indexed
 
     def client(self) -> LoadClient:
-        """A client for one user."""
+        """Create a DynamoDB client with its own connections, for one simulated user."""
         return LoadClient(self.addresses, self._signers, self.config.timeouts)
 
     def perform(
         self, client: LoadClient, operation: PlannedOperation, intended_ns: int | None
     ) -> tuple[RecordedOutcome, int]:
-        """One operation: recorded, sent, judged, recorded. Returns the outcome and the latency in ns from the intended
-        time. Raises only :class:`OSError`, when the history cannot be written."""
+        """Send one operation and record its start and outcome in the history. Returns the outcome and the latency in ns
+        from the intended time. Raises only :class:`OSError`, when the history cannot be written."""
         op, table, key, value, expect = operation
         body = body_of(operation, self._item_bytes, indexed=self._indexed)
         now_ns = boot_ns()
@@ -122,7 +122,7 @@ class RecordingCaller:
         return outcome_of(operation, response.status, response.body, self._item_bytes)
 
     def take_window(self) -> LoadSecond:
-        """The window so far, added to the totals; a new one begins."""
+        """Return the current statistics window, add it to the totals, and start a new one."""
         window, self.window = self.window, LoadSecond()
         self.totals.add(window)
         return window
@@ -132,7 +132,7 @@ class RecordingCaller:
 
 
 class Session(RecordingCaller):
-    """Open-model load: see the module. Times in seconds are on the boot clock unless they count from the start."""
+    """Schedules, sends and records one process's open-model load. Times are boot-clock seconds, or since the start."""
 
     def __init__(self, config: LoadConfig, control: Callable[[], LoadControl] | None = None) -> None:
         super().__init__(config)
@@ -159,7 +159,7 @@ class Session(RecordingCaller):
         return boot_ns() / NS - self.start_s
 
     def stop(self) -> None:
-        """Take no further arrivals from now on; what is in flight goes on."""
+        """Stop the load from starting new operations; those in flight continue."""
         now = boot_ns() / NS
         self.stop_s = now if self.stop_s is None else min(self.stop_s, now)
 
@@ -195,7 +195,7 @@ class Session(RecordingCaller):
         self._begun.set()
 
     def user(self) -> None:
-        """One user: operations until the session has stopped or the schedule ends."""
+        """Run one simulated user: send operations as they fall due, until the session stops or the schedule ends."""
         self._begun.wait()
         client = self.client()
         try:

@@ -16,7 +16,7 @@ OutcomeName = Literal["ok", "fail", "unknown"]
 
 
 def bucket_of(ns: int) -> int:
-    """The bucket of a latency; monotonic in ``ns``."""
+    """The histogram bucket index of a latency; monotonic in ``ns``."""
     us = ns // 1000
     if us < SUB:
         return us if us > 0 else 0
@@ -49,8 +49,8 @@ def percentile_ms(histogram: dict[int, int], share: float) -> float | None:
 
 @dataclass(slots=True)
 class LoadSecond:
-    """What happened in one second (or, summed, in a run). Every number counts events within the window, so an operation
-    sent in one second and answered in the next adds to ``sent`` here and to ``ok`` there."""
+    """Operation counts and latencies for one second of load (or, summed, a run). Events count when they happen, so an
+    operation sent in one second and answered in the next adds to ``sent`` here and to ``ok`` there."""
 
     offered: int = 0
     sent: int = 0
@@ -107,7 +107,7 @@ class LoadSecond:
         }
 
     def pack(self) -> dict[str, Any]:
-        """For a worker's message to its master; :meth:`unpack` restores it."""
+        """Serialize the statistics for a worker's message to its master; :meth:`unpack` restores them."""
         return {
             "offered": self.offered,
             "sent": self.sent,

@@ -25,7 +25,7 @@ class SocketStream:
     __slots__ = ("_fd", "_hub", "_readable", "_socket", "_timer", "_timer_s")
 
     def __init__(self, family: int, ip: str, port: int, timeout_s: float) -> None:
-        """Connect. Raises :class:`TimeoutError` or another :class:`OSError`; nothing was sent then."""
+        """Open a TCP connection. Raises :class:`TimeoutError` or another :class:`OSError`; nothing was sent then."""
         self._hub = get_hub()
         self._socket = _socket.socket(family, _socket.SOCK_STREAM | _socket.SOCK_CLOEXEC)
         self._socket.setblocking(False)
@@ -53,7 +53,7 @@ class SocketStream:
             raise OSError(code, "cannot connect")
 
     def send(self, data: bytes, timeout_s: float) -> None:
-        """Send everything."""
+        """Write all of ``data`` to the socket, waiting up to ``timeout_s`` each time that it blocks."""
         try:
             sent = self._socket.send(data)
         except BlockingIOError:
@@ -86,7 +86,7 @@ class SocketStream:
         return False
 
     def close(self) -> None:
-        """Close; idempotent."""
+        """Close the socket and its event watchers; idempotent."""
         self._readable.close()
         self._drop_timer()
         self._socket.close()

@@ -20,7 +20,7 @@ EVERYWHERE = (0.0, 1.0)
 
 
 class Surge(NamedTuple):
-    """Times are seconds since the load began. It grows to ``rate`` within ``ramp_s``, and stays there until its end."""
+    """Temporary extra traffic that ramps up to ``rate`` within ``ramp_s``. Times are seconds since the load began."""
 
     name: str
     table: str
@@ -34,7 +34,7 @@ class Surge(NamedTuple):
     """The part of the key space that it keeps to."""
 
     def rate_at(self, t: float, *, before: bool = False) -> float:
-        """Operations a second; at a step, what comes after it, or ``before``."""
+        """The surge's operations per second at ``t``; at a step, the rate after it, unless ``before`` is set."""
         if not (self.start_s < t <= self.end_s if before else self.start_s <= t < self.end_s):
             return 0.0
         return self.rate * min(1.0, (t - self.start_s) / self.ramp_s) if self.ramp_s else self.rate
@@ -52,7 +52,7 @@ def divided(surges: Sequence[Surge], generators: int) -> tuple[Surge, ...]:
 
 
 def shape_of(rate: float, surges: Sequence[Surge]) -> LoadCurve:
-    """A steady rate and its surges together."""
+    """The load curve of a steady rate plus its surges."""
     corners = sorted({t for surge in surges for t in (surge.start_s, surge.start_s + surge.ramp_s, surge.end_s)})
     points = [(t, rate + sum(s.rate_at(t, before=before) for s in surges)) for t in corners for before in (True, False)]
     return LoadCurve(((0.0, rate), *points))
@@ -75,7 +75,7 @@ class Mix:
         ]
 
     def next(self, due_s: float, sent: dict[str, int]) -> tuple[OperationStream, PlannedOperation]:
-        """The operation of an arrival, and the plan that learns from its answer. A surge's is counted in ``sent``."""
+        """Pick the steady load or a surge (counted in ``sent``) for an arrival; return its plan and next operation."""
         if self._surges:
             rates = [surge.rate_at(due_s) for surge, _ in self._surges]
             drawn = self._rng.random() * (self._rate + sum(rates))

@@ -37,7 +37,7 @@ class Sweep(RecordingCaller):
         self.failure: OSError | None = None
 
     def stop(self) -> None:
-        """Begin no further read."""
+        """Tell the sweep to start no further reads."""
         self.deadline_s = 0.0
 
     def run(self) -> None:

@@ -34,7 +34,7 @@ class TableFailed(RuntimeError):
 
 
 class Admin:
-    """Single calls to whichever of the endpoints answers; for set-up, never for recorded traffic."""
+    """A DynamoDB client for set-up calls, which fails over between endpoints; never used for recorded traffic."""
 
     def __init__(
         self, endpoints: Sequence[str], access_key: str, secret_key: str, region: str, session_token: str = ""
@@ -48,8 +48,8 @@ class Admin:
         self._next = 0
 
     def call(self, operation: str, body: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Status and decoded body of one call. An endpoint that fails is left for the next; :class:`TableFailed` when
-        none answered."""
+        """Make one API call, trying each endpoint in turn; return the status and decoded body. Raises
+        :class:`TableFailed` if no endpoint answers."""
         raw, problems = msgspec.json.encode(body), []
         for _ in self.addresses:
             address, signer = self.addresses[self._next], self._signers[self._next]
@@ -140,7 +140,7 @@ def _active(status: int, answer: dict[str, Any]) -> bool:
 
 
 def _until(admin: Admin, operation: str, body: dict[str, Any], deadline: float, done: Any) -> int:
-    """Repeat one call until its answer is what is wanted; its status. Refusals other than "not yet" end it at once."""
+    """Retry an API call until ``done`` accepts the response; return its status. A permanent error raises at once."""
     while True:
         try:
             status, answer = admin.call(operation, body)

@@ -33,12 +33,12 @@ def context() -> ssl.SSLContext:
 
 
 class TlsStream:
-    """A stream in TLS, itself a stream. Every wait is bounded and raises :class:`TimeoutError`."""
+    """Wraps a byte stream in TLS. Every wait is bounded and raises :class:`TimeoutError`."""
 
     __slots__ = ("_incoming", "_outgoing", "_stream", "_tls")
 
     def __init__(self, stream: Bytes, host: str, timeout_s: float) -> None:
-        """Shake hands. Raises :class:`OSError`, which :class:`ssl.SSLError` is; the stream is closed then."""
+        """Perform the TLS handshake. On failure, close the stream and raise :class:`OSError` (such as ``SSLError``)."""
         self._stream = stream
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         deadline = time.monotonic() + timeout_s
@@ -56,7 +56,7 @@ class TlsStream:
             raise
 
     def send(self, data: bytes, timeout_s: float) -> None:
-        """Send everything."""
+        """Encrypt and send all of ``data`` within ``timeout_s``."""
         self._tls.write(data)
         self._flush(time.monotonic() + timeout_s)
 
@@ -76,7 +76,7 @@ class TlsStream:
         return not self._incoming.pending and not self._tls.pending() and self._stream.is_idle()
 
     def close(self) -> None:
-        """Close; idempotent."""
+        """Close the underlying stream; idempotent."""
         self._stream.close()
 
     def _await(self, deadline: float) -> None:

@@ -37,7 +37,7 @@ CHECKED = 0.4
 
 
 class Workload(Protocol):
-    """Chooses transactions; fed with what the reads among them saw."""
+    """The interface of transaction workloads, which generate transactions and learn from the results of reads."""
 
     def write(self, rng: Random, value: str) -> list[Step]:
         """The steps of a writing transaction; ``value`` is unique in the run."""
@@ -55,7 +55,7 @@ class Workload(Protocol):
 
 
 class Bank:
-    """Transfers between few accounts; every read is of all of them."""
+    """A transaction workload of transfers between a few accounts; every read covers all accounts."""
 
     def __init__(self, keys: int) -> None:
         self._accounts = [f"account-{number:03d}" for number in range(max(2, min(keys, 25)))]
@@ -69,14 +69,14 @@ class Bank:
         return [["balance", account, FIRST_BALANCE] for account in self._accounts]
 
     def learn(self, steps: list[Step]) -> None:
-        """Transfers depend on nothing that was read."""
+        """Ignore the result of a read, as transfers do not depend on it."""
 
     def sweep(self) -> list[list[Step]]:
         return [self.read(Random(0))]
 
 
 class Lists:
-    """Appends to several lists at once, reads of several at once, and appends on condition of another list."""
+    """A transaction workload that appends to or reads several lists at once, or appends conditionally on another."""
 
     def __init__(self, keys: int) -> None:
         self._keys = max(keys, ACTIVE)
@@ -133,8 +133,8 @@ def body_of(table: str, steps: list[Step], *, indexed: bool = False) -> bytes:
 
 
 def _token(steps: list[Step]) -> dict[str, str]:
-    """SDKs send a token with every write, other callers need not, and the two go different ways: every second append
-    has one. It is made of what is appended, which is unique; a transfer may be like another, and has none."""
+    """The ``ClientRequestToken`` field for half of the appends, to exercise writes with and without a token. It is a
+    hash of the unique appended value; transfers may be identical, so they get none."""
     for kind, _, what in steps:
         if kind == "append":
             digest = sha256(what.encode()).hexdigest()
@@ -181,8 +181,8 @@ def _grouped(update: dict[str, Any], value: str) -> dict[str, Any]:
 
 
 def seen_of(steps: list[Step], answer: dict[str, Any]) -> list[Step]:
-    """The steps of a read with what it saw. Raises :class:`KeyError`, :class:`ValueError` or :class:`TypeError` for an
-    answer of another shape."""
+    """Fill a read transaction's steps with the values in its response. Raises :class:`KeyError`, :class:`ValueError` or
+    :class:`TypeError` for a malformed response."""
     responses = answer["Responses"]
     if len(responses) != len(steps):
         raise ValueError(f"{len(responses)} responses for {len(steps)} reads")

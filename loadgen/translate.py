@@ -51,7 +51,7 @@ class _Item(msgspec.Struct):
 
 
 class _Answer(msgspec.Struct):
-    """The union of all answers: every field is optional, and an error has only the last two or three."""
+    """The decoded body of any DynamoDB response: every field is optional, and an error has only the last ones."""
 
     Item: _Item | None = None
     Items: tuple[_Item, ...] = ()
@@ -63,7 +63,7 @@ _DECODER = msgspec.json.Decoder(_Answer)
 
 
 class RecordedOutcome(NamedTuple):
-    """What became of one operation, in the words of the history.
+    """The outcome of one operation, as the history records it.
 
     ``value``: the value read, or for a write the predecessor it replaced or met; None where the item was absent.
     ``error``: DynamoDB's error name, or ours for what happened on the way (``ConnectFailed``, ``AnswerTimeout`` ...).
@@ -82,7 +82,7 @@ class RecordedOutcome(NamedTuple):
 
 @lru_cache(maxsize=4096)
 def filler(key: str, value: str, item_bytes: int) -> str:
-    """The ``pad`` attribute that belongs to a value."""
+    """Build the ``pad`` attribute, which repeats ``value`` to bring the item's size to ``item_bytes``."""
     wanted = max(1, item_bytes - _NAMES_BYTES - len(key) - len(value))
     unit = value + "/"
     return (unit * (wanted // len(unit) + 1))[:wanted]
@@ -133,8 +133,8 @@ def _put_and_check(table: str, key: str, value: str, pad: str) -> bytes:
 def _update(
     table: str, key: str, value: str, pad: str, expect: str | None, sort: str, group: tuple[str | None, ...]
 ) -> bytes:
-    """PAD is one of DynamoDB's reserved words, hence the placeholder. ``group``: what the item's group becomes, if it
-    is of a table that has any."""
+    """Build the JSON body of an UpdateItem request. ``group`` holds the item's new index key, if the table has indexes.
+    PAD is one of DynamoDB's reserved words, hence the placeholder."""
     change = grouped = ""
     if group:
         change, grouped = (" REMOVE g", "") if group[0] is None else (", g = :g", f',":g":{{"S":"{group[0]}"}}')
@@ -152,7 +152,7 @@ def _update(
 
 
 def _value(item: _Item | None, key: str, item_bytes: int) -> str | None:
-    """The value id of an item, or a name that was never written where the parts of the item do not belong together."""
+    """An item's value ID, or a marker that was never written if its key or padding does not match."""
     if item is None:
         return None
     value = item.v.text
@@ -164,7 +164,7 @@ def _value(item: _Item | None, key: str, item_bytes: int) -> str | None:
 
 
 def outcome_of(operation: PlannedOperation, status: int, body: bytes, item_bytes: int) -> RecordedOutcome:
-    """Judge an answer. ``fail`` means that the operation certainly did not happen; in doubt it is ``unknown``."""
+    """Convert a response to an outcome: ``fail`` if the operation certainly did not happen, ``unknown`` if in doubt."""
     if operation.op in TRANSACTIONS and status == 200:
         return _transaction(operation, body)
     try:
@@ -185,7 +185,7 @@ def outcome_of(operation: PlannedOperation, status: int, body: bytes, item_bytes
 
 
 def _transaction(operation: PlannedOperation, body: bytes) -> RecordedOutcome:
-    """A transaction that succeeded; of a read, the value is its steps with what it saw."""
+    """The outcome of a transaction with status 200; for a read, the value is its steps with the values read."""
     if operation.op == "twrite":
         return RecordedOutcome("ok", 200, None, None)
     try:
@@ -209,7 +209,7 @@ def _undecodable(operation: PlannedOperation, status: int, body: bytes) -> Recor
 
 
 def _by_status(status: int) -> OutcomeName:
-    """4xx was refused, 503 was not attempted; 500 and everything else may have happened."""
+    """Classify an HTTP error: ``fail`` for 4xx (refused) and 503 (not attempted), otherwise ``unknown``."""
     if 400 <= status < 500 or status == 503:
         return "fail"
     return "unknown"

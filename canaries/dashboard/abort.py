@@ -17,7 +17,7 @@ BODY_MAX: Final = 4096
 
 
 class AbortRefused(Exception):
-    """Nothing was aborted; the message is for the person who tried."""
+    """An abort request was rejected; carries the HTTP status and a message for the user."""
 
     def __init__(self, status: int, why: str) -> None:
         super().__init__(why)
@@ -47,7 +47,7 @@ async def abort_shown(request: Request, source: ShownRun, token: str | None) -> 
 
 
 def admit(request: Request, token: str | None) -> None:
-    """Only our own page, or a program that is no browser, and only with the token. Raises :class:`AbortRefused`."""
+    """Raise :class:`AbortRefused` if an abort request lacks the abort token or comes from another site."""
     if token is None:
         raise AbortRefused(403, "This dashboard only reads. Start it with --allow-abort.")
     headers = request.headers
@@ -61,7 +61,7 @@ def admit(request: Request, token: str | None) -> None:
 
 
 async def wish_of(request: Request) -> Wish:
-    """The request's body. Raises :class:`AbortRefused`."""
+    """Read and validate the JSON body of an abort request. Raises :class:`AbortRefused`."""
     body = b""
     async for chunk in request.stream():
         if len(body := body + chunk) > BODY_MAX:

@@ -87,7 +87,7 @@ def coming(state: PageState, now_s: float) -> list[dict[str, str]]:
 
 
 def steps_of(state: PageState, planned: PlannedFault, method_s: float) -> list[tuple[float, str, str]]:
-    """What is still to happen of one fault: when, what, and how."""
+    """The remaining steps (inject, revert) of a planned fault, each as (time, title, description)."""
     fault = state.faults.get(planned.name)
     what = f"{planned.kind} on {wording.place((fault or planned).targets, state.nodes)}"
     if fault is None:

@@ -44,7 +44,7 @@ def alarms(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, A
 
 
 def history(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, Any]]:
-    """Every time that an alarm fired, the newest first."""
+    """Rows of the alarm history: when each alarm fired and for how long, newest first."""
 
     def lasted(firing: Firing) -> str:
         if firing.cleared_s is not None:

@@ -126,7 +126,7 @@ def unwatched(state: PageState, silent_s: float) -> Banner:
 
 
 def alarm_sentence(firing: Sequence[AlarmState], each: str = ZONE) -> str:
-    """Which alarms are on, for a person."""
+    """A sentence that says which zones, or whether the region, are below the availability threshold."""
     zones = sorted({alarm.az for alarm in firing if alarm.az is not None})
     parts = [agreeing(named(each, zones), "is below the availability threshold")] if zones else []
     if any(alarm.az is None for alarm in firing):

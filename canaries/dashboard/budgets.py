@@ -21,7 +21,7 @@ LATE_S: Final = 60.0
 
 
 def budget_rows(state: PageState) -> list[dict[str, Any]]:
-    """Of canaries, each objective; of a game day, what it would have cost a real service."""
+    """Rows of the error budget panel: one per objective, or the budget that a game day would cost a real service."""
     each = each_of(state)
     if kind_of(state) == "canaries":
         return [budget_row(one, f"{each} {one.az}" if one.az else f"{each}s together") for one in state.budgets]
@@ -29,7 +29,7 @@ def budget_rows(state: PageState) -> list[dict[str, Any]]:
 
 
 def game_day_budget(state: PageState) -> ErrorBudget:
-    """All canaries' requests against the default objective, as if the rest of its period were flawless."""
+    """The error budget that a game day's probes spent of the default objective, given no other errors in its period."""
     objective, lost = DEFAULT[0], state.probes_failed / state.probes
     begin, end = objective.time_window[0].period(0.0)
     allowed, watched_s = 1 - objective.target, state.last_probe_s - state.first_probe_s
@@ -78,7 +78,7 @@ def budget_row(budget: ErrorBudget, where: str) -> dict[str, Any]:
 
 
 def source_rows(state: PageState) -> list[dict[str, str]]:
-    """The newest window of each source, the canaries' first; nothing where they are alone."""
+    """Table rows with each data source's newest window, canaries first; empty if there is no other source."""
     if all(reading.source == CANARIES for reading in state.readings):
         return []
     readings = sorted(state.readings, key=lambda reading: reading.source != CANARIES)

@@ -37,7 +37,7 @@ Counts = dict[int, list[int]]
 
 
 def days(stretches: Sequence[StoredStretch], each: str = ZONE) -> str:
-    """The week, an hour a column, once there is more than an hour of it. It is ready markup."""
+    """Render the last week's hourly availability by zone as chart markup; empty unless the data span three hours."""
     sums: dict[str, dict[int, list[int]]] = {}
     for stretch in stretches:
         count = sums.setdefault(stretch.zone, {}).setdefault(int((stretch.end - 1) // HOUR_S), [0, 0])
@@ -59,7 +59,7 @@ def days(stretches: Sequence[StoredStretch], each: str = ZONE) -> str:
 
 
 def drawing(state: PageState, seen: FileSigns) -> str:
-    """The report's timeline over the last minutes, or over the whole run where that is shorter. It is ready markup."""
+    """Render the report's timeline chart as markup, for the last minutes or the whole run if that is shorter."""
     now_s, zones = seen.now_s, zones_of(state)
     if not state.seconds:
         return ""
@@ -88,8 +88,8 @@ def drawing(state: PageState, seen: FileSigns) -> str:
 
 
 def column_of(state: PageState, begin: int, width: int, zones: Sequence[str], round_s: int = 1) -> Bin:
-    """Some seconds as one column. Canaries take turns at an endpoint, so theirs covers whole rounds: else one that is
-    cut off would paint stripes."""
+    """Aggregate ``width`` seconds of load and probes into one timeline column. Probes cover whole rounds, because
+    canaries take turns at an endpoint and one that is cut off would otherwise paint stripes."""
     rounds = range(begin + width - math.ceil(width / round_s) * round_s, begin + width if begin <= state.t else 0)
     through: dict[str, list[list[int]]] = {}
     for probed in filter(None, map(state.seconds.get, rounds)):
@@ -108,7 +108,7 @@ def column_of(state: PageState, begin: int, width: int, zones: Sequence[str], ro
 
 
 def by_pair(state: PageState) -> dict[Place, Counts]:
-    """What each canary got from each endpoint."""
+    """Per-second counts of sent and good probes, by (canary, endpoint's zone)."""
     pairs: dict[Place, Counts] = {}
     for number, second in state.seconds.items():
         for pair, count in second.probes.items():
@@ -117,7 +117,7 @@ def by_pair(state: PageState) -> dict[Place, Counts]:
 
 
 def pace_s(counts: Counts) -> int:
-    """How long a canary usually takes to come back to an endpoint: shorter cells would show gaps that are none."""
+    """The usual seconds between a canary's probes of one endpoint; shorter chart cells would show false gaps."""
     gaps = sorted(later - earlier for earlier, later in pairwise(sorted(counts)))
     return gaps[(len(gaps) - 1) * 9 // 10] if gaps else 1
 

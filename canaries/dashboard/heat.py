@@ -18,7 +18,7 @@ CELLS: Final = 40
 
 
 def heat(state: PageState, lately: Lately) -> dict[str, Any] | None:
-    """A strip for each canary at each endpoint, all on one axis that ends with ``lately``; None before any probe."""
+    """Data of the availability heat map: a strip per canary and endpoint up to ``lately``; None before any probe."""
     pairs = by_pair(state)
     if not pairs:
         return None
@@ -42,7 +42,7 @@ def heat(state: PageState, lately: Lately) -> dict[str, Any] | None:
 
 
 def strip(counts: Counts, first: int, cell_s: int) -> dict[str, Any]:
-    """The cells of each tone, and the same in words for those who do not see them."""
+    """One heat map strip: its cell indices grouped by colour class, and a text summary for screen readers."""
     cells: dict[int, list[list[int]]] = {}
     for number, count in counts.items():
         cells.setdefault(number // cell_s - first, []).append(count)

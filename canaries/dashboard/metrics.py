@@ -20,7 +20,7 @@ AHEAD_S: Final = 60.0
 
 
 class FollowedMetrics:
-    """Metrics fed by the reader of the run's files."""
+    """Prometheus metrics of the run that the dashboard shows, computed from the run's files."""
 
     def __init__(self) -> None:
         self.meter = Meter()
@@ -31,7 +31,7 @@ class FollowedMetrics:
         self._last: Window | None = None
 
     def take(self, probe: Probe, state: PageState) -> None:
-        """A probe that was read. Those of earlier days, and of other machines, are not counted."""
+        """Count a probe in the metrics, unless it predates the dashboard or has another machine's clock."""
         now_s = boot_s()
         if not self._since_s <= probe.boot <= now_s + AHEAD_S:
             return
@@ -58,7 +58,7 @@ class FollowedMetrics:
         self.meter.show(self._last, alarms if state.window_s else ())
 
     def _follow(self, state: PageState, now_s: float) -> None:
-        """Count in the windows of the canaries' own alarms, from the first one that this page sees whole."""
+        """When the run changes, realign the metrics' windows with its alarms', from the first complete window."""
         run = (state.name, state.windows_boot_s, state.window_s)
         if run == self._run:
             return

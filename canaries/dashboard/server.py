@@ -48,7 +48,7 @@ WAITING: Final = "no run yet"
 
 
 class Board:
-    """What every open page shows: panels by name, as rendered, each with the number of its last change."""
+    """Renders the dashboard's panels and streams changes to open pages; each panel has a change number."""
 
     def __init__(self, source: ShownRun) -> None:
         self.source = source
@@ -72,7 +72,7 @@ class Board:
         )
 
     async def watch(self) -> None:
-        """Look and render for ever."""
+        """Refresh the panels periodically and wake the open pages' streams, until cancelled."""
         while True:
             await asyncio.to_thread(self.look)
             async with self._changed:
@@ -80,8 +80,7 @@ class Board:
             await asyncio.sleep(LOOK_S)
 
     def look(self) -> None:
-        """Read what is new, and render the panels that it changed. A page that shows an error of its own is of more use
-        at night than one that is gone."""
+        """Read new run data and render the changed panels. On an exception, show an error banner and keep serving."""
         try:
             self._look()
         except Exception as error:
@@ -118,7 +117,7 @@ class Board:
         self.context, self.panels, self.number = context, panels, number
 
     def page(self, nonce: str) -> str:
-        """The whole page as it is now."""
+        """Render the dashboard's complete HTML page."""
         return self._environment.get_template("page.html.j2").render(
             self.context,
             nonce=nonce,
@@ -128,7 +127,7 @@ class Board:
         )
 
     def update(self, since: int) -> dict[str, Any]:
-        """What changed after ``since``."""
+        """The update message for a browser: title, clock, and the panels changed after change number ``since``."""
         banner = self.context["banner"]
         sign = {"bad": "✖ ", "warn": "▲ "}.get(banner.tone, "")
         return {
@@ -141,7 +140,7 @@ class Board:
         }
 
     async def stream(self) -> AsyncIterator[bytes]:
-        """Changes for one page, for as long as it is open; a sign of life where there are none."""
+        """Yield updates to one open page as server-sent events, with heartbeats while nothing changes."""
         self.pages += 1
         try:
             sent, clock = 0, ""
@@ -158,7 +157,7 @@ class Board:
 
 
 def application(source: ShownRun, token: str, abort_token: str | None = None) -> Starlette:
-    """The page as an ASGI application. Without ``abort_token`` it changes nothing, whoever asks."""
+    """Build the dashboard's ASGI application, which is read-only without ``abort_token``."""
     board = Board(source)
 
     @contextlib.asynccontextmanager
@@ -184,7 +183,7 @@ def application(source: ShownRun, token: str, abort_token: str | None = None) ->
         return StreamingResponse(board.stream(), media_type="text/event-stream", headers=HEADERS)
 
     async def state(request: Request) -> Response:
-        """The same as data, for scripts."""
+        """Serve the dashboard's current data as JSON, for scripts."""
         context = {key: value for key, value in board.context.items() if key not in ("drawing", "week")}
         context["banner"] = context["banner"]._asdict()
         return Response(json.dumps({"schema": 1, **context}), media_type="application/json", headers=HEADERS)
@@ -210,7 +209,7 @@ def application(source: ShownRun, token: str, abort_token: str | None = None) ->
 def server(
     source: ShownRun, token: str, ready: Callable[[], None] = lambda: None, abort_token: str | None = None
 ) -> uvicorn.Server:
-    """A server of the page; give its ``run`` a listening socket. ``ready`` is called once it serves."""
+    """Build the dashboard's HTTP server; pass its ``run`` a listening socket. ``ready`` is called once it serves."""
 
     class Server(uvicorn.Server):
         async def startup(self, sockets: list[socket.socket] | None = None) -> None:

@@ -58,7 +58,7 @@ _verdict = msgspec.json.Decoder(Verdict).decode
 
 
 class Follower:
-    """One run directory and the state that its files add up to. ``heard`` is called with every probe."""
+    """Tails the files of one run directory into the dashboard's state. ``heard`` is called with every probe."""
 
     def __init__(self, path: Path, heard: Heard = lambda probe, state: None) -> None:
         self.path = path
@@ -76,7 +76,7 @@ class Follower:
         self._start_boot_s: float | None = None
 
     def look(self) -> None:
-        """Take in what was written since the last look."""
+        """Update the state with what was written to the run's files since the last call."""
         self._read_plan()
         if not self.state.read_wall:
             # Canaries move a full log aside, and with it the history of their alarms.
@@ -120,12 +120,12 @@ class Follower:
         return plan is not None and plan.runtime in VIRTUAL and kind_of(self.state) != "canaries"
 
     def seen(self) -> FileSigns:
-        """How the files look at this moment."""
+        """The current freshness and readability of the run's files."""
         return FileSigns(self.now_s(), self.age_s, self.alive, self.unreadable, is_abortable(self.path))
 
     @property
     def unreadable(self) -> int:
-        """Lines that could not be understood."""
+        """The number of lines in the run's files that could not be parsed."""
         tails = [self._events, *self._probes.values(), *self._load.values()]
         return self.state.unreadable + sum(tail.skipped for tail in tails)
 
@@ -179,7 +179,7 @@ class Follower:
             self.state.unreadable += 1
 
     def _tails(self, kind: str, tails: dict[str, Tail]) -> list[tuple[str, Tail]]:
-        """The tails of ``<kind>/<az>.jsonl``; files that were moved aside have a number in their name."""
+        """Open a tail reader for each new ``<kind>/<az>.jsonl``, except rotated files; return all readers by zone."""
         for path in sorted((self.path / kind).glob("*.jsonl")):
             az = path.name.removesuffix(".jsonl")
             if az not in tails and "." not in az and not az.startswith(SWEEP):
@@ -211,7 +211,7 @@ class Follower:
 
 
 class ShownRun:
-    """The run that is shown: one that was named, or the latest below ``runs``, whichever that is at the moment.
+    """Selects and follows the run that the dashboard shows: ``run``, or else the latest one under ``runs``.
 
     ``cluster`` limits it to the runs of one cluster.
     """
@@ -226,7 +226,7 @@ class ShownRun:
         self._find_at = 0.0
 
     def look(self) -> Follower | None:
-        """What is shown now; None while there is no run."""
+        """Read new data of the shown run, switching runs if needed; return its follower, or None without a run."""
         if not self._fixed and time.monotonic() >= self._find_at:
             self._find_at = time.monotonic() + FIND_EVERY_S
             self._find()

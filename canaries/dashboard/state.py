@@ -72,7 +72,7 @@ class AlarmState:
 
 @dataclass(slots=True)
 class Firing:
-    """One time that an alarm was on."""
+    """One firing of an alarm: when it fired and when it cleared."""
 
     name: str
     fired_s: float
@@ -121,7 +121,7 @@ class ShownDeployment:
 
 
 class PageState:
-    """Everything the page shows. ``t`` are seconds since the run began."""
+    """The dashboard's state, accumulated from a run's events, probes and load. ``t`` is seconds since it began."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -193,7 +193,7 @@ class PageState:
     # What comes in.
 
     def take_event(self, event: Mapping[str, Any]) -> None:
-        """One line of ``events.jsonl``."""
+        """Update the state from one event of ``events.jsonl``; count a malformed one as unreadable."""
         try:
             t = sane(event["t"])
             handler = _HANDLERS.get(str(event["event"]))
@@ -206,7 +206,7 @@ class PageState:
             self.unreadable += 1
 
     def take_probe(self, probe: Probe, start_boot_s: float) -> None:
-        """One line of ``canaries/<az>.jsonl``."""
+        """Add one probe from ``canaries/<az>.jsonl`` to the per-second counts, latencies and last errors."""
         t = probe.boot - start_boot_s
         # A refusal may cost no budget, yet it is no right answer: canaries with expired keys must not look green.
         right = probe.outcome == "ok"
@@ -233,7 +233,7 @@ class PageState:
         self.t = max(self.t, t + probe.ms / 1000)
 
     def take_load(self, az: str, line: Mapping[str, Any], start_boot_s: float) -> None:
-        """One line of ``load/<az>.jsonl``; lines that are no second are passed over."""
+        """Add one second of load statistics from ``load/<az>.jsonl`` to the state; ignore other lines."""
         if "second" not in line:
             return
         try:
@@ -432,7 +432,7 @@ class PageState:
         return sorted((a for a in self.alarms.values() if a.on), key=lambda alarm: (alarm.az is not None, alarm.name))
 
     def alarm_zones(self, each: str, zones: Iterable[str]) -> dict[str, str | None]:
-        """Every alarm there is, and the zone that it is about; ``each`` says in the names what the zones are."""
+        """Map every alarm's name to the zone that it watches; ``each`` is the word for a zone in alarm names."""
         names = self.own_alarms or {f"cfa-{each}-{az}": az for az in zones} | {REGIONAL: None}
         besides = self.refusal_alarms | dict.fromkeys(self.watchdog_alarms)
         return names | besides | {name: alarm.az for name, alarm in self.alarms.items()}
@@ -491,7 +491,7 @@ def latency_of(line: Mapping[str, Any], answered: int) -> Counter[int]:
 
 
 def _answered(by_op: Mapping[str, Mapping[str, int]]) -> tuple[int, int]:
-    """Operations answered as they should be, and those refused."""
+    """Count operations as (good, failed); a failed conditional operation counts as good."""
     good = failed = 0
     for op, outcomes in by_op.items():
         good += outcomes.get("ok", 0)

@@ -41,7 +41,7 @@ LOG_ROWS: Final = 9
 
 
 def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
-    """Everything the page shows but its drawings; ``state.json`` is the same."""
+    """Build the dashboard's template context, without the charts; it is also served as ``state.json``."""
     silent_s, now_s = silence(state, seen), seen.now_s
     watched = silent_s is None
     judged = watched and not state.canaries_ended
@@ -85,7 +85,7 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
 
 
 def releases(state: PageState) -> str:
-    """How far the last deployment is, and what runs on how many nodes."""
+    """Describe the last deployment's progress, and how many nodes run each release."""
     runs = Counter(state.deployed.runs.values())
     where = ", ".join(f"{release} on {counted(count, 'node')}" for release, count in runs.items())
     return f"{sentence(state.deployed.text)} Releases: {where}." if runs else ""
@@ -98,7 +98,7 @@ def title_of(state: PageState) -> str:
 
 
 def facts_of(state: PageState) -> list[str]:
-    """What run this is, in a few words each."""
+    """Short phrases that identify the run: name, runtime, seed, seeded bug and cluster."""
     plan = state.plan
     if plan is None:
         return [state.name]
@@ -111,7 +111,7 @@ def facts_of(state: PageState) -> list[str]:
 
 
 def last_words(state: PageState) -> list[tuple[float, str, str]]:
-    """What happened last, the newest first."""
+    """The most recent entries of the run's event log, newest first."""
     return list(state.log)[: -LOG_ROWS - 1 : -1]
 
 
@@ -145,7 +145,7 @@ def operations(lately: Lately) -> list[dict[str, Any]]:
 
 
 def load(state: PageState, now_s: float) -> dict[str, str] | None:
-    """The load over the last few whole seconds; None where none is driven."""
+    """Formatted load rates and p99 latency over the last few complete seconds; None without load."""
     seconds = [second for number in range(int(now_s) - 6, int(now_s) - 1) if (second := state.seconds.get(number))]
     seconds = [second for second in seconds if second.sent or second.skipped]
     if not seconds:
@@ -162,7 +162,7 @@ def load(state: PageState, now_s: float) -> dict[str, str] | None:
 
 
 def redundancy(state: PageState, now_s: float) -> dict[str, Any] | None:
-    """How many groups have all their voters."""
+    """Panel data on how many replication groups are fully replicated, and since when; None if unknown."""
     if not state.redundancy or not state.redundancy[-1][1]:
         return None
     since, groups, below = state.redundancy[-1]

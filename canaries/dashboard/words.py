@@ -45,12 +45,12 @@ def kind_of(state: PageState) -> str:
 
 
 def each_of(state: PageState) -> str:
-    """What the page calls a zone: canaries may watch endpoints of databases that have nothing to do with each other."""
+    """The dashboard's word for what is probed: "zone", unless the canaries watch endpoints of unrelated databases."""
     return ZONE if state.plan is None else str(state.plan.extra.get("each", ZONE))
 
 
 def over(state: PageState) -> bool:
-    """Whether nothing more is to come."""
+    """Whether the run has ended or has a verdict."""
     return state.verdict is not None or bool(state.ended)
 
 
@@ -64,12 +64,12 @@ def zones_of(state: PageState) -> list[str]:
 
 
 def clock(t: float) -> str:
-    """A moment of the run."""
+    """Format seconds since the run began as a duration, rounded to whole seconds."""
     return span(math.floor(t + 0.5))
 
 
 def moment_of(state: PageState, t: float, now_s: float) -> str:
-    """When something happened: since a game day began, or by the clock beside canaries, which last for weeks."""
+    """Format an event's time: as elapsed time in a game day, as wall-clock time for long-running canaries."""
     if kind_of(state) != "canaries" or state.zero_wall is None:
         return clock(t)
     day = time.strftime("%a %d %b ", time.localtime(state.zero_wall + t)) if now_s - t > DAY_S / 2 else ""
@@ -77,7 +77,7 @@ def moment_of(state: PageState, t: float, now_s: float) -> str:
 
 
 def shown(share: float | None) -> str:
-    """A share in percent, with the digits that matter; no data is not zero."""
+    """Format a ratio as a percentage, with more digits from 99 % up; None becomes "no data"."""
     if share is None:
         return "no data"
     if share < 0.99:
@@ -86,7 +86,7 @@ def shown(share: float | None) -> str:
 
 
 def tone_of(share: float | None) -> str:
-    """Colour class of a share."""
+    """The colour class (good, warn, bad or none) for an availability ratio."""
     return "none" if share is None else "good" if share >= 0.999 else "warn" if share >= 0.9 else "bad"
 
 

@@ -33,7 +33,7 @@ STRUCK: Final = {
 
 
 def zone(state: PageState, az: str, lately: Lately, now_s: float, *, watched: bool) -> dict[str, Any]:
-    """One zone: its availability, its alarm, its racks and their nodes. What nobody watches has no availability."""
+    """Data of a zone's dashboard card: its availability (only if ``watched``), alarm, racks and nodes."""
     window, judged = lately.window, watched and not state.canaries_ended
     times = sorted(ms for second in lately.seconds for ms in second.probe_ms.get(az, ()))
     error_s, error = state.errors.get(az, (-math.inf, ""))
@@ -73,7 +73,7 @@ def about(state: PageState, name: str) -> list[str]:
 
 
 def node_row(state: PageState, node: NodeInfo, window: Window, *, watched: bool) -> dict[str, Any]:
-    """One node: what is known of it, in a word and a mark that does not need colour."""
+    """Data of a node's dashboard row: role, status label, colour-independent mark, groups led and release."""
     word, mark = condition(state, node, window)
     if not word and node.name in state.drained:
         word = "drained"
@@ -86,7 +86,7 @@ def node_row(state: PageState, node: NodeInfo, window: Window, *, watched: bool)
 
 
 def condition(state: PageState, node: NodeInfo, window: Window) -> tuple[str, str]:
-    """A node's label and mark. It is ``on`` only if it is known to answer."""
+    """A node's status label and mark for the dashboard. The mark is ``on`` only if the node is known to answer."""
     order = list(STRUCK)
     hit = [fault for fault in state.active_faults() if node.name in fault.targets]
     fault = min(hit, key=lambda one: order.index(one.kind) if one.kind in order else len(order), default=None)

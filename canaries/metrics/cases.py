@@ -20,7 +20,7 @@ WHO: Final = {"job": "canaries", "instance": "test"}
 
 
 def promtool_tests(file: RulesFile, rules_name: str) -> dict[str, Any]:
-    """A test file of promtool; ``rules_name`` is where the exported rules are."""
+    """Convert a rules file's test cases to a promtool test file; ``rules_name`` is the exported rules' path."""
     windows = {duration(case.window) for case in file.tests}
     if len(windows) > 1:
         raise ValueError(
@@ -42,7 +42,7 @@ def promtool_tests(file: RulesFile, rules_name: str) -> dict[str, Any]:
 
 
 def series_of(windows: Sequence[Window]) -> Iterator[dict[str, str]]:
-    """What canaries say of these windows at ``/metrics``, as far as rules look at it."""
+    """Yield promtool input series for these windows: the metrics of ``/metrics`` that the rules read."""
     cells = sorted({cell for window in windows for cell in window.cells})
     yield _one("window_duration_seconds", {}, [window.end_s - window.begin_s for window in windows])
     for az in sorted({az for _, az, _ in cells}):
@@ -66,7 +66,7 @@ def _one(name: str, labels: dict[str, str], values: Sequence[float]) -> dict[str
 
 
 def _wanted(file: RulesFile, case: Case) -> Iterator[dict[str, Any]]:
-    """Which alarms are on, before and after each change."""
+    """Yield promtool assertions of the alerts that a test case expects before and after each state change."""
     zones = sorted({place.split("/")[0] for place in case.availability})
     for rule in file.rules:
         states = {}

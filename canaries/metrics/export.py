@@ -37,14 +37,14 @@ WHERE: Final = "job, instance, az"
 
 
 class Exported(NamedTuple):
-    """Prometheus' rules file, and what in the user's file means something else there."""
+    """An exported Prometheus rules file, with notes on where it behaves differently from the user's rules."""
 
     groups: dict[str, Any]
     differs: tuple[str, ...]
 
 
 def built_in(threshold: float, each: str = ZONE) -> RulesFile:
-    """The alarms that need no rules, as a rules file has them."""
+    """The default regional and per-zone alarms, expressed as a rules file."""
     bad = AvailabilityRule(threshold=threshold, windows=NEEDED, of=OF)
     low = f"was below {threshold * 100:g} % in {NEEDED} of the last {OF} windows."
     return RulesFile(
@@ -62,7 +62,7 @@ def built_in(threshold: float, each: str = ZONE) -> RulesFile:
 
 
 def exported(file: RulesFile, window_s: float, document: Document | None = None) -> Exported:
-    """The rules for Prometheus. Raises :class:`DocumentError` for what does not fit the window."""
+    """Translate a rules file to Prometheus rules. Raises :class:`DocumentError` if a rule does not fit the window."""
     if document is not None and (problems := [*too_short(file, document, window_s)]):
         raise DocumentError(document.name, in_order(problems))
     made: dict[str, list[Rule]] = {}
@@ -99,7 +99,7 @@ class _Translation(NamedTuple):
     file: RulesFile
 
     def rules(self) -> Iterator[dict[str, Any]]:
-        """Recording rules, and the alert that looks at them."""
+        """Yield the Prometheus recording rules and the alerting rule that implement this rule."""
         if self.rule.composite is not None:
             on, needed = self._members()
             yield self._record("bad", f"{on} >= bool {needed}")
@@ -141,7 +141,7 @@ class _Translation(NamedTuple):
         return f"blackstart:rule_{what}{{rule={quoted(self.rule.alert)}}}"
 
     def _scope(self) -> tuple[str, str]:
-        """Matchers of the probes that count, and the labels by which they are added up."""
+        """The PromQL label matchers that select this rule's probes, and the labels to aggregate by."""
         rule = self.rule
         azs = one_of("az", dict.fromkeys(rule.az)) if rule.az else ""
         heeded = matching(azs, one_of("operation", rule.operations) if rule.operations else "")
@@ -183,7 +183,7 @@ class _Translation(NamedTuple):
         return f"{better} and count_over_time({short}) >= {enough} and {here}"
 
     def _members(self) -> tuple[str, str]:
-        """How many alarms are on of those that a composite names, and how many must be."""
+        """PromQL for the number of a composite's member alarms that are firing, and for the number required."""
         composite = self.rule.composite
         assert composite is not None
         there = f"max by ({WHO}) (blackstart_window_duration_seconds)"
@@ -203,7 +203,7 @@ class _Translation(NamedTuple):
 
 
 def _watching(window_s: float) -> Iterator[Mapping[str, Any]]:
-    """Alarms over the watching itself: without them, no data would look like no trouble."""
+    """Yield Prometheus alerts that monitor the canaries themselves, so that missing data do not look healthy."""
     newest, length = "blackstart_newest_probe_timestamp_seconds", "blackstart_window_duration_seconds"
     silent_s = max(SILENT_S, 3 * window_s)
     yield {

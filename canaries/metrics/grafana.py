@@ -30,7 +30,7 @@ class PanelQuery(NamedTuple):
 
 
 class Panel(NamedTuple):
-    """One panel. ``unit`` is Grafana's word."""
+    """The definition of one Grafana panel. ``unit`` is a Grafana unit ID."""
 
     title: str
     kind: str
@@ -44,12 +44,12 @@ class Panel(NamedTuple):
 
 
 def series(name: str, *matchers: str) -> str:
-    """A metric of the chosen canaries."""
+    """A PromQL selector for a metric, limited to the canaries selected in the Grafana dashboard."""
     return f"blackstart_{name}{matching(CHOSEN, *matchers)}"
 
 
 def share(by: str) -> str:
-    """The last window's availability by these labels."""
+    """PromQL for the last window's availability, grouped by the labels ``by``."""
     return f"sum by ({by}) ({series('window_good_probes')}) / sum by ({by}) ({series('window_probes')})"
 
 
@@ -60,7 +60,7 @@ def slower(quantile: float) -> str:
 
 
 def over(length: str) -> str:
-    """Availability by zone over a longer time, of all requests."""
+    """PromQL for each zone's availability over the range ``length``."""
     good, sent = series("probes_total", 'outcome="ok"'), series("probes_total")
     return f"sum by (az) (increase({good}[{length}])) / sum by (az) (increase({sent}[{length}]))"
 
@@ -110,7 +110,7 @@ PANELS: Final = (
 
 
 def dashboard() -> dict[str, Any]:
-    """What Grafana imports."""
+    """Build the JSON model of the canaries' Grafana dashboard."""
     return {
         "uid": "blackstart-canaries",
         "title": "Blackstart canaries",
@@ -142,7 +142,7 @@ def dashboard() -> dict[str, Any]:
 
 
 def placed(panels: tuple[Panel, ...]) -> list[dict[str, Any]]:
-    """Panels side by side as long as they fit."""
+    """Lay the panels out on Grafana's grid, left to right in rows; return their JSON models."""
     found: list[dict[str, Any]] = []
     x = y = 0
     for number, panel in enumerate(panels, 1):
@@ -154,7 +154,7 @@ def placed(panels: tuple[Panel, ...]) -> list[dict[str, Any]]:
 
 
 def drawn(panel: Panel, number: int) -> dict[str, Any]:
-    """One panel in Grafana's words."""
+    """Convert a panel to Grafana's JSON model."""
     defaults: dict[str, Any] = {"unit": panel.unit}
     if panel.unit == "percentunit":
         steps = panel.colours or (("red", None), ("orange", WARN), ("green", GOOD))

@@ -44,7 +44,7 @@ class AlarmSeen(NamedTuple):
 
 
 class Histogram:
-    """How long right answers took, in :data:`BUCKETS_S`."""
+    """A latency histogram of correct answers, with the buckets :data:`BUCKETS_S`."""
 
     __slots__ = ("counts", "total_s")
 
@@ -65,7 +65,7 @@ class Histogram:
 
 
 class Meter:
-    """``canaries`` and ``endpoints`` have their series from the beginning, so that the first failure is an increase."""
+    """Collects the canaries' Prometheus metrics. Given series start at zero, so a first failure is an increase."""
 
     def __init__(
         self, canaries: Iterable[str] = (), endpoints: Iterable[str] = (), operations: Iterable[str] = OPERATIONS
@@ -98,12 +98,12 @@ class Meter:
             self._newest[canary] = max(probe.boot, self._newest.get(canary, probe.boot))
 
     def show(self, window: Window | None, alarms: Iterable[AlarmSeen], readings: Iterable[SourceReading] = ()) -> None:
-        """The last window that was judged, every alarm there is, and what each source said last."""
+        """Set the latest window, alarm states and source readings that scrapes report."""
         with self._lock:
             self._window, self._alarms, self._readings = window, tuple(alarms), tuple(readings)
 
     def text(self) -> bytes:
-        """The answer to a scrape."""
+        """Render all metrics in Prometheus' text exposition format."""
         with self._lock:
             return exposition(self._families())
 

@@ -24,13 +24,13 @@ def one_of(label: str, values: Iterable[str]) -> str:
 
 
 def matching(*matchers: str) -> str:
-    """Matchers in braces; nothing without any."""
+    """Join PromQL label matchers in braces; return an empty string if there are none."""
     inside = ", ".join(filter(None, matchers))
     return f"{{{inside}}}" if inside else ""
 
 
 def duration(seconds: float) -> str:
-    """``90 s`` as ``1m30s``."""
+    """Format seconds as a Prometheus duration: 90 becomes ``1m30s``."""
     rest = round(seconds * 1000)
     parts = []
     for unit, length in _UNITS:
@@ -40,7 +40,7 @@ def duration(seconds: float) -> str:
 
 
 def milliseconds(text: str) -> int:
-    """``1m30s`` as 90,000. Raises ValueError for what Prometheus takes for no duration."""
+    """Parse a Prometheus duration such as ``1m30s`` to milliseconds. Raises ValueError if it is invalid."""
     units = (("y", 365 * 86_400_000), ("w", 7 * 86_400_000), *_UNITS)
     match = re.fullmatch("0|" + "".join(rf"(?:(\d+){unit})?" for unit, _ in units), text)
     if not text or match is None:
@@ -49,5 +49,5 @@ def milliseconds(text: str) -> int:
 
 
 def last(windows: int, window_s: float) -> str:
-    """The range that holds the newest so many evaluations, with neither of its ends on one of them."""
+    """A PromQL range that covers the last ``windows`` evaluations, shortened by 1 ms to exclude the one before."""
     return f"[{duration(windows * window_s - 0.001)}]"

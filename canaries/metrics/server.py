@@ -22,12 +22,12 @@ END_S: Final = 5.0
 
 
 def answer(meter: Meter) -> Response:
-    """What Prometheus gets."""
+    """The HTTP response to a Prometheus scrape, with the meter's current metrics."""
     return Response(meter.text(), headers={"Content-Type": CONTENT_TYPE, "Cache-Control": "no-store"})
 
 
 def names_loopback(host: str) -> bool:
-    """Whether a ``Host`` header means this machine: no web page whose own name leads here may read answers."""
+    """Whether a ``Host`` header is localhost or a loopback address; this guards against DNS rebinding."""
     try:
         name = urlsplit(f"//{host}").hostname or ""
         return name == "localhost" or ip_address(name).is_loopback
@@ -36,7 +36,7 @@ def names_loopback(host: str) -> bool:
 
 
 class MetricsServer:
-    """Serves on a socket that listens, from :meth:`start` until :meth:`close`."""
+    """An HTTP server thread that serves ``/metrics`` on a listening socket, from :meth:`start` until :meth:`close`."""
 
     def __init__(self, meter: Meter, listener: socket.socket) -> None:
         only_here = ip_address(listener.getsockname()[0]).is_loopback
@@ -62,11 +62,11 @@ class MetricsServer:
         )
 
     def start(self) -> None:
-        """Answer from now on; returns at once."""
+        """Start serving metrics in a background thread."""
         self._thread.start()
 
     def close(self) -> None:
-        """End, whether it was started or not."""
+        """Stop the server, if it was started, and close its socket."""
         self._server.should_exit = True
         if self._thread.is_alive():
             self._thread.join(END_S)

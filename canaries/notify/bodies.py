@@ -14,7 +14,7 @@ from reports.phrases import percent
 
 
 def summary(notice: Notice) -> str:
-    """One sentence for a person."""
+    """Summarize a notification in one human-readable sentence."""
     if notice.state == "heartbeat":
         return f"canaries watch {notice.watched}"
     if notice.state == "test":
@@ -26,13 +26,13 @@ def summary(notice: Notice) -> str:
 
 
 def labels(notice: Notice) -> dict[str, str]:
-    """What receivers route by; the same for as long as the alarm is on, and when it clears."""
+    """A notification's routing labels, which stay the same from when the alarm fires until it has cleared."""
     found = {"watched": notice.watched, "az": notice.az or "", "game_day": notice.game_day}
     return {**notice.labels, **{name: value for name, value in found.items() if value}}
 
 
 def as_json(notice: Notice, now_s: float) -> dict[str, Any]:
-    """What webhooks get, and commands on their standard input."""
+    """Format a notification as the JSON payload for webhooks and for commands' standard input."""
     return {
         "version": 1,
         "id": notice.id,
@@ -50,7 +50,7 @@ def as_json(notice: Notice, now_s: float) -> dict[str, Any]:
 
 
 def as_slack(notice: Notice) -> dict[str, Any]:
-    """What Slack's incoming webhooks take."""
+    """Format a notification as the payload of a Slack incoming webhook."""
     text = "\n".join([summary(notice), *(f"{name}: {said}" for name, said in notice.annotations.items())])
     for character, written in (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;")):
         text = text.replace(character, written)
@@ -75,7 +75,7 @@ def as_alerts(notices: Sequence[Notice], now_s: float) -> list[dict[str, Any]]:
 
 
 def as_annotation(notice: Notice) -> dict[str, Any]:
-    """What Grafana's API takes: a moment, or the whole stretch once it is over. Grafana reads its text as HTML."""
+    """Format a notification as a Grafana annotation, with an end time once it is over. Grafana reads text as HTML."""
     return {
         "time": round(notice.since_s * 1000),
         **({} if notice.cleared_s is None else {"timeEnd": round(notice.cleared_s * 1000)}),
@@ -85,14 +85,14 @@ def as_annotation(notice: Notice) -> dict[str, Any]:
 
 
 def as_environment(notice: Notice) -> Mapping[str, str]:
-    """The same for a command, for scripts that read no JSON."""
+    """Format a notification as ``BLACKSTART_*`` environment variables, for commands that read no JSON."""
     told = {"id": notice.id, "alarm": notice.alarm, "state": notice.state, "summary": summary(notice)}
     named = {"watched": notice.watched, "az": notice.az or "", "game_day": notice.game_day}
     return {f"BLACKSTART_{name.upper()}": value for name, value in {**told, **named}.items()}
 
 
 def encoded(value: Any) -> bytes:
-    """JSON on one line."""
+    """Encode a value as one line of JSON."""
     return json.dumps(value).encode()
 
 

@@ -29,7 +29,7 @@ TRY_AGAIN: Final = (408, 425, 429)
 
 
 class DeliveryResult(NamedTuple):
-    """``why`` never repeats what was sent or what the receiver said; ``said`` may have secrets in it."""
+    """The result of a delivery attempt. ``why`` quotes neither request nor response; ``said`` may contain secrets."""
 
     ok: bool
     why: str
@@ -39,7 +39,7 @@ class DeliveryResult(NamedTuple):
 
 
 def deliver(receiver: Receiver, notices: Sequence[Notice]) -> DeliveryResult:
-    """Say ``notices`` in one message; all but Alertmanager take one at a time. Never raises."""
+    """Send notifications to a receiver in one message; only Alertmanager takes several at once. Never raises."""
     try:
         now_s = time.time()
         if receiver.alertmanager is not None:
@@ -68,7 +68,7 @@ class _Sockets(list[socket.socket]):
                 pass
 
     def kept(self, kind: type[http.client.HTTPConnection]) -> Any:
-        """``kind``, with its sockets in this list."""
+        """A subclass of the connection class ``kind`` that adds its socket to this list when it connects."""
         sockets = self
 
         class Kept(kind):  # type: ignore[misc, valid-type]
@@ -103,7 +103,7 @@ class _NoRedirect(urllib.request.HTTPRedirectHandler):
 
 
 def request(url: str, body: bytes, headers: Mapping[str, str], limit_s: float, method: str = "POST") -> DeliveryResult:
-    """Send JSON. The limit is for all of it: a receiver that sends a byte now and then is cut off, too."""
+    """Send an HTTP request with a JSON body. ``limit_s`` bounds the whole exchange, even a trickling response."""
     sockets = _Sockets()
     opener = urllib.request.build_opener(_Plain(sockets), _Secure(sockets), _NoRedirect)
     asked = urllib.request.Request(
@@ -134,7 +134,7 @@ def request(url: str, body: bytes, headers: Mapping[str, str], limit_s: float, m
 
 
 def _answered(status: int, response: Any) -> DeliveryResult:
-    """The result for an HTTP status. A truncated response body does not change it."""
+    """Convert an HTTP response to a delivery result by its status, even if the body is truncated."""
     try:
         said = response.read(SAID_MAX).decode("utf-8", "replace")
     except (OSError, http.client.HTTPException):
@@ -145,7 +145,7 @@ def _answered(status: int, response: Any) -> DeliveryResult:
 
 
 def _failure(error: BaseException, limit_s: float) -> str:
-    """What went wrong before there was an answer, without the address, which texts of errors may repeat."""
+    """Describe a connection error without revealing the receiver's address, which the error's text may contain."""
     reason = getattr(error, "reason", error)
     if isinstance(reason, TimeoutError):
         return f"did not answer within {limit_s:g} s"

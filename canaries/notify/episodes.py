@@ -48,8 +48,8 @@ class _Healed(NamedTuple):
 
 
 class Episodes:
-    """Hears events in their order. ``look_back_s``: how long before an alarm its cause may lie. ``game_day`` names
-    the playbook where the run is one: then all alarms are practice."""
+    """Turns a run's events, in order, into notifications of fired and cleared alarms. ``look_back_s`` is how long
+    before an alarm its cause may lie. ``game_day`` names the playbook, if any, and marks all alarms as practice."""
 
     def __init__(self, watched: str, look_back_s: float, game_day: str = "") -> None:
         self._game_day = game_day
@@ -62,7 +62,7 @@ class Episodes:
         self._healed: deque[_Healed] = deque(maxlen=FAULTS_MAX)
 
     def hear(self, event: Mapping[str, Any]) -> Notice | None:
-        """The notification for an event, if any."""
+        """Track faults and alarms from a run event; return a notification if an alarm fired or cleared."""
         if event["event"] == "fault":
             self._fault(str(event["name"]), event["state"], event["boot"])
         if event["event"] != "alarm" or (event.get("duplicate") and event["name"] not in self.on):

@@ -28,7 +28,7 @@ SECRET_MIN: Final = 4
 
 
 def _url(text: str) -> str:
-    """Raises ValueError, which does not repeat the URL."""
+    """Validate a receiver's HTTP(S) URL. Raises ValueError, whose message omits the URL."""
     try:
         parts = urlsplit(text)
         fine = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
@@ -48,7 +48,7 @@ def _header(text: str) -> str:
 
 
 def _text(pattern: str) -> WithJsonSchema:
-    """A text with a form of its own: in it, a variable without a value is a mistake."""
+    """The JSON schema of a string that must match ``pattern``; an unset variable in such a string is an error."""
     return WithJsonSchema({"type": "string", "pattern": pattern})
 
 
@@ -85,14 +85,14 @@ class Receiver(_Model):
 
     @property
     def heartbeat_s(self) -> float:
-        """Between two heartbeats; 0: it gets none."""
+        """Seconds between heartbeats to this receiver; 0 if it gets none."""
         if self.heartbeat is None:
             return REPEAT_S if self.alertmanager else 0.0
         return self.heartbeat
 
     @model_validator(mode="after")
     def is_one_thing(self) -> Receiver:
-        """Exactly one way to reach it, and only what belongs to that."""
+        """Validate that the receiver has exactly one delivery method, and only the options that apply to it."""
         if sum(map(bool, (self.webhook, self.command, self.alertmanager, self.grafana))) != 1:
             raise ValueError("a receiver has one of 'webhook', 'command', 'alertmanager' and 'grafana'")
         if 0 < self.heartbeat_s < 1:
@@ -116,7 +116,7 @@ class NotifyFile(_Model):
 
     @model_validator(mode="after")
     def named_apart(self) -> NotifyFile:
-        """Names must be unique, as the event log identifies receivers by name."""
+        """Validate that receiver names are unique, as the event log identifies receivers by name."""
         names = [receiver.name for receiver in self.receivers]
         if twice := next((name for name in names if names.count(name) > 1), None):
             raise ValueError(f"two receivers are called '{twice}'")

@@ -10,7 +10,7 @@ from canaries.notify.episodes import Notice
 
 
 class GameDayMarks:
-    """Hears events in their order. ``game_day`` names the playbook, where the run is one."""
+    """Turns a run's events, in order, into Grafana annotations. ``game_day`` names the playbook, if any."""
 
     def __init__(self, watched: str, game_day: str = "") -> None:
         self._watched = watched
@@ -18,7 +18,7 @@ class GameDayMarks:
         self._begun: dict[tuple[str, str], Notice] = {}
 
     def hear(self, event: Mapping[str, Any]) -> Notice | None:
-        """The notification for an event, if any."""
+        """Return an annotation if the event starts or ends a fault or the game day."""
         match event["event"], event.get("state"):
             case "fault", "injected":
                 return self._begin("fault", event["name"], event["wall"])

@@ -26,13 +26,13 @@ Result = Literal["told", "failing", "given-up", "left"]
 
 
 class DeliveryReport(Protocol):
-    """Called from several threads, one at a time."""
+    """Callback that reports the result of delivering notifications; called from several threads, one at a time."""
 
     def __call__(self, receiver: str, result: Result, notices: Sequence[Notice], why: str) -> object: ...
 
 
 class Sender:
-    """One receiver, and the thread that speaks to it."""
+    """Delivers one receiver's queued notifications from a background thread."""
 
     def __init__(self, receiver: Receiver, outbox: Outbox, report: DeliveryReport, alive: Callable[[], bool]) -> None:
         self.receiver = receiver
@@ -60,7 +60,7 @@ class Sender:
             self._report(self.receiver.name, "given-up", dropped, "too many alarms are waiting")
 
     def close(self, deadline_s: float) -> None:
-        """Deliver until the deadline (monotonic), and report what is left."""
+        """Keep delivering until the deadline (monotonic), then stop and report the undelivered notifications."""
         with self._changed:
             # A success that nobody wrote down would be repeated by the next canaries.
             while self._telling or ((self._outbox.left() or self._sending) and not self._failing):
@@ -122,7 +122,7 @@ class Sender:
 
 
 class Notifier:
-    """All receivers of a notify file. ``watched`` is named in notices; for the rest see :class:`Episodes`.
+    """Sends a run's notifications to all receivers of a notify file. For the arguments, see :class:`Episodes`.
 
     A game day sends no heartbeats, since their end would page. Its alarms end with it, as its cluster does.
     There are also no heartbeats if ``watching`` is false.
@@ -151,7 +151,7 @@ class Notifier:
         self._alive_s = time.monotonic()
 
     def resume(self, events: Iterable[Mapping[str, Any]]) -> None:
-        """Go on where earlier canaries stopped: by their events, in order. Call it before :meth:`start`."""
+        """Replay the events of earlier canaries and queue undelivered notifications. Call it before :meth:`start`."""
         cleared: list[Notice] = []
         heard: dict[str, set[tuple[str, str]]] = {}
         for event in events:
@@ -178,7 +178,7 @@ class Notifier:
             sender.start()
 
     def hear(self, event: Mapping[str, Any]) -> None:
-        """Take in an event of the run; returns at once."""
+        """Queue the notifications and annotations that a run event causes, without blocking."""
         if (notice := self._episodes.hear(event)) is not None:
             for sender in self._of_alarms:
                 sender.add(notice)
@@ -187,14 +187,14 @@ class Notifier:
                 sender.add(mark)
 
     def alive(self) -> None:
-        """The canaries are being judged: call it at least every few seconds."""
+        """Record that alarms are being evaluated, so that heartbeats continue; call it at least every few seconds."""
         self._alive_s = time.monotonic()
 
     def _is_alive(self) -> bool:
         return time.monotonic() - self._alive_s < ALIVE_S
 
     def close(self) -> None:
-        """Deliver for a few more seconds, and report what is left; idempotent."""
+        """Stop the senders after a few more seconds of delivery, and report undelivered notifications; idempotent."""
         for name in list(self._episodes.on) if self._game_day else ():
             self.hear({"event": "alarm", "name": name, "state": "cleared", "wall": time.time()})
         deadline_s = time.monotonic() + CLOSE_S
@@ -214,6 +214,6 @@ class Notifier:
 
 
 def outbox_of(receiver: Receiver, heartbeat: Notice | None) -> Outbox:
-    """Alertmanager is told again and again, the others once."""
+    """Create a receiver's outbox: one that repeats alarms for Alertmanager, a send-once queue for the others."""
     kind = NoticeQueue if receiver.alertmanager is None else RepeatedAlarms
     return kind() if heartbeat is None or not receiver.heartbeat_s else kind(heartbeat, receiver.heartbeat_s)

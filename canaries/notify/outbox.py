@@ -31,12 +31,12 @@ class Pauses:
         self._pause_s = 0.0
 
     def failed(self, now_s: float) -> None:
-        """Wait, each time twice as long as before."""
+        """Record a failure, which doubles the delay before the next retry, up to a maximum."""
         self._pause_s = min(max(PAUSE_S, 2 * self._pause_s), PAUSE_MAX_S)
         self.until_s = now_s + self._pause_s
 
     def answered(self) -> None:
-        """The next try need not wait."""
+        """Reset the backoff, so that the next attempt is immediate."""
         self.until_s = self._pause_s = 0.0
 
 
@@ -47,22 +47,22 @@ class Outbox(Protocol):
         """Queue a notification; return any dropped to make room."""
 
     def due_s(self) -> float:
-        """From when on :meth:`take` has something."""
+        """The monotonic time at which the next notification is due."""
 
     def take(self, now_s: float) -> tuple[Notice, ...]:
         """The notifications for the next message."""
 
     def told(self, notices: Sequence[Notice], now_s: float) -> None:
-        """Record a delivery."""
+        """Record that these notifications were delivered."""
 
     def refused(self, notices: Sequence[Notice], now_s: float) -> None:
-        """Record a permanent rejection."""
+        """Record that the receiver permanently rejected these notifications."""
 
     def failed(self, now_s: float) -> list[Notice]:
         """Record a failed attempt; return dropped notifications."""
 
     def left(self) -> list[Notice]:
-        """Alarms, or ends of alarms, that the receiver does not know of."""
+        """The notifications of fired or cleared alarms that are still undelivered."""
 
 
 class _Waiting(NamedTuple):
@@ -71,7 +71,7 @@ class _Waiting(NamedTuple):
 
 
 class NoticeQueue:
-    """Each notice once, in order. ``heartbeat`` is said every ``every_s`` seconds while nothing else is waiting."""
+    """An outbox that sends each notification once, in order, and ``heartbeat`` every ``every_s`` seconds while idle."""
 
     def __init__(self, heartbeat: Notice | None = None, every_s: float = NEVER) -> None:
         self._waiting: deque[_Waiting] = deque()
@@ -121,7 +121,7 @@ class NoticeQueue:
         return [each.notice for each in self._waiting]
 
     def _give_up(self, ids: set[str]) -> list[Notice]:
-        """Forget all that is waiting about these alarms."""
+        """Drop and return all queued notifications with these IDs."""
         dropped = [each.notice for each in self._waiting if each.notice.id in ids]
         self._waiting = deque(each for each in self._waiting if each.notice.id not in ids)
         self._unknown |= ids - {notice.id for notice in dropped if notice.state in ("cleared", "ended")}
@@ -169,7 +169,7 @@ class RepeatedAlarms:
             self._next_s = NEVER
 
     def refused(self, notices: Sequence[Notice], now_s: float) -> None:
-        """Alarms that are on are told again all the same: it is what Alertmanager expects."""
+        """Back off after a rejection and drop cleared alarms; firing ones are still resent, as Alertmanager expects."""
         self._pauses.failed(now_s)
         self._drop([each for each in notices if each.state == "cleared"])
 

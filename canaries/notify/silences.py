@@ -17,17 +17,17 @@ from canaries.notify.file import Receiver
 
 
 class NotSilenced(Exception):
-    """Alertmanager took no silence. The text holds no secrets."""
+    """A silence could not be created in Alertmanager. The message contains no secrets."""
 
 
 class Silence(NamedTuple):
-    """An active silence."""
+    """An active silence in an Alertmanager, which suppresses an expected alarm."""
 
     receiver: Receiver
     id: str
 
     def end(self) -> DeliveryResult:
-        """Let it expire now."""
+        """Expire this silence in Alertmanager now."""
         return _ask(self.receiver, "DELETE", f"silence/{quote(self.id, safe='')}", b"")
 
 

@@ -24,7 +24,7 @@ _SERIES: Final = re.compile(rf"\s*([\w:]*)\s*(?:\{{\s*((?:{_LABEL},\s*)*(?:{_LAB
 
 
 class Selector(NamedTuple):
-    """Which series it is."""
+    """The metric name and labels that identify a Prometheus series."""
 
     metric: str
     labels: dict[str, str]
@@ -50,7 +50,7 @@ def _values(text: Any) -> list[Value]:
 
 
 def _expanded(first: str, step: str | None, times: str | None) -> Iterator[Value]:
-    """``1x3`` is four values, and ``_x3`` three gaps."""
+    """Expand one term of promtool's series notation: ``1x3`` is four values, and ``_x3`` three gaps."""
     if first == "_":
         yield from repeat("_", int(times or 1))
     elif first == "stale":
@@ -126,13 +126,13 @@ KIND: Final = DocumentKind(
 
 
 def is_promtools(text: str, name: str) -> bool:
-    """Whether a file is meant to be one of these. Raises :class:`DocumentError` if it is no YAML."""
+    """Whether the text is a promtool test file (has ``rule_files``). Raises :class:`DocumentError` if not YAML."""
     value = read_tree(text, name, KIND.schema).value
     return isinstance(value, dict) and "rule_files" in value
 
 
 def parse(text: str, name: str) -> tuple[PromtoolFile, Document]:
-    """Check the text. Raises :class:`DocumentError` with every mistake and its line."""
+    """Parse and validate a promtool test file. Raises :class:`DocumentError` with every mistake and its line."""
     file, document = KIND.read(text, name)
     if file is None or document.problems:
         raise DocumentError(name, in_order(document.problems))

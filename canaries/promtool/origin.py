@@ -28,7 +28,7 @@ class ExportedRules(BaseModel):
     rules: list[AlertRule] = Field(min_length=1, max_length=RULES_MAX)
 
     def remark(self) -> str:
-        """One line of ASCII: YAML ends a comment at several other characters."""
+        """Serialize the rules for a comment in the exported file, in ASCII as other characters can end a comment."""
         return MARK + json.dumps(self.model_dump(by_alias=True, exclude_unset=True))
 
 

@@ -22,11 +22,11 @@ WHOLE: Final = 2**80
 
 
 class CannotJudge(Exception):
-    """Blackstart cannot judge this; the message says what to write."""
+    """Blackstart cannot evaluate a promtool test; the message says what to write instead."""
 
 
 class Scraped:
-    """What one process of canaries said in ``count`` windows."""
+    """Rebuilds ``count`` windows of one canary process from the input series of a promtool test."""
 
     def __init__(self, window_ms: int, count: int) -> None:
         self._window_ms, self._count = window_ms, count
@@ -40,7 +40,7 @@ class Scraped:
         return {az for _, az, _ in self._series[metric]}
 
     def take(self, given: InputSeries, interval_ms: int) -> None:
-        """One more series. Raises :class:`CannotJudge`."""
+        """Validate an input series and store its value for each window. Raises :class:`CannotJudge`."""
         metric, labels = given.series
         if metric not in self._series:
             raise CannotJudge(f"no alarm uses '{metric}': they read {', '.join(self._series)}")
@@ -62,7 +62,7 @@ class Scraped:
                 raise CannotJudge(f"{value:g} is not a number of probes")
 
     def _evaluated(self, given: InputSeries, interval_ms: int) -> Iterator[float]:
-        """The value that each evaluation of the rules finds."""
+        """Sample an input series at each rule evaluation time, with Prometheus' lookback."""
         for at in range(0, self._count * self._window_ms, self._window_ms):
             places = range(
                 min(at // interval_ms, len(given.values) - 1), max(-1, (at - LOOKBACK_MS) // interval_ms), -1
@@ -92,7 +92,7 @@ class Scraped:
                 raise CannotJudge(f"'{rule.alert}' needs the series {metric}{{az=\"{lacking[0]}\"{operation}}}")
 
     def windows(self) -> Iterator[Window]:
-        """One for each evaluation. Raises :class:`CannotJudge` where the series contradict each other."""
+        """Yield a window of probe counts per rule evaluation. Raises :class:`CannotJudge` if the series conflict."""
         sent, good, counted = self._series[SENT], self._series[GOOD], self._zones(SENT)
         if sent.keys() != good.keys():
             raise CannotJudge(f"{SENT} and {GOOD} come in pairs with the same labels")

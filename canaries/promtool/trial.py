@@ -25,7 +25,7 @@ from cluster.documents.tree import Document
 
 
 def tried(file: PromtoolFile, document: Document, beside: Path) -> list[CaseOutcome]:
-    """Every test's outcome; ``rule_files`` lie ``beside``. Raises :class:`DocumentError` for what is refused."""
+    """Run promtool tests on our alarms; ``rule_files`` are relative to ``beside``. Raises :class:`DocumentError`."""
     paths = sorted({beside / one for name in file.rule_files for one in glob.glob(name, root_dir=beside) or [name]})
     origin, *others = (origin_of(path) for path in paths)
     with _at(document, "rule_files"):
@@ -55,7 +55,7 @@ def _at(document: Document, *path: str | int) -> Iterator[None]:
 
 
 class _Trial:
-    """One test."""
+    """Runs one promtool test group against Blackstart's own alarms."""
 
     def __init__(self, group: RuleTestGroup, origin: ExportedRules, window_ms: int) -> None:
         self._group, self._window_ms = group, window_ms
@@ -84,7 +84,7 @@ class _Trial:
         return CaseOutcome(group.name or f"test {index + 1}", count, alarms, tuple(self._differences()))
 
     def _ask(self, name: str, asked: set[str]) -> None:
-        """Add a rule, and those that it is made of."""
+        """Add a rule's name to ``asked`` and, for a composite, its members' names, recursively."""
         if name in (SILENT, OTHER_WINDOW, SELDOM, HEARTBEAT):
             raise CannotJudge(f"'{name}' is how Prometheus watches the canaries: only promtool can test it")
         if name not in self._rules:
@@ -96,7 +96,7 @@ class _Trial:
                 self._ask(member, asked)
 
     def _play(self, rules: Sequence[AlertRule], scraped: Scraped, job: str, instance: str) -> int:
-        """Note the alarms of one process of canaries; how many it has."""
+        """Evaluate the rules on one canary process's windows and record what fires; return the number of alarms."""
         made: dict[str, list[Rule]] = {}
         for rule in rules:
             scraped.must_do_for(rule)

@@ -20,7 +20,7 @@ from canaries.series import COARSE_S, block_of
 
 
 class Totals(NamedTuple):
-    """Seconds with data and those of them that were not available; the same in requests."""
+    """Totals for an error budget: seconds watched and unavailable, and requests sent and failed."""
 
     watched_s: float
     lost_s: float
@@ -29,14 +29,14 @@ class Totals(NamedTuple):
 
 
 class WindowTotals:
-    """The totals of one zone, or of several together, up to the end of each slice."""
+    """Cumulative error budget totals of one zone, or of several together, at the end of each time slice."""
 
     def __init__(self) -> None:
         self.ends = array("d")
         self._sums = [array("d", [0.0]) for _ in Totals._fields]
 
     def add(self, end: float, totals: Totals) -> None:
-        """Count a slice, in place of what was known of it and of later ones."""
+        """Append a time slice's totals, replacing any stored for that slice and later ones."""
         while self.ends and self.ends[-1] >= end:
             for values in (self.ends, *self._sums):
                 values.pop()
@@ -45,7 +45,7 @@ class WindowTotals:
             sums.append(sums[-1] + value)
 
     def between(self, begin: float, end: float) -> Totals:
-        """Of the slices that reach into this time."""
+        """The summed totals of the time slices that overlap the period from ``begin`` to ``end``."""
         first, last = bisect_right(self.ends, begin), bisect_right(self.ends, end + COARSE_S)
         return Totals(*(sums[last] - sums[first] for sums in self._sums))
 

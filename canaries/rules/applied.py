@@ -15,7 +15,7 @@ from cluster.documents.units import format_duration
 def applied(
     file: RulesFile, document: Document, zones: Iterable[str], window_s: float, *, strict: bool = True
 ) -> tuple[Rule, ...]:
-    """The rules, composites after their members. Raises :class:`DocumentError` for what does not fit.
+    """Expand a rules file to alarm rules for these zones, composites after members. Raises :class:`DocumentError`.
 
     Unless ``strict``, rules may need zones that do not exist.
     """
@@ -29,7 +29,7 @@ def applied(
 
 
 def too_short(file: RulesFile, document: Document, window_s: float) -> Iterable[str]:
-    """A sentence for each burn rate over less than two windows."""
+    """Yield an error message for each burn-rate rule whose periods are too short for the window length."""
     for index, rule in enumerate(file.rules):
         if (burn := rule.burn_rate) is None:
             continue
@@ -42,7 +42,7 @@ def too_short(file: RulesFile, document: Document, window_s: float) -> Iterable[
 
 
 def unknown_zones(file: RulesFile, document: Document, zones: Sequence[str]) -> Iterable[str]:
-    """A sentence for each ``az`` that is not among ``zones``."""
+    """Yield an error message for each ``az`` of a rule or objective that is not among ``zones``."""
     for key, named in (("objectives", [one.az for one in file.objectives]), ("rules", [one.az for one in file.rules])):
         for index, azs in enumerate(named):
             for place, az in enumerate(azs):
@@ -67,14 +67,14 @@ def _unfit(file: RulesFile, document: Document, zones: Sequence[str], window_s: 
 
 
 def places_of(rule: AlertRule, zones: Sequence[str]) -> list[tuple[str, tuple[str, ...]]]:
-    """The names of a rule's alarms, and which zones each looks at; none: all."""
+    """The name of each alarm of a rule, with the zones that it watches (empty means all)."""
     if rule.by is None:
         return [(rule.alert, tuple(dict.fromkeys(rule.az)))]
     return [(f"{rule.alert}-{az}", (az,)) for az in dict.fromkeys(rule.az or zones)]
 
 
 def alarms_of(rule: AlertRule, zones: Sequence[str], window_s: float, above: Mapping[str, list[Rule]]) -> list[Rule]:
-    """The alarms of one rule; ``above`` has those of the rules before it."""
+    """Expand one rule of the file to a :class:`Rule` per alarm; ``above`` has the expansions of earlier rules."""
     clear_windows = rule.clear.windows if rule.clear else None
     clear_threshold = rule.clear.threshold if rule.clear else None
     said: dict[str, Any] = {"labels": rule.labels, "annotations": rule.annotations, "for_s": rule.for_}

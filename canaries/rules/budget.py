@@ -33,7 +33,7 @@ _READING: Final = threading.Lock()
 
 @dataclass(frozen=True, slots=True)
 class ErrorBudget:
-    """Where one objective stands. Moments are Unix seconds; a figure is None where there are no data for it."""
+    """The state of one objective's error budget. Times are Unix seconds; a figure without data is None."""
 
     objective: str
     az: str | None
@@ -59,7 +59,7 @@ class ErrorBudget:
 
 
 def store_objectives(directory: Path, objectives: Sequence[Objective] = ()) -> None:
-    """Keep a rules file's ``objectives`` in a run's directory, in place of earlier ones; none: the default ones."""
+    """Write ``objectives`` (the defaults if empty) to a run's directory, replacing earlier ones."""
     path = directory / OBJECTIVES
     path.parent.mkdir(exist_ok=True)
     replace_file(path, _STORED.dump_json(tuple(objectives or DEFAULT), by_alias=True, indent=1))
@@ -68,7 +68,7 @@ def store_objectives(directory: Path, objectives: Sequence[Objective] = ()) -> N
 def budgets(
     directory: Path, now: float | None = None, objectives: Sequence[Objective] = (), read_only: Sequence[str] = ()
 ) -> list[ErrorBudget]:
-    """The budgets of a run's directory as of ``now``, by its own objectives unless others are given.
+    """Compute a run directory's error budgets as of ``now``, from its stored objectives unless others are given.
 
     Empty where the series or the objectives cannot be read, as in a game day's directory, which has no series.
     """
@@ -88,7 +88,7 @@ def budgets(
 
 
 class _Books:
-    """The accounts of one series."""
+    """Running error budget totals by objective and zone, read incrementally from one series database."""
 
     def __init__(self, series: Path, objectives: Sequence[Objective]) -> None:
         self.accounts = [(objective, defaultdict[str | None, WindowTotals](WindowTotals)) for objective in objectives]
@@ -98,7 +98,7 @@ class _Books:
         """When the oldest window that is kept began, by the end of its slice."""
 
     def catch_up(self, now: float) -> None:
-        """Read the slices that may have grown; after the clock was set back, those are earlier ones."""
+        """Update the totals from new or changed time slices, including earlier ones if the clock was set back."""
         since = min(self._newest, now) - COARSE_S
         with closing(sqlite3.connect(f"{self._series.as_uri()}?mode=ro", uri=True, timeout=0.2)) as db:
             db.execute("BEGIN")  # all queries see the same windows
@@ -123,7 +123,7 @@ class _Books:
 
 @lru_cache(maxsize=2)
 def _books(series: Path, objectives: bytes, inode: int, day: float) -> _Books:
-    """Cached accounts; rebuilt for a new file and daily, to drop pruned data."""
+    """The cached error budget totals of a series database; rebuilt for a new file and daily, to drop pruned data."""
     return _Books(series, _STORED.validate_json(objectives))
 
 

@@ -66,7 +66,7 @@ def _window(value: float) -> float:
 
 
 def _text(token: str, alone: dict[str, Any]) -> WithJsonSchema:
-    """A series as text; a single value is none to YAML."""
+    """The JSON schema of a series: a string of tokens, or a single value, which YAML does not parse as a string."""
     return WithJsonSchema({"anyOf": [{"type": "string", "pattern": rf"^\s*{token}(\s+{token})*\s*$"}, alone]})
 
 
@@ -101,17 +101,17 @@ class Case(Strict):
 
     @property
     def length(self) -> int:
-        """How many windows there are: as the longest series has. In the others the last value goes on."""
+        """The number of windows in the test case: that of its longest series. Shorter ones repeat their last value."""
         return max(sum(count for _, count in runs) for runs in self.availability.values())
 
 
 def spread(runs: Runs[T], length: int) -> list[T]:
-    """The value in each of ``length`` windows."""
+    """Expand run-length encoded values to one per window, repeating the last value up to ``length``."""
     values = [value for value, count in runs for _ in range(count)]
     return values + values[-1:] * (length - len(values))
 
 
 def said(states: Sequence[bool]) -> str:
-    """States as a file has them."""
+    """Format alarm states in the rules file's run-length notation, such as ``off*2 on``."""
     parts: Iterable[tuple[bool, int]] = ((on, len([*same])) for on, same in groupby(states))
     return " ".join(("on" if on else "off") + (f"*{count}" if count > 1 else "") for on, count in parts)

@@ -47,7 +47,7 @@ def _many(value: Any) -> Any:
 
 
 def _no_name(value: Any) -> Any:
-    """Names of the file's objectives have been replaced by their targets by now."""
+    """Reject an unknown objective name; known names have already been replaced by their targets."""
     if isinstance(value, str) and re.match(NAME, value):
         raise ValueError(f"there is no objective '{value}': name one of 'objectives', or write 99.9%")
     return value
@@ -100,7 +100,7 @@ class AvailabilityRule(Strict):
 
     @model_validator(mode="after")
     def is_possible(self) -> AvailabilityRule:
-        """So many windows can be bad."""
+        """Validate that ``windows`` does not exceed ``of``."""
         if self.windows > self.of:
             raise ValueError(f"{self.windows} of {self.of} windows can never be bad")
         return self
@@ -120,12 +120,12 @@ class BurnRateRule(Strict):
     )
 
     def short_for(self, window_s: float) -> float:
-        """``short`` with windows of this length."""
+        """The burn rate's short period in seconds; if not set explicitly, it lasts at least two windows."""
         return self.short if "short" in self.model_fields_set else max(self.short, 2 * window_s)
 
     @model_validator(mode="after")
     def is_possible(self) -> BurnRateRule:
-        """The burn rate is reachable, and ``short`` is less than ``long``."""
+        """Validate that the burn rate is reachable, and that ``short`` is less than ``long``."""
         if self.threshold * (1 - self.objective) >= 1:
             most = 1 / (1 - self.objective)
             raise ValueError(f"threshold: the burn rate of this objective cannot exceed {most:g}")
@@ -171,7 +171,7 @@ class AlertRule(Strict):
 
     @model_validator(mode="after")
     def is_one_thing(self) -> AlertRule:
-        """One condition, and only what belongs to it."""
+        """Validate that the rule has exactly one condition, and only the fields that apply to it."""
         if (self.availability is None) + (self.burn_rate is None) + (self.composite is None) != 2:
             raise ValueError("a rule has one of 'availability', 'burn-rate' and 'composite'")
         if self.composite is not None:
@@ -182,7 +182,7 @@ class AlertRule(Strict):
         return self
 
     def _check_clear(self) -> None:
-        """The clearing threshold prevents flapping; it must not be looser than the firing threshold."""
+        """Validate that the clearing threshold, which prevents flapping, is not looser than the firing threshold."""
         level = None if self.clear is None else self.clear.threshold
         if level is None:
             return
@@ -205,7 +205,7 @@ class RulesFile(Strict):
     @model_validator(mode="before")
     @classmethod
     def with_objectives_written_out(cls, file: Any) -> Any:
-        """A rule that names an objective has its target, and looks at what that is about unless it says otherwise."""
+        """Replace objective names in burn-rate rules by their targets; a rule's scope defaults to its objective's."""
         if not isinstance(file, dict) or not isinstance(file.get("rules"), list):
             return file
         named = {str(one.get("name")): one for _, one in _blocks(file, "objectives")}
@@ -219,7 +219,7 @@ class RulesFile(Strict):
 
 
 def _blocks(file: Mapping[str, Any], key: str) -> list[tuple[int, dict[str, Any]]]:
-    """The mappings in a list of a file that was not checked yet, each with its place."""
+    """The mappings in the list ``key`` of an unvalidated rules file, each with its index."""
     found = file.get(key)
     return [(at, one) for at, one in enumerate(found) if isinstance(one, dict)] if isinstance(found, list) else []
 
@@ -263,7 +263,7 @@ def parse(text: str, name: str, environment: Mapping[str, str]) -> tuple[RulesFi
 
 
 def _names(document: Document) -> Iterator[str]:
-    """Duplicate or undefined names; checked in the raw file, to be reported together with field errors."""
+    """Yield errors for duplicate or undefined names; reads the raw file, to report them along with field errors."""
     taken: set[str] = set()
     for index, objective in _blocks(document.value, "objectives"):
         if (called := str(objective.get("name", index))) in taken:

@@ -75,7 +75,7 @@ class TimeWindow(Strict):
 
     @model_validator(mode="after")
     def is_possible(self) -> TimeWindow:
-        """It rolls or follows the calendar, and each month has its first day."""
+        """Validate that a rolling window has no calendar, and that a monthly period starts by the 28th."""
         if self.is_rolling and self.calendar is not None:
             raise ValueError("a rolling window has no 'calendar': leave one of them out")
         if self.duration == MONTH and self.calendar is not None and self.calendar.start.day > 28:
@@ -88,7 +88,7 @@ class TimeWindow(Strict):
 
     @property
     def words(self) -> str:
-        """``over 30 days``, ``per calendar month``."""
+        """The period as a phrase, such as ``over 30 days`` or ``per calendar month``."""
         count, unit = int(self.duration[:-1]), _UNITS[self.duration[-1]][1]
         if self.rolls:
             return "over 30 days" if self.duration == MONTH else f"over {counted(count, unit)}"
@@ -131,14 +131,14 @@ class Objective(Strict):
 
     @model_validator(mode="after")
     def knows_good_slices(self) -> Objective:
-        """``Timeslices`` and ``timeSliceTarget`` require each other."""
+        """Validate that ``budgetingMethod: Timeslices`` and ``timeSliceTarget`` are only given together."""
         if (self.budgeting_method == "Timeslices") != (self.time_slice_target is not None):
             raise ValueError("'timeSliceTarget' and 'budgetingMethod: Timeslices' go together")
         return self
 
     @property
     def promise(self) -> str:
-        """``99.99 % over 30 days``."""
+        """The objective's target and period as a phrase, such as ``99.99 % over 30 days``."""
         return f"{self.target * 100:.10g} % {self.time_window[0].words}"
 
 

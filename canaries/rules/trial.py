@@ -19,7 +19,7 @@ CANARY = "test"
 
 @dataclass(frozen=True, slots=True)
 class AlarmMismatch:
-    """An alarm that was not on when it was to be, or the other way round."""
+    """A difference between an alarm's expected and actual states in a test case."""
 
     alarm: str
     wanted: str
@@ -32,7 +32,7 @@ class AlarmMismatch:
 
 @dataclass(frozen=True, slots=True)
 class CaseOutcome:
-    """What became of a test case."""
+    """The result of one test case of alarm rules, with any mismatches."""
 
     name: str
     windows: int
@@ -41,7 +41,7 @@ class CaseOutcome:
 
 
 def tried(file: RulesFile, document: Document) -> list[CaseOutcome]:
-    """Every case's outcome. Raises :class:`DocumentError`, before any is played, for what cannot be."""
+    """Run a rules file's test cases and return their results. Raises :class:`DocumentError` first if any is invalid."""
     ready: list[tuple[Case, tuple[Rule, ...]]] = []
     problems: list[str] = []
     alone = file.model_copy(update={"objectives": []})  # a test need not have their zones
@@ -91,7 +91,7 @@ def _played(case: Case, rules: Sequence[Rule]) -> CaseOutcome:
 
 
 def windows_of(case: Case) -> Iterator[Window]:
-    """The windows of a case. What is said of one operation goes before what is said of its zone."""
+    """Yield a test case's windows of probe counts. An operation's own series overrides that of its zone."""
     series: dict[tuple[str, str], list[float | None]] = {}
     for place, runs in sorted(case.availability.items(), key=lambda item: "/" in item[0]):
         zone, _, one = place.partition("/")

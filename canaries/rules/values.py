@@ -15,7 +15,7 @@ _PERCENT: Final = re.compile(r"(\d+(?:\.\d+)?)\s*%")
 
 
 def _level(value: Any) -> Any:
-    """``99.9 %`` as 0.999; anything else as it is."""
+    """Convert a percentage string such as ``99.9 %`` to a ratio; return any other value unchanged."""
     match = _PERCENT.fullmatch(value.strip()) if isinstance(value, str) else None
     return value if match is None else round(float(match[1]) / 100, 12)
 

@@ -22,7 +22,7 @@ LABELS_MAX: Final = 500
 
 
 class Labels(NamedTuple):
-    """What requests are told apart by; empty where the source does not say."""
+    """The labels by which request counts are grouped; a label that the source lacks is empty."""
 
     service: str = ""
     table: str = ""
@@ -36,7 +36,7 @@ OTHERS: Final = Labels(*["others"] * len(Labels._fields))
 
 @dataclass(slots=True)
 class Requests:
-    """How many had each result. Prometheus extrapolates, so these need not be whole numbers."""
+    """Request counts by result. Prometheus extrapolates, so these need not be whole numbers."""
 
     ok: float = 0
     client_error: float = 0
@@ -49,22 +49,22 @@ class Requests:
 
     @property
     def availability(self) -> float | None:
-        """The share without a server error; None without requests."""
+        """The fraction of requests without a server error; None without requests."""
         return 1 - self.server_error / self.total if self.total else None
 
 
 class Counts(dict[Labels, Requests]):
-    """One window of one source."""
+    """One data source's request counts in one window, by labels."""
 
     def add(self, labels: Labels, result: Result, count: float = 1) -> None:
-        """Count requests; beyond :data:`LABELS_MAX`, under :data:`OTHERS`."""
+        """Add requests to the count for their labels, or for :data:`OTHERS` beyond :data:`LABELS_MAX` label sets."""
         if count:
             requests = self.setdefault(labels if labels in self or len(self) < LABELS_MAX else OTHERS, Requests())
             setattr(requests, result, getattr(requests, result) + count)
 
 
 class SourceReading(NamedTuple):
-    """What a source says of the window that ended at ``end`` (Unix seconds), or why it says nothing."""
+    """A data source's request counts for the window that ended at ``end`` (Unix seconds), or why it has none."""
 
     source: str
     end: float
@@ -78,7 +78,7 @@ class SourceReading(NamedTuple):
 
 
 class Span(NamedTuple):
-    """The time of a window: on the boot clock, and its end in Unix seconds."""
+    """A window's start and end on the boot clock, and its end in Unix seconds."""
 
     begin_s: float
     end_s: float
@@ -89,7 +89,7 @@ class Span(NamedTuple):
         return round(self.end_s - self.begin_s, 3)
 
     def reading(self, source: str, counts: Counts, problem: str = "") -> SourceReading:
-        """What a source says of this time."""
+        """Build a source's reading for this window from its request counts or its error."""
         return SourceReading(source, self.end_wall, self.length_s, counts, problem)
 
 
@@ -103,7 +103,7 @@ def together(parts: Iterable[Requests]) -> Requests:
 
 
 def result_of(outcome: str, status: int, error: str | None) -> Result:
-    """The result of a probe, or of an operation in a history."""
+    """Classify a probe or a history's operation as ok, throttled, client error or server error."""
     if outcome == "ok":
         return "ok"
     if not 400 <= status < 500:

@@ -22,7 +22,7 @@ _decode = msgspec.msgpack.Decoder().decode
 
 
 class Histories:
-    """``directory`` is one run of the load, or has many, also later ones."""
+    """A data source that counts requests in load histories. ``directory`` holds one run or many, even later ones."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -31,7 +31,7 @@ class Histories:
         """Files that never grow beyond this are of runs that are over, perhaps on the clock of an earlier boot."""
 
     def count(self, span: Span) -> Counts:
-        """The requests of one window; windows come in their order. Raises :class:`UnreadableSource`."""
+        """Count one window's requests in the history files; call in window order. Raises :class:`UnreadableSource`."""
         if not self._directory.is_dir():
             raise UnreadableSource(f"has no directory {self._directory}")
         counts = Counts()
@@ -57,7 +57,7 @@ class Histories:
 
 
 class _History:
-    """How far one file has been read."""
+    """An incremental reader of one history file; keeps its position and the unanswered operations."""
 
     def __init__(self) -> None:
         self.damaged = False
@@ -81,7 +81,7 @@ class _History:
 
 
 def _next_record(file: BinaryIO) -> Any:
-    """The next record; None if it is incomplete. Raises :class:`ValueError`."""
+    """Read and verify the next record of a history file; None if it is incomplete. Raises :class:`ValueError`."""
     header = file.read(FRAME_HEADER.size)
     if len(header) < FRAME_HEADER.size:
         return None

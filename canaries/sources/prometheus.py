@@ -35,7 +35,7 @@ class _Answer(msgspec.Struct):
 
 
 class Prometheus:
-    """``authorization`` is a file with that header's value; it is read each time, as tokens are rotated."""
+    """A data source that queries Prometheus. ``authorization`` is a file with that header, reread as tokens rotate."""
 
     def __init__(
         self, url: str, query: str = QUERY, authorization: str | None = None, limit_s: float | None = None
@@ -46,7 +46,7 @@ class Prometheus:
         self._authorization = authorization
 
     def count(self, span: Span) -> Counts:
-        """The requests of one window. Raises :class:`UnreadableSource`."""
+        """Query Prometheus for one window's request counts. Raises :class:`UnreadableSource`."""
         counts = Counts()
         for series in self._ask(self._query.replace(WINDOW, f"{math.ceil(span.length_s * 1000)}ms"), span.end_wall):
             said = {"endpoint": series.metric.get("instance", ""), **series.metric}
@@ -76,7 +76,7 @@ class Prometheus:
         return answer.data.result
 
     def _get(self, parameters: str) -> tuple[int, bytes]:
-        """No redirect is followed: it would take the token elsewhere."""
+        """Send a query to Prometheus; return status and body. Follows no redirect, which would leak the token."""
         kind = http.client.HTTPSConnection if self._url.scheme == "https" else http.client.HTTPConnection
         path = quote(self._url.path.rstrip("/"), safe="/%")
         try:

@@ -16,7 +16,7 @@ Source = Callable[[Span], Counts]
 
 
 class Readers:
-    """``sources`` by their names."""
+    """Reads request counts from the named data sources in the background, with one thread per source."""
 
     def __init__(self, sources: Mapping[str, Source]) -> None:
         self._asked = {name: SimpleQueue[Span | None]() for name in sources}
@@ -34,12 +34,12 @@ class Readers:
                 self._read.put(span.reading(name, Counts(), "takes longer than a window to answer"))
 
     def readings(self) -> Iterator[SourceReading]:
-        """Those that came since the last call."""
+        """Yield the source readings that have arrived since the last call."""
         while not self._read.empty():
             yield self._read.get()
 
     def close(self, limit_s: float) -> None:
-        """Wait up to ``limit_s`` for pending reads."""
+        """Stop the reader threads, waiting up to ``limit_s`` for pending reads."""
         deadline = time.monotonic() + limit_s
         for asked in self._asked.values():
             asked.put(None)

@@ -40,7 +40,7 @@ _ADD: Final = "INSERT INTO requests VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPD
 
 
 class LabelledRequests(NamedTuple):
-    """One source's requests with some labels in common."""
+    """One source's availability and request counts for one combination of label values."""
 
     values: tuple[str | float, ...]
     source: str
@@ -51,7 +51,7 @@ class LabelledRequests(NamedTuple):
 
 
 class Store:
-    """The writer."""
+    """Writes each data source's request counts to a SQLite database of bounded size."""
 
     def __init__(self, path: Path) -> None:
         self.path = path

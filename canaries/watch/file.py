@@ -62,7 +62,7 @@ class WatchedEndpoint(Strict):
     region: Name | None = Field(default=None, description="for which requests are signed")
 
     def resolved(self) -> Endpoint:
-        """As a canary needs it."""
+        """Convert this entry to a canary's :class:`Endpoint`, filling in the default name and region."""
         address = Address.parse(self.url)
         return Endpoint(
             self.name or self.az or address.host_header,
@@ -88,14 +88,14 @@ class SecondSource(Strict):
     @field_validator("query")
     @classmethod
     def is_of_one_window(cls, query: str) -> str:
-        """Any other range would count requests twice, or never."""
+        """Validate that the query's range is one window; any other would count requests twice, or never."""
         if WINDOW not in query:
             raise ValueError(f"must count the requests of one {WINDOW}, such as {QUERY}")
         return query
 
     @model_validator(mode="after")
     def is_one_thing(self) -> SecondSource:
-        """Exactly one place to read, and only what belongs to that."""
+        """Validate that the source is either Prometheus or histories, with only the options that apply to it."""
         if (self.prometheus is None) == (self.histories is None):
             raise ValueError("a source has either 'prometheus' or 'histories'")
         if self.prometheus is None and self.model_fields_set & {"query", "authorization_file"}:

@@ -31,7 +31,7 @@ SWEPT = "sweep.json"
 
 
 class PluginDriver:
-    """The load, or the closing sweep."""
+    """Runs the load, or the final read of all keys, through a user's client plug-in and records the history."""
 
     def __init__(self, orders: Path, writer: str) -> None:
         self._path = orders
@@ -44,7 +44,7 @@ class PluginDriver:
         self._errors: set[str] = set()
 
     def load(self) -> None:
-        """Until :attr:`stopping` is set. Raises :class:`BadClient`."""
+        """Send and record load at the configured rate until :attr:`stopping` is set. Raises :class:`BadClient`."""
         orders, count = self.orders, len(self.orders.nodes)
         shape, users = LoadCurve.constant(orders.rate / count), max(orders.users, count)
         arrivals = [Arrivals(arrival_times(shape, f"{orders.seed}/{node.name}"), PATIENCE_S) for node in orders.nodes]

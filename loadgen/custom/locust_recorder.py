@@ -31,7 +31,7 @@ UNANSWERED = "no answer"
 
 
 class LocustRecorder:
-    """A request is overdue after ``timeout_s``. It is not interrupted: a late answer counts as Locust reports it."""
+    """Records a user's Locust requests in a history. One overdue after ``timeout_s`` still counts as Locust reports."""
 
     def __init__(self, run: Path, timeout_s: float) -> None:
         self._recorder = Recorder(run, "locust")
@@ -44,7 +44,7 @@ class LocustRecorder:
         self._write(f"{request_type} {name}", due_ns, in_words(exception) if exception else None)
 
     def tracking(self, send: Callable[..., Any]) -> Callable[..., Any]:
-        """Wrap the ``request`` method of an HTTP client."""
+        """Wrap the ``request`` method of an HTTP client to track pending requests, so hanging ones are recorded."""
 
         @functools.wraps(send)
         def request(session: Any, method: str, url: str, *args: Any, **options: Any) -> Any:
@@ -64,7 +64,7 @@ class LocustRecorder:
         return request
 
     def quit(self, **_: Any) -> None:
-        """Record what hangs in greenlets that users spawned, which Locust does not kill."""
+        """At exit, record overdue requests as unanswered: Locust does not kill the greenlets that users spawned."""
         for token in self._overdue():
             self._write(*self._pending.pop(token), UNANSWERED)
 

@@ -30,7 +30,7 @@ class BadClient(Exception):
 
 
 class PluginCall(NamedTuple):
-    """An operation, by its name in histories."""
+    """One operation for a client plug-in to perform; ``op`` is its name in histories."""
 
     op: str
     key: str
@@ -38,7 +38,7 @@ class PluginCall(NamedTuple):
     expect: str | None = None
 
     def recorded(self) -> PluginCall:
-        """As a history has it: an operation on a list is a transaction of one step."""
+        """This call in the form that histories record: a list operation becomes a one-step transaction."""
         step = {"twrite": "append", "tread": "r"}.get(self.op)
         return self if step is None else PluginCall(self.op, "", json.dumps([[step, self.key, self.value]]))
 
@@ -54,7 +54,7 @@ def _defines(client: type[Client], method: str) -> bool:
 
 
 def _uses_invoke(client: type[Client]) -> bool:
-    """A client that has ``read`` may be older than ``Client.invoke``, and use that name for a helper of its own."""
+    """Whether to call the client through ``invoke``. Not if it has ``read``: ``invoke`` may be an older helper."""
     return _defines(client, "invoke") and not _defines(client, "read")
 
 
@@ -63,7 +63,7 @@ def has(client: type[Client], method: str) -> bool:
 
 
 def load_client(named: str, *, lists: bool) -> type[Client]:
-    """The class ``FILE.py:CLASS``, or an installed one. Raises :class:`BadClient`, and whatever the import raises."""
+    """Import the client class ``FILE.py:CLASS``, or an installed one. Raises :class:`BadClient`, or import errors."""
     client = _from_file(named) if ":" in named else plug_ins("client", (Client,)).get(named)
     if client is None:
         raise BadClient(f"no client plug-in '{named}' is installed; for a file, write FILE.py:CLASS")
@@ -87,7 +87,7 @@ def _from_file(named: str) -> type[Client]:
 
 
 def perform(client: Client, call: PluginCall) -> PluginAnswer:
-    """One operation. Raises what the client raises, or :class:`BadClient`."""
+    """Run one operation on a client plug-in and validate its result. Raises its errors, or :class:`BadClient`."""
     invoke = client.invoke if _uses_invoke(type(client)) else partial(Client.invoke, client)
     if call.op == "twrite":
         invoke(Invocation("append", call.key, f"{call.value},"))
@@ -128,7 +128,7 @@ class ClientThread:
         self._hanging: list[Future[Any]] = []
 
     def perform(self, call: PluginCall) -> PluginAnswer:
-        """Raises only :class:`BadClient`."""
+        """Run one operation on the client with a timeout; errors other than :class:`BadClient` become outcomes."""
         try:
             if self._client is None:
                 self._client = self._open()

@@ -47,7 +47,7 @@ def in_words(error: BaseException) -> str:
 
 
 class Recorder:
-    """One history, and a line of statistics for each zone and second. Thread-safe."""
+    """Writes a custom driver's operation history, and a line of statistics per zone and second. Thread-safe."""
 
     def __init__(self, run: Path, writer: str) -> None:
         self._history = HistoryWriter(run / "history" / f"{writer}.log", writer)
@@ -61,7 +61,7 @@ class Recorder:
     def invoke(
         self, node: Node, op: str, key: str, value: str | None = None, expect: str | None = None, *, due_ns: int
     ) -> int:
-        """Call it before the request leaves."""
+        """Record the start of an operation in the history and return its ID; call it before sending the request."""
         with self._lock:
             place = {"az": node.az, "endpoint": node.name}
             number = self._history.invoke(op, TABLE, key, value, expect, intended_ns=due_ns, t_ns=None, **place)

@@ -31,7 +31,7 @@ def mix_of(profile: str) -> Counter[str]:
 
 
 class PluginWorkload:
-    """Every write has a value of its own. Not thread-safe."""
+    """Generates random operations for a client plug-in, with a unique value for each write. Not thread-safe."""
 
     def __init__(self, orders: Orders, *, conditional: bool) -> None:
         self._orders = orders

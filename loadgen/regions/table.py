@@ -36,7 +36,7 @@ async def _status(call: Call, table: str) -> str:
 
 
 async def read_regions(calls: Mapping[str, Call], table: str) -> RegionItems:
-    """Every region's items as soon as they are equal, or as they are at the limit."""
+    """Scan the table in every region until all have the same items or time runs out; return the last scans."""
     pause_s = waited_s = 0.0
     while True:
         found = {region: await _scan(call, table) for region, call in calls.items()}

@@ -27,7 +27,7 @@ class CallRefused(Exception):
 
 
 async def ask(call: Call, target: str, body: Json) -> Json | None:
-    """The answer to a call; None where it is to be tried again. Raises :class:`CallRefused`."""
+    """Make one API call and return its response, or None if it should be retried. Raises :class:`CallRefused`."""
     status, answer = await call(target, body)
     kind = str(answer.get("__type", "")).rpartition("#")[2]
     if 400 <= status < 500 and kind not in PASSING:
@@ -46,7 +46,7 @@ class _Shard:
 
 
 class Consumer:
-    """``deliver(shard, record)`` is given each record once. ``start`` is the type of the first iterators."""
+    """Reads a DynamoDB stream from the iterator type ``start``, calling ``deliver(shard, record)`` once per record."""
 
     def __init__(self, call: Call, arn: str, deliver: Callable[[str, Json], None], start: str = "TRIM_HORIZON") -> None:
         self._call = call
@@ -65,12 +65,12 @@ class Consumer:
         return self._status == "DISABLED" and all(shard.done for shard in self._shards.values())
 
     def restart(self) -> None:
-        """Go on from the checkpoints, as an application does after a crash."""
+        """Discard the shard iterators, so that reading resumes from the checkpoints, as after an application crash."""
         for shard in self._shards.values():
             shard.iterator = ""
 
     async def poll(self) -> int:
-        """Read a page of every shard whose turn it is; how many records came. Raises :class:`CallRefused`."""
+        """Deliver a page of each shard whose parent is done; return the record count. Raises :class:`CallRefused`."""
         self.answered = True
         if self._outdated:
             await self._describe()

@@ -21,14 +21,14 @@ RESTART_POLLS = 15
 
 
 def value_of(image: Json | None) -> str | None:
-    """What the history calls an item's state: the id of its value. Items without one are known by their checksum."""
+    """The value ID that histories use for a stream's item image, or the image's checksum if it has no ID."""
     if image is None:
         return None
     return image.get("v", {}).get("S") or f"#{crc32(msgspec.json.encode(image, order='sorted')):08x}"
 
 
 class Recording:
-    """``now_ns`` is the clock of the history."""
+    """Reads the load table's stream twice and records it for checking. ``now_ns`` is the history's clock."""
 
     def __init__(self, call: Call, table: str, now_ns: Callable[[], int]) -> None:
         self._call = call

@@ -34,7 +34,7 @@ LOAD = (
 
 
 def all_figures(a: Verdict, b: Verdict) -> Iterator[Figure]:
-    """The figures that either run has, in report order."""
+    """Yield the metrics and checks on which two runs are compared: all that either has, in report order."""
     for name in dict.fromkeys(check.name for verdict in (a, b) for check in verdict.checks):
         yield of_check(name)
     yield _figure("load: availability", lambda verdict: verdict.availability.overall, percent, "availability")
@@ -49,7 +49,7 @@ def all_figures(a: Verdict, b: Verdict) -> Iterator[Figure]:
 
 
 def _canaries(a: Verdict, b: Verdict) -> Iterator[Figure]:
-    """What the canaries saw, and how long each alarm was on."""
+    """Yield the canary metrics for comparing two runs: availability, latency, and how long each alarm fired."""
     yield _figure("canaries: availability", _seen(lambda canaries: canaries.availability.overall), percent)
     for zone in sorted(
         {zone for v in (a, b) if v.canaries is not None for zone in v.canaries.availability.by_endpoint}
@@ -61,7 +61,7 @@ def _canaries(a: Verdict, b: Verdict) -> Iterator[Figure]:
 
 
 def _figure(name: str, number: Number, text: Callable[[float], str], alike: str = "") -> Figure:
-    """``alike``: the figure whose margins it has; without one it is not judged."""
+    """Build a comparison metric with the tolerances of the one named ``alike``; without that it is only displayed."""
 
     def read(verdict: Verdict) -> FigureValue:
         found = number(verdict)
@@ -95,7 +95,7 @@ def _seen(number: Callable[[CanarySummary], float | None]) -> Number:
 
 
 def _on(name: str) -> Number:
-    """Seconds that an alarm was on; one that did not clear was on until the run ended."""
+    """Return a function that sums the seconds an alarm fired in a verdict, to the run's end if it never cleared."""
     return lambda verdict: sum(
         (verdict.seconds if alarm.cleared_s is None else alarm.cleared_s) - alarm.fired_s
         for alarm in verdict.alarms

@@ -26,7 +26,7 @@ WINDOWS_NEEDED = 2
 
 
 def summarise(probes: Sequence[Probe]) -> CanarySummary | None:
-    """The canaries' figures over the whole run; None for a run without probes."""
+    """Summarise the canary probes' availability and latency over the whole run; None without probes."""
     if not probes:
         return None
     counts: dict[tuple[str, str], list[int]] = {}

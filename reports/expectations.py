@@ -19,7 +19,7 @@ STEADY_STATE = "steady state: "
 
 @dataclass(frozen=True, slots=True)
 class Measurements:
-    """What expectations are graded by."""
+    """The results of a run (checks, faults, recovery times, load, events) against which expectations are graded."""
 
     checks: Sequence[CheckResult] = ()
     faults: Sequence[FaultRecord] = ()
@@ -33,7 +33,7 @@ class Measurements:
 
 
 def grade(plan: Plan, measured: Measurements) -> list[Expectation]:
-    """Each expectation with its result."""
+    """Grade the playbook's recovery, data-loss and steady-state expectations against the run's measurements."""
     results: list[Expectation] = []
     expected = {name: value for name, value in plan.expect.items() if name not in GRADED_ELSEWHERE}
     for what, limit in dict(expected.pop("recovery", None) or {}).items():
@@ -59,7 +59,7 @@ _RECOVERY = {
 
 
 def _recoveries(what: str, limit: Any, plan: Plan, measured: Measurements) -> Iterator[Expectation]:
-    """One result for each fault."""
+    """Grade the expectation ``recovery.<what>`` against its time limit, yielding one result for each fault."""
     name = f"recovery.{what}"
     if what not in _RECOVERY or not isinstance(limit, int | float):
         yield _unknown(name, str(limit), "this version cannot grade it")
@@ -78,7 +78,7 @@ def _recoveries(what: str, limit: Any, plan: Plan, measured: Measurements) -> It
 
 
 def _overdue(what: str, limit: float, recovery: Recovery, fault: FaultRecord, gaps: Sequence[Period]) -> list[Period]:
-    """When a recovery was beyond its limit. Writes may stop at any time during the fault, and more than once."""
+    """The periods in which a recovery exceeded its time limit. Writes may stop repeatedly, at any time in the fault."""
     injected_s, took_s = fault.injected_s or 0.0, getattr(recovery, _RECOVERY[what][0])
     if what != "writes":
         return [(injected_s, math.inf if took_s is None else injected_s + took_s)]
@@ -111,8 +111,8 @@ def _recovery(what: str, limit: float, recovery: Recovery, measured: Measurement
 
 
 def _lost(what: str, recovery: Recovery) -> str:
-    """Step state of copies or storage replicas that were not seen to recover; empty for other expectations, or if not
-    observed."""
+    """The worst partition's state (such as ``kept`` or ``never``) for a ``redundancy`` or ``whole`` expectation without
+    a recovery time; empty for other expectations, or if not observed."""
     if what not in ("redundancy", "whole"):
         return ""
     if recovery.worst is not None:
@@ -145,7 +145,7 @@ PARTS = {"edge": ("before", "after"), "continuous": ("before", "during", "after"
 
 
 def _steady_state(plan: Plan, measured: Measurements) -> Iterator[Expectation]:
-    """One result for each probe in each part of the run. Older runs did not record which probes they had."""
+    """Grade each steady-state probe in each phase of the run. Older runs did not record which probes they had."""
     readings: dict[tuple[str, ...], list[Event]] = {}
     for event in measured.events:
         if event.get("event") == "probe":
@@ -162,8 +162,8 @@ def _steady_state(plan: Plan, measured: Measurements) -> Iterator[Expectation]:
 
 
 def _probe(name: str, events: Sequence[Event], measured: Measurements) -> Expectation:
-    """The last reading counts; of a continuous probe every one. A bad start proves nothing, nor does a reading without
-    data. While a probe is watched only changes are recorded, so a reading stands until the next."""
+    """Grade a steady-state probe by its last reading, or by all if it is continuous. A bad start or a reading without
+    data proves nothing. Only changes are recorded while a probe is watched, so a reading holds until the next."""
     last = events[-1]
     counted = events if last.get("mode") == "continuous" else [last]
     bad = [event for event in counted if not event.get("ok")]
@@ -185,7 +185,7 @@ def _probe(name: str, events: Sequence[Event], measured: Measurements) -> Expect
 
 
 def _period(reading: Event, events: Sequence[Event], measured: Measurements) -> Period:
-    """For how long a reading stood."""
+    """The (start, end) for which a probe reading held: until the next reading or the end of its phase."""
     begin_s = float(reading["t"])
     if reading.get("mode") not in ("continuous", "during"):
         return begin_s, begin_s

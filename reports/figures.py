@@ -21,15 +21,15 @@ NOT_IN_THIS_RUN = "not in this run"
 
 
 class FigureValue(NamedTuple):
-    """One figure of one run. ``number`` is infinite if the event never occurred, None if unknown."""
+    """A metric's value and text in one run. ``number`` is infinite if the event never occurred, None if unknown."""
 
     number: float | None
     text: str
 
 
 class Figure(NamedTuple):
-    """A kind of figure. ``share`` and ``least`` are the relative and absolute tolerance between runs, applied to
-    :meth:`cost`."""
+    """A metric on which runs are compared, and how to read it from a verdict. ``share`` and ``least`` are the relative
+    and absolute tolerance between runs, applied to :meth:`cost`."""
 
     key: str
     title: str
@@ -42,12 +42,12 @@ class Figure(NamedTuple):
     """Too noisy to compare between only two runs."""
 
     def cost(self, number: float) -> float:
-        """The figure so that less is better."""
+        """Convert a value of this metric so that lower is better: a success rate becomes a failure rate."""
         return 1.0 - number if self.good_share else number
 
     @property
     def exact(self) -> bool:
-        """Whether every difference counts."""
+        """Whether this metric is compared between runs without any tolerance."""
         return not self.share and not self.least
 
 
@@ -147,7 +147,7 @@ def _after(recovery: Recovery, name: str) -> float | None:
 
 
 def _alarms(kind: str) -> Callable[[Verdict], FigureValue]:
-    """The reader of how many alarms were ``kind``: against the expectations, or against the probes."""
+    """Return a function that counts a verdict's alarms with a mistake of this ``kind``, such as missed or false."""
 
     def read(verdict: Verdict) -> FigureValue:
         if verdict.canaries is None:

@@ -119,8 +119,8 @@ def gather(run: RunDir) -> Evidence:
 def judge(
     evidence: Evidence, *, ended: str | None = None, reason: str | None = None, also: Sequence[CheckResult] = ()
 ) -> Verdict:
-    """The verdict over a run. ``ended`` and ``reason`` default to what its last ``run`` event says; ``also`` are the
-    results of checks that nobody can repeat from the directory, such as what a simulator saw from inside."""
+    """Run the checks, grade the expectations and return the run's verdict. ``ended`` and ``reason`` default to the last
+    ``run`` event; ``also`` are check results that cannot be recomputed from the directory, such as a simulator's."""
     plan, events = evidence.plan, evidence.events
     ended, reason = _ending(events, ended, reason)
     checks = [*run_checks(evidence.run, evidence.history, plan.checks, plan.extra.get("known_checks", ())), *also]
@@ -177,7 +177,7 @@ def judge(
 
 
 def _ledger(run: RunDir) -> list[DamageEntry]:
-    """The corruption ledger; one that cannot be read leaves its check unknown, and nothing here."""
+    """Read the run's corruption ledger; empty if it is unreadable, which its check reports as unknown."""
     try:
         return read_ledger(run.ledger)
     except msgspec.DecodeError:
@@ -232,7 +232,7 @@ def decide(
     reason: str,
     damage: Sequence[str] = (),
 ) -> tuple[Judgement, list[str]]:
-    """The verdict by the rules at the top, and a sentence for each thing that stands against ``passed``."""
+    """Decide the verdict from checks, expectations and the run's ending; also return the reasons against a pass."""
     if plan.extra.get("unworkable"):
         return "invalid", list(plan.extra["unworkable"])
     failed = [f"{check.name}: {check.why}" for check in checks if check.result == "failed"]
@@ -257,7 +257,7 @@ def decide(
 
 
 def proved_nothing(plan: Plan, faults: Sequence[FaultRecord], load: LoadSummary) -> list[str]:
-    """Why a run without failures proves nothing all the same; empty if it does prove something."""
+    """List reasons why a run without failures is inconclusive, such as too little load or an unconfirmed fault."""
     reasons: list[str] = []
     offered = load.offered_per_second or 0.0
     if offered < plan.load.floor:

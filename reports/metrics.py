@@ -44,7 +44,7 @@ WITHOUT_RECOVERY = frozenset({"bit-rot", "deploy", "restore"})
 
 @dataclass(slots=True)
 class Second:
-    """One second of the timeline, by the second in which operations were meant to be sent."""
+    """Outcome counts and latencies of the operations that were scheduled in one second of the run."""
 
     sent: int = 0
     good: int = 0
@@ -63,7 +63,7 @@ class Second:
 
 
 def percentile(values: Sequence[float], share: float) -> float | None:
-    """The nearest-rank percentile; sorts a copy. None of nothing is None."""
+    """The nearest-rank percentile of ``values``; None if there are none. Sorts a copy."""
     if not values:
         return None
     ordered = sorted(values)
@@ -75,7 +75,7 @@ SWEEP = "sweep"
 
 
 def load_operations(operations: Iterable[Operation]) -> list[Operation]:
-    """What the load sent: everything but the closing sweep."""
+    """The operations that the load sent, without the final verification reads."""
     return [
         operation
         for operation in operations
@@ -84,17 +84,17 @@ def load_operations(operations: Iterable[Operation]) -> list[Operation]:
 
 
 def is_good(operation: Operation) -> bool:
-    """Whether the database answered as it should."""
+    """Whether an operation counts as available: it succeeded, failed its condition, or was cancelled."""
     return operation.outcome == "ok" or operation.condition_failed or operation.cancelled
 
 
 def is_slow(operation: Operation) -> bool:
-    """Whether its client waited longer than :data:`SLOW_S`, from when it was due."""
+    """Whether an operation took longer than :data:`SLOW_S`, counted from its scheduled time."""
     return operation.answered_ns - operation.intended_ns > SLOW_S * 1e9
 
 
 def timeline(operations: Sequence[Operation], skipped: Mapping[int, int], start_ns: int) -> list[Second]:
-    """Seconds from 0 to the last in which anything was sent, without gaps; ``operations`` as of the load."""
+    """Aggregate the load's operations into per-second statistics, from second 0 to the last, without gaps."""
     seconds: list[Second] = []
     for operation in operations:
         second = _at(seconds, max(0, (operation.intended_ns - start_ns) // 1_000_000_000))
@@ -181,7 +181,7 @@ def _rounded(value: float | None) -> float | None:
 def availability(
     operations: Sequence[Operation], faults: Sequence[FaultRecord] = (), start_ns: int = 0
 ) -> Availability:
-    """Shares of good operations; a zone, endpoint or kind with no operations has none."""
+    """Compute the success rate overall, during faults, and by zone, endpoint and operation type that had requests."""
     counts: dict[tuple[str, str], list[int]] = {}
     for operation in operations:
         good = is_good(operation)
@@ -213,8 +213,8 @@ def _during(faults: Sequence[FaultRecord], operations: Sequence[Operation], star
 
 
 def fault_records(events: Iterable[Event]) -> list[FaultRecord]:
-    """Each fault's story from its ``fault`` events, in order of first mention. One that comes after another of the same
-    name was healed is a fault of its own."""
+    """Build a record of each fault from its ``fault`` events, in order of first mention. One that comes after another
+    of the same name was healed is a fault of its own."""
     stories: dict[str, dict[str, object]] = {}
     names: dict[str, str] = {}
     for event in events:

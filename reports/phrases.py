@@ -8,33 +8,33 @@ from collections.abc import Container, Sequence
 
 
 def listed(parts: Sequence[str]) -> str:
-    """``a, b and c``."""
+    """Join strings as an English list: ``a, b and c``."""
     return " and ".join(filter(None, [", ".join(parts[:-1]), *parts[-1:]]))
 
 
 def shortened(parts: Sequence[str], limit: int = 3) -> str:
-    """A list of which at most ``limit`` are named: ``a, b, c and 2 more``."""
+    """Join strings as an English list that names at most ``limit``: ``a, b, c and 2 more``."""
     more = [f"{len(parts) - limit} more"] if len(parts) > limit else []
     return listed([*parts[:limit], *more])
 
 
 def counted(count: int, one: str, many: str = "") -> str:
-    """``1 fault``, ``1,204 faults``. ``many`` is for what takes more than an s, and may bring its verb along."""
+    """Format a count with its noun: ``1 fault``, ``1,204 faults``. ``many`` is an irregular plural, verb allowed."""
     return f"{count:,} {one if count == 1 else many or one + 's'}"
 
 
 def every(count: int, one: str, many: str = "") -> str:
-    """``the one disk``, ``all 3 disks``."""
+    """Format a phrase for all of ``count`` things: ``the one disk``, ``all 3 disks``."""
     return f"the one {one}" if count == 1 else f"all {counted(count, one, many)}"
 
 
 def named(noun: str, names: Sequence[str]) -> str:
-    """``zone a``, ``zones a, b and c``."""
+    """Format names after a singular or plural noun: ``zone a``, ``zones a, b and c``."""
     return f"{noun if len(names) == 1 else noun + 's'} {listed(names)}"
 
 
 def agreeing(subject: str, verb: str) -> str:
-    """Subject and verb, which is given for a subject in the singular: ``zones a and b were cut off``."""
+    """Join a subject and a singular verb, making the verb plural if needed: ``zones a and b were cut off``."""
     if not subject.startswith("all ") and " and " not in subject:
         return f"{subject} {verb}"
     first, _, rest = verb.partition(" ")
@@ -43,12 +43,12 @@ def agreeing(subject: str, verb: str) -> str:
 
 
 def seconds(value: float) -> str:
-    """A measured time that somebody may compare, to the nearest tenth of a second: ``0.4 s``, ``20.4 s``."""
+    """Format a duration to the nearest tenth of a second: ``0.4 s``, ``20.4 s``."""
     return f"{value:.1f} s"
 
 
 def span(value: float) -> str:
-    """A stretch of time at a glance, to the nearest second: ``18 s``, ``2 min 05 s``, ``3 d 4 h``."""
+    """Format a duration in at most two units: ``18 s``, ``2 min 05 s``, ``3 d 4 h``."""
     if 0.05 <= value < 0.95:
         return seconds(value)
     whole = max(0, math.floor(value + 0.5))
@@ -70,7 +70,7 @@ def ago(value: float) -> str:
 
 
 def latency(ms: float) -> str:
-    """How long an answer took, with the digits that matter: ``2.5 ms``, ``19 ms``, ``1.5 s``."""
+    """Format a latency with a precision that suits its size: ``2.5 ms``, ``19 ms``, ``1.5 s``."""
     return seconds(ms / 1000) if ms >= 1000 else f"{ms:.0f} ms" if ms >= 10 else f"{ms:.1f} ms"
 
 
@@ -85,12 +85,12 @@ def percent(share: float) -> str:
 
 
 def whole_percent(share: float) -> str:
-    """A share where decimals would mean nothing: ``28 %``."""
+    """Format a fraction as a percentage without decimals: ``28 %``."""
     return f"{share * 100:.0f} %"
 
 
 def distinct(name: str, taken: Container[str]) -> str:
-    """``name``, or the next one like it that is free: after ``power-off 1`` comes ``power-off 2``."""
+    """Make ``name`` unique among ``taken`` by numbering it: after ``power-off 1`` comes ``power-off 2``."""
     stem, number = name, 1
     if found := re.fullmatch(r"(.*\S) (\d{1,9})", name):
         stem, number = found[1], int(found[2])
@@ -111,5 +111,5 @@ _HARMLESS_STATES = {
 
 
 def action_state(kind: str, state: str) -> str:
-    """An action's state for people. Some break nothing that could heal, and are judged only at their end."""
+    """The display word for an action's state. Harmless actions, which have nothing to revert, use different words."""
     return _HARMLESS_STATES.get(state, state) if kind in _HARMLESS else state

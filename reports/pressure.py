@@ -19,13 +19,13 @@ Period = tuple[float, float]
 
 
 class HostPressure:
-    """The periods in which other processes and the hypervisor took more than :data:`SHARE_MAX`."""
+    """The periods in which other processes and the hypervisor took more than :data:`SHARE_MAX` of the host's CPU."""
 
     def __init__(self, samples: Sequence[HostSample] = ()) -> None:
         self._samples = [sample for sample in samples if sample.other + sample.steal > SHARE_MAX]
 
     def describe(self, begin_s: float, end_s: float) -> str:
-        """The pressure within a period, in words; empty if there was none."""
+        """Describe the CPU contention on the host within a period; empty if there was none."""
         within = [sample for sample in self._samples if sample.end_s >= begin_s and sample.begin_s <= end_s]
         if not within:
             return ""
@@ -36,7 +36,7 @@ class HostPressure:
         )
 
     def covers(self, period: Period) -> bool:
-        """Whether every moment of the period was under pressure, or just after it."""
+        """Whether every moment of the period was during, or just after, CPU contention on the host."""
         reached, end_s = period
         for sample in self._samples:
             if sample.begin_s > reached:

@@ -28,7 +28,7 @@ DIRTY = "-dirty"
 
 
 class ComparedFigure(NamedTuple):
-    """One figure of both runs; ``change`` is empty where there is nothing to compare."""
+    """A metric's values in two runs and whether it got better or worse; ``change`` is empty if not comparable."""
 
     key: str
     title: str
@@ -40,7 +40,7 @@ class ComparedFigure(NamedTuple):
 def compare(
     a: Verdict, b: Verdict, like_a: Sequence[Verdict] = (), figures: Iterable[Figure] | None = None
 ) -> list[ComparedFigure]:
-    """The verdict and ``figures``: by default all that are judged. ``like_a`` are further runs of what ``a`` ran."""
+    """Compare two runs' verdicts and metrics (by default all judged ones). ``like_a`` are repeats of run ``a``."""
     judged_all = comparable(a, b, like_a)
     judged: Change = "same" if a.verdict == b.verdict else ""
     if "passed" in (a.verdict, b.verdict) and not judged:
@@ -57,7 +57,7 @@ def compare(
 
 
 def comparable(a: Verdict, b: Verdict, like_a: Sequence[Verdict]) -> bool:
-    """Whether more than the verdict, lost writes and alarms can be compared."""
+    """Whether two runs' timings and rates can be compared: they had the same faults, or ``a`` has enough repeats."""
     return len(like_a) >= LIKE_MIN or not other_faults(a, b)
 
 
@@ -71,7 +71,7 @@ def _change(figure: Figure, a: float | None, b: float | None, usual: Iterable[fl
 
 
 def worse(rows: Sequence[ComparedFigure]) -> str:
-    """What got worse, in one list; empty if nothing did."""
+    """Describe the metrics that regressed, with their new and old values; empty if none did."""
     return listed([f"{row.title} {row.b.text} (was {row.a.text})" for row in rows if row.change == "worse"])
 
 
@@ -94,7 +94,7 @@ _LOAD = tuple(field.name for field in msgspec.structs.fields(LoadPlan) if field.
 
 
 def other_faults(a: Verdict, b: Verdict) -> str:
-    """The faults of both, if they were not the same; empty if they were. Which node of a role was hit is no matter."""
+    """Describe the faults of two runs if they differ, else return "". Targets of the same role count as equal."""
     one, two = ([fault for fault in verdict.faults if fault.injected_s is not None] for verdict in (a, b))
     if len(one) == len(two) and all(map(_same, one, two)):
         return ""
@@ -118,7 +118,7 @@ def _told(fault: FaultRecord) -> str:
 
 
 def like(run: RunDir, verdict: Verdict, but: Path) -> Iterator[Verdict]:
-    """Runs beside ``run`` of the same experiment at the same commit, which ended alike; ``but`` is left out."""
+    """Yield verdicts of runs stored beside ``run`` with the same settings, commit and result, except ``but``."""
     if not verdict.commit or verdict.commit.endswith(DIRTY):
         return
     plan, left = run.read_plan(), LIKE_MAX

@@ -271,7 +271,7 @@ _STEPS = {
 
 
 def chains(verdict: Verdict) -> list[str]:
-    """A line for each fault that struck a partition, and one for those that did not."""
+    """Summarise recovery in one line per fault that affected a partition, and one for all other faults."""
     told = [chain(recovery, recovery.worst) for recovery in verdict.recovery if recovery.worst is not None]
     harmless = [recovery.fault for recovery in verdict.recovery if recovery.struck == 0]
     if harmless:
@@ -280,7 +280,7 @@ def chains(verdict: Verdict) -> list[str]:
 
 
 def chain(recovery: Recovery, worst: Chain) -> str:
-    """What a fault did at worst, step by step, in one line."""
+    """Format a fault's worst-case recovery steps and their times as one line."""
     told = [recovery.fault]
     for name, (again, kept, never) in _STEPS.items():
         step = getattr(worst, name)
@@ -320,7 +320,7 @@ def alarms(verdict: Verdict) -> list[str]:
 
 
 def details(verdict: Verdict) -> list[str]:
-    """What happened, in figures: time without writes, redundancy, availability."""
+    """The sentences that follow a verdict's headline: time without writes, redundancy and availability."""
     sentences = chains(verdict)
     went_well = [check for check in verdict.checks if check.result == "ok"]
     sentences += [f"{check.why}." for check in went_well if check.name in ("restores", "deployments")]

@@ -65,7 +65,7 @@ class TableRequest(msgspec.Struct):
 
 
 class ExploredCluster(SimulatedDatabase):
-    """A scenario's cluster. Use as a context manager; deployment errors propagate."""
+    """The simulated cluster in which a scenario runs. Use as a context manager; deployment errors propagate."""
 
     def __init__(self, scenario: Scenario, planted: Planted | None = None) -> None:
         ops: Any = scenario.ops
@@ -218,7 +218,7 @@ class ExploredCluster(SimulatedDatabase):
         return None
 
     def roles(self) -> dict[str, str]:
-        """Name to role, of every node."""
+        """Map each node's name to its role."""
         return {config.name: config.role for config in self.configs}
 
     def can_spare(self, zone: str) -> bool:
@@ -238,7 +238,7 @@ class ExploredCluster(SimulatedDatabase):
         )
 
     def groups(self) -> list[str]:
-        """The table's groups, by name."""
+        """The sorted names of the tables' replication groups on running nodes."""
         return sorted({name for host in self.hosts() for name, replica in host.replicas.items() if replica.spec.table})
 
     def promised(self) -> list[str]:

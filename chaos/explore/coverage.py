@@ -45,7 +45,7 @@ class CallCoverage:
         self._profile.disable()
 
     def names(self) -> list[str]:
-        """``core/paxos/group.py:Group.step`` and so on."""
+        """The sorted names of the functions that were called, such as ``core/paxos/group.py:Group.step``."""
         prefix = f"{ROOT}/"
         found = {
             f"{code.co_filename[len(prefix) :]}:{code.co_qualname.replace('.<locals>', '')}"
@@ -97,7 +97,7 @@ def _functions(tree: ast.AST, path: str, prefix: str, found: list[str]) -> None:
 
 
 class Coverage:
-    """Sums over many outcomes."""
+    """Accumulates which faults, features, events and functions the explored scenarios exercised."""
 
     def __init__(self) -> None:
         self.seen: dict[str, Counter[str]] = {}
@@ -123,7 +123,7 @@ class Coverage:
         return missing
 
     def to_json(self) -> dict[str, Any]:
-        """For ``--json``."""
+        """The coverage counts and uncovered names, as the object that ``--json`` prints."""
         met = {section: dict(sorted(counts.items())) for section, counts in sorted(self.seen.items())}
         known = known_functions()
         functions = {"known": len(known), "entered": len(self.calls & set(known))} if self.calls else None

@@ -70,7 +70,7 @@ class ExploringClient:
         self._last = 0
 
     async def run(self) -> None:
-        """Send for ever, at the database's rate."""
+        """Send requests at the configured load rate until cancelled."""
         self.database.clients.append(self)
         while True:
             rate = self.database.rate
@@ -94,7 +94,7 @@ class ExploringClient:
         return tuple(self.plan.conditional_put(key_name(index)) for index in (first, second))
 
     async def attempt(self, *planned: PlannedOperation) -> Operation:
-        """One operation, or more in one transaction, recorded when sent and when answered; the last one's record."""
+        """Send one operation, or several as a transaction, and record them in the history; return the last record."""
         database = self.database
         place, invoked = len(database.history), database.now_ns()
         for number, one in enumerate(planned, self._last + 1):
@@ -126,7 +126,7 @@ class ExploringClient:
         return await self.carry_out(API[planned.op], body)
 
     async def carry_out(self, name: str, body: Any) -> tuple[int, bytes]:
-        """Status and body of the answer to one request."""
+        """Execute one API request and return the response's HTTP status and body."""
         operation = OPERATIONS[name]
         try:
             if isinstance(operation, CompositeOperation):
@@ -148,7 +148,7 @@ class ExploringClient:
 
 
 class SimulatedDatabase:
-    """A simulation of a cluster. Subclasses deploy the nodes."""
+    """Base class of simulated clusters with one table and clients that record a history. Subclasses deploy nodes."""
 
     def __init__(self, seed: int, profile: Profile, pairs: float = 0.0) -> None:
         self.sim = Simulation(seed)
@@ -189,12 +189,12 @@ class SimulatedDatabase:
         return lambda world: ExploringClient(self, world, config).run()
 
     def ask_for_table(self, partitions: int) -> bool:
-        """Request the table; return whether the control plane accepted it, now or earlier."""
+        """Send CreateTable for the load's table; return whether the control plane accepted it, now or earlier."""
         body = table_body(self.profile, TABLE, partitions)
         return self.ask_control("CreateTable", OPERATIONS["CreateTable"].check(body))
 
     def ask_control(self, name: str, request: Any) -> bool:
-        """Whether a node of the control plane carries out an operation, or has done so before."""
+        """Send an operation to the control plane; return whether a node executed it, now or earlier."""
         for node in [config.name for config in self.configs if config.role == "autoadmin"]:
             try:
                 self.sim.call(node, "control", (name, request))
@@ -215,14 +215,14 @@ class SimulatedDatabase:
         return host if isinstance(host, ReplicaHost) else None
 
     def hosts(self) -> Iterator[ReplicaHost]:
-        """The hosts of nodes that run, in the order of deployment."""
+        """Yield the replica host of each running node, in deployment order."""
         for name in self.sim.running():
             host = self.host(name)
             if host is not None:
                 yield host
 
     def by_group(self) -> dict[str, list[Replica]]:
-        """The replicas on nodes that run."""
+        """The replicas on running nodes, by replication group."""
         found: dict[str, list[Replica]] = {}
         for host in self.hosts():
             for replica in host.replicas.values():
@@ -241,7 +241,7 @@ class SimulatedDatabase:
         return found
 
     def _barrier(self, group: str) -> tuple[Replica, int]:
-        """A barrier in a group, and the replica that set it. Leaders may hand over just then, to be spread evenly."""
+        """Have a group's leader log a barrier; return the leader and slot. Retries, as leadership may be moving."""
         deadline = self.sim.now + BARRIER_S
         while True:
             refused = RpcError("not-leader", group)

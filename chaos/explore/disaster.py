@@ -23,7 +23,7 @@ RESTORED_S: Final = 60.0
 
 
 def unrecovered(cluster: ExploredCluster) -> str:
-    """Lose and recover an idle cluster. Return the problem found; empty if none."""
+    """Destroy an idle cluster's disks and recover it from its archive. Return the problem found; empty if none."""
     try:
         return _played(cluster, Random(f"{cluster.scenario.seed}/explore/disaster"))
     except NothingArchived as error:
@@ -57,7 +57,7 @@ def _played(cluster: ExploredCluster, rng: Random) -> str:
 
 
 def _lose_segment(cluster: ExploredCluster, found: Inventory, rng: Random) -> bool:
-    """Delete a segment listed in the inventory. False if the table has none."""
+    """Delete a random log segment of the table from the archive. False if the inventory lists none."""
     own = [one for one in found.found if one.table == TABLE]
     segments = [(one.place, step.first) for one in own for step in one.remains.steps if step.kind == LOG]
     if segments:

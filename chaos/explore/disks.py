@@ -30,7 +30,7 @@ def failed_fsync(faults: ExploredFaults, action: Action, targets: list[str]) -> 
 
 
 def disk_error(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    """EIO: reads fail, or writes do."""
+    """Make disk reads or writes fail with EIO on the targets; return the undo."""
     return faults.inject("disk-error", targets, {"fails": action.with_["op"] + "s"}).heal
 
 
@@ -78,7 +78,7 @@ def bit_rot(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo 
 
 
 def group_views(cluster: ExploredCluster) -> list[GroupView]:
-    """The groups, for choosing where to inject bit rot."""
+    """List each replication group with its table and voters, for choosing where to inject bit rot."""
     found: dict[str, Any] = {}
     for host in cluster.hosts():
         for name, replica in host.replicas.items():

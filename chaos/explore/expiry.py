@@ -41,7 +41,7 @@ class ExpiringWrite(msgspec.Struct):
 
 
 class Expiring:
-    """The items, and what was written to each."""
+    """Writes items with and without a TTL, and checks that exactly the expired ones are deleted."""
 
     def __init__(self, database: SimulatedDatabase) -> None:
         self._database = database
@@ -50,7 +50,7 @@ class Expiring:
         """The first item that a write found wrongly missing."""
 
     def start(self) -> None:
-        """Write for as long as there is load."""
+        """Start a background task for each item that rewrites it while the load is on."""
         for name in self.written:
             self._database.spawn(self._write_forever(name, Random(f"{self._database.sim.seed}/{name}")))
 

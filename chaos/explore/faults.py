@@ -64,7 +64,7 @@ class ExploredFaults:
         return fault
 
     def undo_of(self, fault: PreparedFault) -> Undo:
-        """The undo of a fault that :meth:`heal` would otherwise not know how to end."""
+        """Register an active fault so that :meth:`heal` reverts it; return a function that reverts it earlier."""
         self._lasting.append(fault)
 
         def undo() -> None:
@@ -74,7 +74,7 @@ class ExploredFaults:
         return undo
 
     def play(self, method: Iterable[Action], until_s: float) -> None:
-        """Carry out a schedule and let time pass to ``until_s`` seconds after the beginning."""
+        """Inject and revert the scheduled faults, running the simulation until ``until_s`` seconds after the start."""
         for number, action in enumerate(method, 1):
             self.at(self.began_s + action.at, lambda n=number, action=action: self.apply(n, action))  # type: ignore[misc]
         end = self.began_s + until_s
@@ -161,7 +161,7 @@ class ExploredFaults:
             self.sim.resume(name)
 
     def others(self, targets: list[str], meant: Any) -> list[str]:
-        """The other side of a cut: everybody else, the other storage nodes, or those named."""
+        """The nodes to partition the targets from: all others, the other storage nodes, or those listed."""
         if isinstance(meant, list):
             return [name for name in meant if name not in targets and name in self.sim.nodes]
         names = [name for name in self.sim.nodes if name not in targets]
@@ -175,7 +175,7 @@ class ExploredFaults:
                 yield other, target
 
     def cut(self, targets: list[str], others: list[str], direction: str) -> Undo:
-        """Cut targets from others, in one direction as seen from the targets or in both."""
+        """Inject a one-way or two-way network partition between ``targets`` and ``others``; return its undo."""
         if not others:
             raise Skipped
         outbound = [(target, other) for target in targets for other in others]

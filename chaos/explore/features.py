@@ -39,7 +39,7 @@ DISK_ACTIONS_MAX: Final = 8
 
 
 def widen(scenario: Scenario, wanted: Collection[str] = ()) -> Scenario:
-    """The scenario with the features that its seed draws, and those that are wanted in any case."""
+    """Add optional features to a scenario: those chosen at random by its seed, and all in ``wanted``."""
     rng = Random(f"{scenario.seed}/explore/features")
     wide = rng.random() < WIDE
     chosen = {*wanted, *[name for name in FEATURES if rng.random() < 0.5 and wide]}
@@ -89,7 +89,7 @@ def of(scenario: Scenario) -> list[str]:
 
 
 def _transactions(scenario: Scenario, rng: Random) -> Scenario:
-    """Transactions over two or more partitions, and coordinators that die, pause or are cut off in the middle."""
+    """Add multi-partition transactions to a scenario, and faults that crash, pause or isolate their coordinators."""
     load = {"twrite": round(rng.uniform(0.2, 0.8), 3), "tread": round(rng.uniform(0.1, 0.6), 3)}
     widened = msgspec.structs.replace(
         scenario,
@@ -116,7 +116,7 @@ def _on_router(rng: Random, routers: list[str]) -> Action:
 
 
 def _indexes(scenario: Scenario, rng: Random) -> Scenario:
-    """Local and global indexes from the beginning, and some that are added or dropped under load."""
+    """Add local and global secondary indexes to a scenario, and actions that create or drop some under load."""
     # Each global index has as many partitions as its table: more than two would make a seed slow.
     widened = msgspec.structs.replace(scenario, indexed=True, partitions=min(2, scenario.partitions))
     return _with_actions(widened, rng, lambda: _on_indexes(rng))
@@ -139,7 +139,7 @@ def _on_leader(rng: Random, gently: bool) -> Action:
 
 
 def _archive(scenario: Scenario, rng: Random) -> Scenario:
-    """An archive that is cut off, slow or down for a while. All disks may be lost at the end."""
+    """Add an archive to a scenario, faults that isolate, slow or stop it, and possibly a final loss of all disks."""
     names = [name for name, role, _, _ in scenario.nodes() if role == "storage"]
     widened = _with_actions(scenario, rng, lambda: _on_archive(rng, names))
     return msgspec.structs.replace(widened, archive=True, disaster=rng.choice(["", "", "disks", "disks", "hole"]))
@@ -160,12 +160,12 @@ def _on_archive(rng: Random, storage: list[str]) -> Action:
 
 
 def _pairs(scenario: Scenario, rng: Random) -> Scenario:
-    """Transactions on the items of the plain load, under the faults of the transactions feature."""
+    """Make a share of a scenario's requests transactions of two conditional puts on the plain load's items."""
     return msgspec.structs.replace(scenario, pairs=round(rng.uniform(0.1, 0.6), 3), keys=max(2, scenario.keys))
 
 
 def _tables(scenario: Scenario, rng: Random) -> Scenario:
-    """Tables are created and deleted while the control plane loses its leader or power."""
+    """Add actions to a scenario that create and delete tables while the control plane loses its leader or power."""
     admins = [name for name, role, _, _ in scenario.nodes() if role == "autoadmin"]
     widened = msgspec.structs.replace(scenario, tables=True)
     return _with_actions(widened, rng, lambda: _on_tables(rng, admins), TABLE_ACTIONS_MAX)
@@ -181,13 +181,13 @@ def _on_tables(rng: Random, admins: list[str]) -> Action:
 
 
 def _expiry(scenario: Scenario, rng: Random) -> Scenario:
-    """Items that expire or are rewritten before deletion, and leaders that change while they sweep."""
+    """Add items with a TTL to a scenario, and leader changes that interrupt the deletion of expired items."""
     widened = msgspec.structs.replace(scenario, expiry=True)
     return _with_actions(widened, rng, lambda: _on_leader(rng, rng.random() < 0.6))
 
 
 def _disks(scenario: Scenario, rng: Random) -> Scenario:
-    """Disks that lose a write, reject writes or fill up: their nodes step down and recover."""
+    """Add disk faults to a scenario (lost writes, write errors, full disks) that make nodes step down and recover."""
     names = [name for name, role, _, _ in scenario.nodes() if role in ("storage", "autoadmin")]
     widened = msgspec.structs.replace(scenario, troubled_disks=True)
     return _with_actions(widened, rng, lambda: _on_disk(rng, names), DISK_ACTIONS_MAX)
@@ -207,7 +207,7 @@ def _on_disk(rng: Random, names: list[str]) -> Action:
 
 
 def _upgrade(scenario: Scenario, rng: Random) -> Scenario:
-    """Repeated requests to an old cluster to activate the newest format, while nodes lose power."""
+    """Make a scenario start on an old format and repeatedly request the newest one, while nodes lose power."""
     names = [name for name, role, _, _ in scenario.nodes() if role in ("storage", "autoadmin")]
     widened = _with_actions(msgspec.structs.replace(scenario, upgrade=True), rng, lambda: _on_formats(rng, names))
     return releases.mix(widened, rng)
@@ -220,7 +220,7 @@ def _on_formats(rng: Random, stateful: list[str]) -> Action:
 
 
 def _drain(scenario: Scenario, rng: Random) -> Scenario:
-    """Node and zone drains under other faults, with concurrent leadership transfers."""
+    """Add node and zone drains to a scenario, with concurrent leadership transfers."""
     widened = msgspec.structs.replace(scenario, drains=True)
     return _with_actions(widened, rng, lambda: _on_drained(rng, scenario), DRAIN_ACTIONS_MAX)
 
@@ -236,7 +236,7 @@ def _on_drained(rng: Random, scenario: Scenario) -> Action:
 
 
 def _slow(scenario: Scenario, rng: Random) -> Scenario:
-    """Disks that stay slow beyond the control plane's limit."""
+    """Add faults to a scenario that keep a disk slow for longer than the control plane tolerates."""
     names = [name for name, role, _, _ in scenario.nodes() if role == "storage"]
 
     def slow_disk() -> Action:
@@ -246,24 +246,24 @@ def _slow(scenario: Scenario, rng: Random) -> Scenario:
 
 
 def _streams(scenario: Scenario, rng: Random) -> Scenario:
-    """A stream whose leaders change while it is read."""
+    """Add a change stream to a scenario, and leader changes while it is read."""
     widened = msgspec.structs.replace(scenario, streamed=True)
     return _with_actions(widened, rng, lambda: _on_leader(rng, rng.random() < 0.5))
 
 
 def _splits(scenario: Scenario, rng: Random) -> Scenario:
-    """Partitions that are split, whatever else goes on."""
+    """Add partition splits at random times to a scenario."""
     widened = msgspec.structs.replace(scenario, splits=True)
     return _with_actions(widened, rng, lambda: splits.draw(rng), splits.ACTIONS_MAX)
 
 
 def _regions(scenario: Scenario, rng: Random) -> Scenario:
-    """A global table. Only a cluster of one region can be recovered from its archive."""
+    """Add a second region and a global table to a scenario. Disables archive recovery, which needs a single region."""
     return _with_actions(msgspec.structs.replace(scenario, regions=True, disaster=""), rng, lambda: regions.draw(rng))
 
 
 def _backups(scenario: Scenario, rng: Random) -> Scenario:
-    """Backups, and restores to any moment so far."""
+    """Add backups and point-in-time restores to a scenario."""
     admins = [name for name, role, _, _ in scenario.nodes() if role == "autoadmin"]
     more = [action for _ in range(rng.randint(1, 3)) for action in backups.draw(rng, scenario.safety_s, admins)]
     method = sorted([*scenario.method, *more], key=lambda action: action.at)
@@ -271,13 +271,13 @@ def _backups(scenario: Scenario, rng: Random) -> Scenario:
 
 
 def _balancing(scenario: Scenario, rng: Random) -> Scenario:
-    """Nodes that are added, and replicas that move for their load."""
+    """Add new storage nodes and load-based replica moves to a scenario."""
     widened = msgspec.structs.replace(scenario, balancing=True)
     return _with_actions(widened, rng, lambda: balancing.draw(rng), balancing.ACTIONS_MAX)
 
 
 def _encryption(scenario: Scenario, rng: Random) -> Scenario:
-    """An encrypted table whose key, or key service, is away for a while; or one that gets its key under load."""
+    """Encrypt a scenario's table, from creation or under load, and add outages of its key or the key service."""
     storage = min(scenario.storage, NODES_MAX - scenario.admins - 2)  # room for MemDS and the key service
     widened = msgspec.structs.replace(scenario, encrypted=True, storage=storage)
     widened = _with_actions(widened, rng, lambda: encryption.draw(rng))
@@ -286,7 +286,7 @@ def _encryption(scenario: Scenario, rng: Random) -> Scenario:
 
 
 def _extra_fault(scenario: Scenario, rng: Random, fault: str) -> Scenario:
-    """Adds a fault of game days, with its example options, on nodes that hold replicas."""
+    """Add a game-day fault to a scenario, with its example options, targeting nodes that hold replicas."""
     names = [name for name, role, _, _ in scenario.nodes() if role in ("storage", "autoadmin")]
 
     def draw() -> Action:
@@ -297,7 +297,7 @@ def _extra_fault(scenario: Scenario, rng: Random, fault: str) -> Scenario:
 
 
 def _with_actions(scenario: Scenario, rng: Random, draw: Callable[[], Action], most: int = ACTIONS_MAX) -> Scenario:
-    """The schedule with some more actions, in the order of time."""
+    """Return the scenario with 1 to ``most`` actions from ``draw`` added to its schedule at random times."""
     more = [
         msgspec.structs.replace(draw(), at=round(rng.uniform(0.3, scenario.safety_s), 3))
         for _ in range(rng.randint(1, most))

@@ -33,7 +33,7 @@ class Draw(NamedTuple):
         return self.storage + self.admins
 
     def some(self) -> list[str]:
-        """Choose a node, a zone, a few nodes, all stateful nodes, or a leader."""
+        """Choose random fault targets: a node, a zone, a few nodes, all stateful nodes, or a leader."""
         rng = self.rng
         kind = rng.randrange(10)
         if kind < 3:
@@ -144,7 +144,7 @@ def _transfer(draw: Draw) -> Action:
 
 
 def _blink(draw: Draw) -> Action:
-    """Followers briefly lose power while cut off from their leader. They must still honour its lease."""
+    """Generate a brief power-off of followers that are cut off from their leader. They must still honour its lease."""
     return Action("blink", 0, draw.seconds(0.05, 0.8), [LEADER], {"cut_s": draw.seconds(1, 6)})
 
 
@@ -172,13 +172,13 @@ ACTIONS_MAX: Final = 9
 
 
 def generate(seed: int, plant: str | None = None, wanted: Collection[str] = ()) -> Scenario:
-    """The scenario of a seed. A seeded bug does not affect it, so all bugs are tested under the same conditions. The
-    ``wanted`` features (:mod:`chaos.explore.features`) are always included."""
+    """Generate the scenario for a seed. A seeded bug does not affect it, so all bugs are tested under the same
+    conditions. The ``wanted`` features (:mod:`chaos.explore.features`) are always included."""
     return features.widen(_narrow(seed, plant), wanted)
 
 
 def _narrow(seed: int, plant: str | None) -> Scenario:
-    """The scenario without any of the features that only some seeds have."""
+    """Generate a seed's base scenario (topology, load and fault schedule), without optional features."""
     rng = Random(f"{seed}/explore")
     admins = rng.choice([1, 1, 3])
     storage = rng.randint(3, NODES_MAX - 1 - admins if admins == 3 else 6)
@@ -225,13 +225,13 @@ def _narrow(seed: int, plant: str | None) -> Scenario:
 
 
 def operations(rng: Random) -> dict[str, float]:
-    """The mix of a load: some kinds of operation are left out, but there are always writes and strong reads."""
+    """Generate random weights for the load's operation types. Some are omitted, but never puts or strong reads."""
     kept = {op: share for op, share in OPS.items() if op in ("put", "get") or rng.random() < 0.7}
     return {op: round(share * rng.uniform(0.3, 2), 3) for op, share in kept.items()}
 
 
 def schedule(draw: Draw, safety_s: float) -> list[Action]:
-    """Actions in the order of time, of the few kinds that this seed may use."""
+    """Generate a random fault schedule, sorted by time, from a random subset of the fault types."""
     rng = draw.rng
     kinds = [kind for kind in DRAWN if rng.random() < 0.35 and (kind != "move" or len(draw.storage) > 3)] or [
         rng.choice(list(DRAWN))

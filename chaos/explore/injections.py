@@ -34,7 +34,7 @@ def _power_off(faults: ExploredFaults, action: Action, targets: list[str]) -> Un
 
 
 def _any_fault(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    """A fault of game days or of a plug-in, with the options that it has in a playbook."""
+    """Inject the game-day or plug-in fault that the action names, with playbook options; return its undo."""
     kind, options, seed = action.with_["name"], action.with_.get("options", {}), f"{faults.sim.seed}/{action.at}"
     nodes = faults.nodes()
     try:
@@ -130,7 +130,7 @@ def _transfer(faults: ExploredFaults, action: Action, targets: list[str]) -> Non
 
 
 def _hand_over(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
-    """Ask a leader to hand over to a member, whatever state that is in."""
+    """Ask a leader to transfer leadership to another voter, whether or not that voter is healthy."""
     groups = faults.cluster.groups()
     group = groups[int(action.with_["of"]) % len(groups)]
     replica = next(host for host in faults.cluster.hosts() if host.name == targets[0]).replicas[group].group
@@ -195,7 +195,7 @@ def _update_table(faults: ExploredFaults, body: dict[str, Any] | None) -> None:
 
 
 def _activate(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
-    """Ask the control plane for the newest format, which it refuses while any node is away."""
+    """Ask the control plane to activate the newest format, which it refuses while any node is down."""
     admin = faults.cluster.acting()
     if admin is None:
         raise Skipped
@@ -203,7 +203,7 @@ def _activate(faults: ExploredFaults, action: Action, targets: list[str]) -> Non
 
 
 async def _ask(admin: ControlState, before: GroupRecord, after: GroupRecord) -> None:
-    """Have the catalog change a group, if it is still as it was."""
+    """Replace a group's catalog record with ``after``, if it still equals ``before``."""
     try:
         await admin.revise(lambda catalog: {"groups": (after,)} if catalog.groups.get(before.group) == before else {})
     except NotActing:
@@ -211,7 +211,7 @@ async def _ask(admin: ControlState, before: GroupRecord, after: GroupRecord) -> 
 
 
 def _spare(admin: ControlState, record: GroupRecord, leaving: Placed) -> Candidate | None:
-    """Another node of the same zone, as the control plane chooses when it replaces a replica."""
+    """Choose a node in the same zone to take over the ``leaving`` replica, as the control plane would."""
     keep = [member.candidate for member in record.members if member is not leaving]
     taken = [member.node for member in record.members]
     open_ = [candidate for candidate in admin.candidates() if candidate.node not in taken]

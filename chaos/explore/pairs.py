@@ -40,6 +40,6 @@ def outcomes_of(pair: tuple[PlannedOperation, ...], status: int, body: bytes, it
 
 
 def _refused(put: PlannedOperation, reason: dict[str, Any], item_bytes: int) -> RecordedOutcome:
-    """The outcome of a standalone put whose condition failed on the same item."""
+    """Convert a transaction's cancellation reason into the outcome of a standalone put whose condition failed."""
     answer = {"__type": f"#{CONDITION_FAILED}"} | ({"Item": reason["Item"]} if "Item" in reason else {})
     return outcome_of(put, 400, msgspec.json.encode(answer), item_bytes)

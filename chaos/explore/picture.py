@@ -45,7 +45,7 @@ EVENTS: Final = {
 
 
 class PictureRow(NamedTuple):
-    """One line of the picture: a message (``target`` set) or something that happened to a node."""
+    """One row of the sequence diagram: a message (``target`` set) or an event on a node."""
 
     at_s: float
     source: str
@@ -56,7 +56,7 @@ class PictureRow(NamedTuple):
 
 
 def draw(scenario: Scenario, planted: Planted | None = None) -> str:
-    """Play a scenario once more and draw how it ended."""
+    """Rerun a scenario and return an SVG sequence diagram of its last messages and events."""
     seen: list[tuple[float, str, str, bytes]] = []
     happened: list[PictureRow] = []
 

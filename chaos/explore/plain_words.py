@@ -54,5 +54,5 @@ PLAIN_WORDS: Final = {
 
 
 def in_plain_words(prop: str) -> str:
-    """The sentence for a broken property."""
+    """Explain a violated property in one sentence for users who do not know the protocols."""
     return PLAIN_WORDS.get(prop, "The database violated a guarantee.")

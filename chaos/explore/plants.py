@@ -55,7 +55,7 @@ def catalogue() -> list[ExploredPlant]:
 
 
 def scenario_of(seed: int, plant: str | None, wanted: Collection[str] = ()) -> Scenario:
-    """The scenario of a seed, with the features that are wanted in it and those that a planted bug needs to be seen."""
+    """Generate a seed's scenario with the ``wanted`` features and those needed to expose the seeded bug ``plant``."""
     needs = next((known.needs for known in catalogue() if known.name == plant), ()) if plant is not None else ()
     return generate(seed, plant, {*wanted, *needs})
 

@@ -19,7 +19,7 @@ AGAIN = ("not-leader", "timeout", "deposed", "cannot-place")
 
 
 class RecoverableCluster(Protocol):
-    """A simulated cluster."""
+    """The interface that a simulated cluster needs in order to be recovered from its archive."""
 
     sim: Simulation
     configs: list[NodeConfig]
@@ -28,7 +28,7 @@ class RecoverableCluster(Protocol):
 
 
 class ArchiveDisk:
-    """The store's disk, read without its network."""
+    """Reads archived objects directly from the simulated archive node's disk, bypassing the network."""
 
     def __init__(self, db: RecoverableCluster) -> None:
         self.log = db.sim.nodes[ROLE].disk.memory.log
@@ -45,7 +45,7 @@ def of_role(db: RecoverableCluster, *roles: str) -> list[str]:
 
 
 def lose(db: RecoverableCluster, *roles: str) -> None:
-    """Power off these roles; :func:`begin` replaces their disks."""
+    """Power off all nodes with these roles; :func:`begin` replaces their disks."""
     for name in of_role(db, *roles):
         if name in db.sim.running():
             db.sim.crash(name)
@@ -57,7 +57,7 @@ def inventory(db: RecoverableCluster, **how: Any) -> Inventory:
 
 
 def begin(db: RecoverableCluster, found: Inventory, *roles: str, past_gaps: bool = False, generation: int = 2) -> None:
-    """Give these roles new disks, and the control plane the archived catalog."""
+    """Start a recovery: restart nodes of these roles on new disks and send the control plane the archived catalog."""
     for at, config in enumerate(db.configs):
         if config.role in roles:
             db.configs[at] = begin_anew(db.sim, db.run_node, config, generation)
@@ -82,7 +82,7 @@ def seed(db: RecoverableCluster, found: Inventory, sources: dict[str, RestoreSou
 
 
 def until(db: RecoverableCluster, condition: Callable[[], bool], limit_s: float) -> None:
-    """Poll a condition that may itself advance time."""
+    """Run the simulation until ``condition``, which may itself advance time, holds; raise after ``limit_s``."""
     deadline = db.sim.now + limit_s
     while not condition():
         if db.sim.now >= deadline:

@@ -50,7 +50,7 @@ def extra_faults() -> list[str]:
 
 
 class Skipped(Exception):
-    """An action is impossible when it is due."""
+    """Raised when a scheduled action cannot be carried out in the cluster's current state."""
 
 
 OPS: Final[dict[str, float]] = {"put": 0.2, "cput": 0.14, "update": 0.14, "delete": 0.06, "get": 0.26, "eget": 0.2}
@@ -67,7 +67,7 @@ class Action(msgspec.Struct, frozen=True):
 
 
 class Scenario(msgspec.Struct, frozen=True, kw_only=True):
-    """One small game day. Times in seconds of virtual time; probabilities are of one message or one sync."""
+    """A simulated run's topology, load and faults. Times are virtual seconds; probabilities per message or sync."""
 
     explore: int = 1
     """Version of this format."""
@@ -175,7 +175,7 @@ def to_yaml(scenario: Scenario, head: str = "") -> str:
 
 
 def from_yaml(text: str, name: str) -> Scenario:
-    """Read what :func:`to_yaml` wrote; ``name`` is for the error. Raises :class:`InputError`."""
+    """Parse a scenario from YAML. Raises :class:`InputError`, naming the source ``name``, if it is invalid."""
     try:
         scenario = msgspec.convert(yaml.safe_load(text), Scenario)
     except (yaml.YAMLError, msgspec.ValidationError) as error:

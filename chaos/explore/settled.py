@@ -112,7 +112,7 @@ def _index(cluster: ExploredCluster) -> str:
 
 
 def _format(cluster: ExploredCluster) -> str:
-    """Disks whose format is not the newest. With every node back, activating it must succeed."""
+    """Activate the newest format, which must succeed with all nodes up; describe any disks still on an older one."""
     admin = cluster.acting()
     if admin is None:
         return "the control plane has no leader"
@@ -149,7 +149,7 @@ def _end_drains(cluster: ExploredCluster) -> None:
 
 
 def _drained(cluster: ExploredCluster) -> str:
-    """A node that is still drained, or waits for its share of replicas."""
+    """Describe the nodes that are still drained or waiting to get their replicas back; empty if none."""
     admin = cluster.acting()
     if admin is None or admin.catalog is None:
         return "the control plane has no leader"

@@ -54,7 +54,7 @@ class _Search:
         return True
 
     def keep(self, scenario: Scenario) -> bool:
-        """Try something simpler, and go on from it if it breaks the same property."""
+        """Run a simpler scenario and keep it as the best so far if it violates the same property; True if kept."""
         if scenario == self.best or self.tries >= self.tries_max:
             return False
         finding = self._play(scenario)
@@ -95,7 +95,7 @@ def shrink(
 
 
 def _fewer_actions(search: _Search) -> bool:
-    """Leave out halves, quarters and single actions for as long as that works."""
+    """Shrink the schedule by removing ever smaller runs of actions while it still fails; True if any were removed."""
     size, changed = max(1, len(search.best.method) // 2), False
     while size >= 1:
         at = 0
@@ -150,7 +150,7 @@ def _calmer(search: _Search) -> Iterator[Scenario]:
 
 
 def _shorter(search: _Search) -> Iterator[Scenario]:
-    """Each action for half as long, at fewer nodes, or at a rounder time; each proposed from the best so far."""
+    """Yield variants of the best scenario in which one action is shorter, has fewer targets or a rounder time."""
     for at in range(len(search.best.method)):
         for change in (_half, _fewer_targets, _rounder):
             if at < len(search.best.method):

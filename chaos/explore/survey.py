@@ -20,13 +20,13 @@ class FoundPlant(NamedTuple):
     prop: str | None
 
     def row(self) -> str:
-        """Its row in the table: seeds are counted, so the first one is 1."""
+        """Format a Markdown table row: the seeded bug, how many seeds it took to find, and the violated property."""
         seeds = self.seed + 1 if self.seed is not None else "not found"
         return f"| {self.plant.name} | {seeds} | {self.prop or ''} |"
 
 
 def survey(seeds: int, jobs: int) -> Iterator[FoundPlant]:
-    """Explore with each planted bug in turn, from seed 0 to the first that finds it or to so many seeds."""
+    """For each seeded bug, explore up to ``seeds`` seeds and yield the first that finds it."""
     for plant in catalogue():
         first: dict[int, str] = {}
         for outcome in explore(range(seeds), plant.name, jobs, lambda: bool(first)):  # noqa: B023

@@ -23,7 +23,7 @@ MADE, DELETED = "CreateTable", "DeleteTable"
 
 
 def make(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
-    """Ask for a table that is not there; mostly one that was, and has been deleted."""
+    """Request the creation of an extra table that does not exist, usually one that was deleted earlier."""
     there = others(faults.cluster)
     name = _pick([name for name in NAMES if name not in there], action)
     _ask(faults.cluster, MADE, name, table_body(faults.cluster.profile, name, 1))

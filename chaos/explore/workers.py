@@ -79,7 +79,7 @@ def explore(
 
 
 def _ignore_interrupts() -> None:
-    """Ctrl-C is the parent's to handle: workers finish the seed they are at."""
+    """Ignore SIGINT in a worker, so that it finishes its current seed while the parent handles Ctrl-C."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 

@@ -83,7 +83,7 @@ def check_safely(name: str, check: Callable[[], CheckResult]) -> CheckResult:
 
 
 def run_checks(run: RunDir, history: History, required: Sequence[str], known: Sequence[str] = ()) -> list[CheckResult]:
-    """All ``required`` checks in order, then those we know that were not asked for, as ``skipped``.
+    """Run the ``required`` checks in order and return their results, followed by all other checks as ``skipped``.
 
     A required check that does not exist is unknown, not ignored. ``known`` are the checks that existed when the run was
     recorded, if it says so.

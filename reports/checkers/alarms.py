@@ -148,7 +148,7 @@ def _number(end_boot: float, rule: RecordedRule) -> int:
 
 
 def _impossible(changes: Sequence[Event], rule: RecordedRule, *, game_day: bool) -> Iterator[Finding]:
-    """Alarm records that cannot be right, whatever the probes say. Outside game days there are further alarms."""
+    """Report alarm records that are invalid regardless of the probes. Only game days forbid extra alarms."""
     last: dict[str, DueChange] = {}
     for event, change in zip(changes, _told(changes, rule), strict=True):
         before = last.get(change.name, DueChange(change.name, "cleared", -1))
@@ -170,7 +170,7 @@ def _impossible(changes: Sequence[Event], rule: RecordedRule, *, game_day: bool)
 def _gaps(
     probes: Sequence[Probe], events: Sequence[Event], begin: Event, rule: RecordedRule, windows: int
 ) -> Iterator[str]:
-    """Reasons why the evidence proves less than it seems to."""
+    """Yield reasons why the alarm check is inconclusive, such as duplicate probes or missing windows."""
     for event in events:
         if event.get("event") == "alarm" and event.get("name") in begin.get("watchdog_alarms", ()):
             yield f"{event['name']} {event.get('state')} at {event['t']:.1f} s: {event.get('why')}"
@@ -232,7 +232,7 @@ def _judge(
 def _judge_early(
     name: str, rule: RecordedRule, probes: Sequence[Probe], told: Sequence[DueChange], last: float, start_boot_s: float
 ) -> list[Finding]:
-    """An alarm fires early only in a total outage, and is on in each one that lasted long enough to be noticed."""
+    """Report an alarm that fired early without a total outage, or did not fire in one long enough to be noticed."""
     wrong = []
     for at in (change.boot for change in told if change.early):
         seen = [probe for probe in probes if probe.boot + (probe.ms / 1000 + READ_S if probe.good else 0) <= at]
@@ -247,7 +247,7 @@ def _judge_early(
 
 
 def _outages(name: str, rule: RecordedRule, probes: Sequence[Probe], delay_s: float = 0.0) -> list[tuple[float, float]]:
-    """From when until when this alarm had a total outage to fire for; ``probes`` are in the order they were sent.
+    """The (start, end) of each total outage for which this alarm should fire; ``probes`` are in sending order.
 
     Failures within ``delay_s`` after a good probe are left out, because they may have been read before it.
     """
@@ -271,7 +271,7 @@ def _outages(name: str, rule: RecordedRule, probes: Sequence[Probe], delay_s: fl
 
 
 def _shares(name: str, rule: RecordedRule, probes: Sequence[Probe], windows: int, late: bool) -> list[float | None]:
-    """The share that the alarm watches in each window; with or without answers that may have come too late."""
+    """The probe success rate that an alarm watches, per window; ``late`` includes responses that may have been late."""
     counts: list[dict[tuple[str, str], list[int]]] = [{} for _ in range(windows)]
     for probe in probes:
         number = math.floor((probe.boot - rule.begin_boot) / rule.window_s)

@@ -20,14 +20,14 @@ from reports.rundir.history import ANY_ITEM, NO_ITEM
 
 
 class Clash(NamedTuple):
-    """Neither of two fragments can come before the other."""
+    """A linearizability violation: two fragments of an item's history, neither of which can precede the other."""
 
     fragment: Fragment
     against: Fragment
 
 
 class NeverEnded(NamedTuple):
-    """``fragment`` needs the item to be absent, and nothing can have removed what ``against`` left."""
+    """A violation: ``fragment`` needs the item to be absent, but no delete can have removed what ``against`` wrote."""
 
     fragment: Fragment
     against: Fragment
@@ -40,7 +40,7 @@ _last_start = attrgetter("last_start")
 
 
 def arrange(fragments: Sequence[Fragment], budget: int) -> Impossible | Exhausted | None:
-    """None if some order explains all mandatory fragments, else what stands against it."""
+    """Search for a valid order of an item's fragments; return None if found, else the violation or ``Exhausted``."""
     if len(fragments) == 1 and _apply(NO_ITEM, fragments[0]) is not None:
         return None
     mandatory = [fragment for fragment in fragments if not fragment.optional]
@@ -76,7 +76,7 @@ def _clash(mandatory: list[Fragment]) -> Clash | None:
 
 
 def _never_removed(fragments: Sequence[Fragment], mandatory: list[Fragment]) -> NeverEnded | None:
-    """Until the first delete that could remove an item begins, an item that was written cannot be absent."""
+    """Find a fragment that needs the item to be absent after it was written and before any delete began."""
     removers = [f.last_start for f in fragments if f.leaves is None and f.needs != NO_ITEM]
     first_remover = min(removers, default=None)
     first = min((f for f in mandatory if f.leaves is not None), key=_first_end, default=None)

@@ -42,7 +42,7 @@ ROUTER, POWER_OFF = "router", "power-off"
 
 
 class DarkSpan(NamedTuple):
-    """A time in which no router of a zone had power, in seconds of the run; ``cut_off``: nor its canary a path."""
+    """A period (run seconds) in which all routers of a zone were off; with ``cut_off``, its canary was isolated too."""
 
     zone: str
     fault: str
@@ -121,7 +121,7 @@ def damaged(probes: Sequence[Probe], events: Sequence[Event]) -> Iterator[str]:
 
 
 def _irregular_key(probes: Sequence[Probe]) -> str:
-    """A key whose probes are not whole rounds, but for the last. In a game day, all rounds have the same operations."""
+    """Find a key whose probes break the fixed cycle of operations that game-day canaries repeat; empty if none."""
     used = {probe.op for probe in probes}
     steps = [op for op in get_args(ProbeOp) if op in used]
     due: dict[str, Iterator[str]] = {}
@@ -167,8 +167,8 @@ def _dark(
 
 
 def made_up(probes: Iterable[Probe], dark: Sequence[DarkSpan], start_boot_s: float) -> list[Finding]:
-    """Good answers from routers that had no power, or to canaries that had no path: the first of each canary, and how
-    many there are."""
+    """Report probes recorded as successful although the router was powered off or the canary was isolated. Each finding
+    has a canary's first such probe and their count."""
     first: dict[tuple[str, DarkSpan], tuple[Probe, int]] = {}
     for probe in probes:
         if not probe.good:
@@ -199,7 +199,7 @@ def _where(az: str, one: DarkSpan) -> str:
 
 
 def left_out(probes: Iterable[Probe], zones: Sequence[str], start_boot_s: float) -> list[Finding]:
-    """Endpoints that a canary did not try for several turns although it went on with the others."""
+    """Report endpoints that a canary skipped for several turns while it kept probing the others."""
     findings: list[Finding] = []
     rounds: dict[str, list[Probe]] = {}
     for probe in sorted(probes, key=lambda one: one.boot):
@@ -227,8 +227,8 @@ def left_out(probes: Iterable[Probe], zones: Sequence[str], start_boot_s: float)
 
 
 def contradicted(probes: Iterable[Probe], history: History, start_boot_s: float) -> list[Finding]:
-    """Turns of a canary that all succeeded through an endpoint through which all of its zone's load failed, before,
-    beside and after them."""
+    """Report series of successful canary probes through an endpoint at which all load requests from the same zone
+    failed before, during and after the series."""
     tried: dict[tuple[str, str], list[tuple[float, bool]]] = {}
     for operation in load_operations(history.operations):
         invoked_s = (operation.invoked_ns - history.start_ns) / 1e9

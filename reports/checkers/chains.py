@@ -38,7 +38,7 @@ ANYTHING = "\x00anything"
 
 
 class Contradiction(NamedTuple):
-    """Why no order can explain the item's history, and the operation to name."""
+    """A linearizability violation in one item's history: its description and the operations involved."""
 
     what: str
     operation: Operation
@@ -63,7 +63,7 @@ class Fragment(NamedTuple):
 
     @property
     def read_only(self) -> bool:
-        """Whether it leaves the state that it needs."""
+        """Whether the fragment ends in the same item state that it starts from."""
         return self.needs == (NO_ITEM if self.leaves is None else self.leaves)
 
 
@@ -85,7 +85,7 @@ class FoldedReads(msgspec.Struct, gc=False):
 
 @dataclass(slots=True)
 class Sorted:
-    """One item's operations by what they mean."""
+    """One item's operations, classified for the linearizability check: by the value written, read or replaced."""
 
     writers: dict[str, Operation] = field(default_factory=dict)
     refused: dict[str, Operation] = field(default_factory=dict)
@@ -113,7 +113,7 @@ def holds(expect: str, state: str | None) -> bool:
 
 
 def sort_operations(operations: Iterable[Operation]) -> Sorted:
-    """Sort one item's operations by what they mean.
+    """Classify one item's operations by the value that each wrote, read or replaced.
 
     The innermost loop of the checkers (a million operations in seconds): the usual cases are written out in line.
     """
@@ -172,7 +172,7 @@ def _predecessor(write: Operation) -> str | None:
 
 
 def _take_other(into: Sorted, operation: Operation) -> bool:
-    """Take a write that was refused or never answered; True if it observed the item's state."""
+    """Record a refused or unanswered write in ``into``; return whether it observed the item's state."""
     value = operation.value
     if operation.outcome == "unknown":
         into.unknown.append(operation)
@@ -257,7 +257,7 @@ def _unexplained(into: Sorted, operation: Operation, did: str, value: str) -> Co
 
 
 def fragments_of(into: Sorted, operations: Sequence[Operation]) -> tuple[list[Fragment], list[Contradiction]]:
-    """One item's fragments, and what contradicts itself; with a contradiction there are no fragments."""
+    """Split an item's history into fragments of fixed order. Returns (fragments, []) or ([], violations)."""
     if into.repeats:
         return _single_operations(into, operations)
     floating, optional = resolve_unknown(into)
@@ -280,7 +280,7 @@ def fragments_of(into: Sorted, operations: Sequence[Operation]) -> tuple[list[Fr
 
 
 def _single_operations(into: Sorted, operations: Sequence[Operation]) -> tuple[list[Fragment], list[Contradiction]]:
-    """Each operation as a fragment of its own."""
+    """Make one fragment per operation, for histories that write a value twice. Returns (fragments, violations)."""
     fragments = [_optional(operation) for operation in into.unknown]
     wrong = list(into.wrong)
     for operation in operations:
@@ -304,13 +304,13 @@ def _single(operation: Operation, needs: str, leaves: str | None) -> Fragment:
 
 
 def _optional(operation: Operation) -> Fragment:
-    """An unanswered write; a delete of nothing would change nothing, so a delete needs an item."""
+    """Make an optional fragment of an unanswered write. A delete requires an item, since it is otherwise a no-op."""
     needs = operation.expect or (ANY_ITEM if operation.value is None else ANYTHING)
     return Fragment(needs, operation.value, NEVER_NS, operation.invoked_ns, True, operation, operation, operation)
 
 
 def _walk(into: Sorted, head: Operation, needs: str) -> tuple[Fragment, Contradiction | None, int]:
-    """Follow the chain from ``head`` to its end, comparing the running latest invocation with each end."""
+    """Build the fragment of successive writes from ``head``; return it, any real-time violation, and its length."""
     seen_of, successor_of = into.seen, into.successor
     starts_last = ends_first = operation = head
     length, problem = 0, None
@@ -344,7 +344,7 @@ def _walk(into: Sorted, head: Operation, needs: str) -> tuple[Fragment, Contradi
 
 
 def _out_of_order(earlier: Operation, later: Operation) -> Contradiction:
-    """``earlier`` comes before ``later`` in the chain, but began only after ``later`` had ended."""
+    """Describe the violation that ``earlier`` precedes ``later`` in the value chain but began after it had ended."""
     if earlier.is_write and not earlier.condition_failed:
         what = f"{describe(later)} saw or replaced the result of {describe(earlier)}, but ended before it began"
         return Contradiction(what, later, (earlier,))

@@ -22,8 +22,8 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 
 
 def check(entries: list[DamageEntry], *, planned: bool, faults: Sequence[str] = ()) -> CheckResult:
-    """Judge the ledger. ``planned`` says that the run meant to damage something: then an empty one proves nothing. Each
-    of ``faults``, which aimed at live bytes, must have an entry."""
+    """Check that all injected corruption of live bytes was detected and repaired. If corruption was ``planned``, an
+    empty ledger proves nothing. Each of ``faults``, which targeted live bytes, must have an entry."""
     if not entries:
         why = "nothing was damaged" + (", though the playbook asks for it" if planned else "")
         return CheckResult(name=NAME, result="unknown" if planned else "skipped", why=why)

@@ -37,7 +37,7 @@ _ended = attrgetter("ended_ns")
 
 
 def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
-    """Judge every item that an acknowledged write touched; ``steps_max`` bounds the search for one item."""
+    """Check that every acknowledged write survived or was overwritten; ``steps_max`` bounds the search per item."""
     findings: list[Finding] = []
     unread: list[Item] = []
     undecided: list[Item] = []
@@ -73,7 +73,7 @@ def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
 
 
 def _losses(operations: list[Operation], final: Operation, judge: Judge, start_ns: int) -> list[Finding] | None:
-    """What one item has lost; None if the search gave up."""
+    """Findings for the acknowledged writes that one item lost; None if the search gave up."""
     writes = [_unconditional(o) for o in operations if o.op in WRITES and o.outcome != "fail"]
     lost = list(_rolled_back(writes, [o for o in operations if o.observes and o.op != "eget"]))
     into = sort_operations([*writes, final])
@@ -96,12 +96,12 @@ def _losses(operations: list[Operation], final: Operation, judge: Judge, start_n
 
 
 def _unconditional(write: Operation) -> Operation:
-    """A write that ignored its condition lost nothing, if it reports what it replaced."""
+    """Strip the condition from a write that reports what it replaced: ignoring a condition is not data loss."""
     return msgspec.structs.replace(write, expect=None) if write.expect is not None and write.observes else write
 
 
 def _rolled_back(writes: Sequence[Operation], observations: list[Operation]) -> Iterator[Operation]:
-    """The acknowledged writes that a rollback took, in one sweep over the observations."""
+    """Yield the acknowledged writes that were lost because the item reverted to an older value."""
     observations.sort(key=_ended)
     last_seen = {observation.observed: observation.ended_ns for observation in observations}
     first_seen = {observation.observed: observation.ended_ns for observation in reversed(observations)}
@@ -134,7 +134,7 @@ def _rolled_back(writes: Sequence[Operation], observations: list[Operation]) -> 
 
 
 def _off_the_chain(into: Sorted, final: Operation) -> Iterator[Operation]:
-    """Acknowledged writes that the reported predecessors leave no place for. Values must be unique.
+    """Yield acknowledged writes missing from the value chain that leads to the final read. Values must be unique.
 
     Of several writes that replaced one value only one stands: that which leads to the closing read, or else to the
     latest write. None stands that replaced the closing read's own value.

@@ -14,7 +14,7 @@ NAME = "eventual_reads"
 
 
 def check(history: History) -> CheckResult:
-    """Judge every answered eventual read."""
+    """Check that every eventually consistent read returned a value written to that item before the read ended."""
     if history.complete and not any(operation.op == "eget" for operation in history.operations):
         return CheckResult(name=NAME, result="skipped", why="the load sent no eventual reads")
     findings: list[Finding] = []

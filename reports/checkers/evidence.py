@@ -109,12 +109,12 @@ def describe(operation: Operation) -> str:
 
 
 def item_text(value: str | None) -> str:
-    """A state of an item in words."""
+    """Format an item's value for a message: its ``repr``, or "no item"."""
     return "no item" if value is None else repr(value)
 
 
 def finding(what: str, operation: Operation, start_ns: int, related: Iterable[Operation | None] = ()) -> Finding:
-    """Evidence that names ``operation``, with the facts a person needs to look further."""
+    """Build a finding from the message ``what`` and the details of ``operation`` and any related operations."""
     entry = {"what": what, **facts(operation, start_ns)}
     others = [facts(other, start_ns) for other in related if other is not None and other is not operation]
     if others:
@@ -152,7 +152,7 @@ def conclude(
     fine: str,
     bad: Callable[[int], str],
 ) -> CheckResult:
-    """The three-valued result: findings fail the check; doubt (``unsure``) leaves it unknown.
+    """Build a check's result: failed if there are findings, else ok, unless doubt (``unsure``) leaves it unknown.
 
     So does damage to the history, even with findings: what nobody seems to have written may be written in the part
     that cannot be read. The findings stay, for a person to judge.

@@ -12,7 +12,7 @@ NAME = "leftovers"
 
 
 def check(leftovers: Leftovers | None) -> CheckResult:
-    """Compare the host's state before and after, kind by kind; a kind seen on one side only cannot be judged."""
+    """Check that the run left the host's resources as it found them; a kind inspected only once is inconclusive."""
     if leftovers is None:
         return CheckResult(name=NAME, result="unknown", why="the host was not inspected: leftovers.json is missing")
     findings: list[Finding] = []

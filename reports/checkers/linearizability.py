@@ -36,7 +36,7 @@ class ItemResult(NamedTuple):
 
 
 class Judge:
-    """Judges one item after another. Many that exhaust the search are one problem, and share the time for it."""
+    """Checks items for linearizability one at a time, reducing the search budget once many have exhausted it."""
 
     def __init__(self, steps_max: int = STEPS_MAX) -> None:
         self._steps_max = steps_max
@@ -55,7 +55,7 @@ class Judge:
 
 
 def judged_items(history: History, steps_max: int = STEPS_MAX) -> Iterator[tuple[Item, list[Operation], ItemResult]]:
-    """Every item with its result, which is computed once for this check and that of durability."""
+    """Yield each item with its operations and linearizability result, which is cached for the durability check."""
     judge = Judge(steps_max)
     for item, operations in history.by_item.items():
         result = history.cache.get(item)
@@ -65,7 +65,7 @@ def judged_items(history: History, steps_max: int = STEPS_MAX) -> Iterator[tuple
 
 
 def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
-    """Judge every item of ``history``; ``steps_max`` bounds the search for one item."""
+    """Check that every item's history is linearizable; ``steps_max`` bounds the search for one item."""
     findings: list[Finding] = []
     undecided: list[Item] = []
     looked_at = 0
@@ -86,7 +86,7 @@ def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
 
 
 def gave_up_on(items: Sequence[Item]) -> str:
-    """Why a check is unknown; empty without items."""
+    """The message that the linearizability search gave up on these items; empty without items."""
     if not items:
         return ""
     return (

@@ -19,7 +19,7 @@ def installed() -> Mapping[str, type[Checker]]:
 
 
 def run_checker(checker: type[Checker], run: RunDir, history: History) -> CheckResult:
-    """The rules for missing and damaged evidence are those of the built-in checks."""
+    """Run a plug-in checker on a run, treating missing or damaged evidence as the built-in checks do."""
     operations = [
         Operation(
             it.op, it.key, it.value, it.observed if it.observes else None, it.outcome,

@@ -25,19 +25,19 @@ _WIDTH_FREE = 256
 
 
 class Step(Protocol):
-    """An operation, or several that are known to follow each other."""
+    """The unit that the linearization search orders: one operation, or several known to be consecutive."""
 
     @property
     def first_end(self) -> int:
-        """The earliest end among its operations."""
+        """The earliest end time among the step's operations."""
 
     @property
     def last_start(self) -> int:
-        """The latest invocation among its operations."""
+        """The latest invocation time among the step's operations."""
 
     @property
     def read_only(self) -> bool:
-        """Whether it leaves unchanged every state that accepts it."""
+        """Whether the step never changes the model's state."""
 
 
 StepT = TypeVar("StepT", bound=Step)
@@ -46,7 +46,7 @@ StateT = TypeVar("StateT", bound=Hashable)
 
 @dataclass(frozen=True, slots=True)
 class Stuck(Generic[StateT, StepT]):
-    """There is no order. The one that got furthest ended in ``state``, with ``step`` next to end."""
+    """Search result if no linearization exists: the best attempt ended in ``state``, with ``step`` next to end."""
 
     state: StateT
     step: StepT
@@ -54,7 +54,7 @@ class Stuck(Generic[StateT, StepT]):
 
 @dataclass(frozen=True, slots=True)
 class Exhausted:
-    """The search used up its budget."""
+    """Search result when the step budget ran out before a linearization was found or ruled out."""
 
 
 Position = tuple[int, tuple[int, ...], tuple[int, ...], StateT]
@@ -68,7 +68,7 @@ def find_order(
     apply: Callable[[StateT, StepT], StateT | None],
     budget: int = STEPS_MAX,
 ) -> Stuck[StateT, StepT] | Exhausted | None:
-    """None if ``apply`` accepts all ``steps`` in some order; it returns the next state, or None to reject a step.
+    """Search for a linearization of ``steps``; None if found. ``apply`` returns the next state, or None to reject.
 
     ``optional`` are the steps that may have happened, in groups of equal effect, each in order of invocation.
     """
@@ -76,7 +76,7 @@ def find_order(
 
 
 class _Search(Generic[StateT, StepT]):
-    """Steps are numbered in order of their ends."""
+    """A backtracking search for a linearization of steps, which are numbered in order of their end times."""
 
     def __init__(
         self,
@@ -118,7 +118,7 @@ class _Search(Generic[StateT, StepT]):
         return Stuck(furthest[3], self.steps[furthest[1][0]])
 
     def _successors(self, position: Position[StateT]) -> Iterator[Position[StateT]]:
-        """The step that ends first is the most promising, an optional one the least."""
+        """Yield the search positions reached by placing one more step: earliest end first, optional steps last."""
         opened, remaining, used, state = position
         for number in self._eligible(opened, remaining):
             if not self.read_only[number] and (after := self.apply(state, self.steps[number])) is not None:

@@ -29,8 +29,8 @@ _steps = msgspec.json.Decoder(list[Step])
 
 
 def check(history: History, *, at_least: int = COMMITTED_MIN) -> CheckResult:
-    """Judge every transaction of the load. Where fewer than ``at_least`` writes or reads succeeded, and nothing is
-    wrong with them, the result is unknown."""
+    """Check the load's transactions for strict serializability. Where fewer than ``at_least`` writes or reads
+    succeeded, and nothing is wrong with them, the result is unknown."""
     operations = [operation for operation in history.operations if operation.op in TRANSACTIONS]
     if history.complete and not operations:
         return CheckResult(name=NAME, result="skipped", why="the load sent no transactions")
@@ -58,7 +58,7 @@ def check(history: History, *, at_least: int = COMMITTED_MIN) -> CheckResult:
 
 
 def steps_of(operation: Operation) -> list[Step]:
-    """What a transaction did or meant to do: as it was answered, else as it was sent."""
+    """Decode a transaction's reads and writes: from the response of a successful read, else from the request."""
     if operation.op == "tread" and operation.outcome == "ok":
         return _steps.decode(operation.observed or "[]")
     return _asked(operation)
@@ -69,7 +69,7 @@ def _asked(operation: Operation) -> list[Step]:
 
 
 def _judge_lists(txns: list[Operation]) -> tuple[list[Anomaly], str]:
-    """The anomalies, and why there may be more."""
+    """Find the anomalies of list-append transactions; also return the reason if the search was incomplete."""
     known = Dependencies(txns, steps_of)
     anomalies = known.anomalies + [_cycle(cycle, txns) for cycle in cycles(known.graph)]
     repeated = next((key for key, history in known.keys.items() if history.repeats), None)
@@ -82,7 +82,7 @@ def _judge_lists(txns: list[Operation]) -> tuple[list[Anomaly], str]:
 
 
 def _cycle(cycle: Cycle, txns: Sequence[Operation]) -> Anomaly:
-    """``a#1 -wr k3-> b#2 -rw k4-> a#1``"""
+    """Convert a dependency cycle into an anomaly with a text such as ``a#1 -wr k3-> b#2 -rw k4-> a#1``."""
     text = txns[cycle.steps[0].source].name
     for step in cycle.steps:
         about = f" {step.about}" if step.about else ""

@@ -14,7 +14,7 @@ from reports.rundir.history import WRITES
 
 @dataclass(frozen=True, slots=True)
 class Story:
-    """``told`` are the deployment's events; ``served`` the load's operations that began while it went on."""
+    """The record of one deployment: its events (``told``) and the load operations begun during it (``served``)."""
 
     name: str
     told: Sequence[Event]
@@ -52,7 +52,7 @@ class Story:
 
     @property
     def harm_s(self) -> float | None:
-        """From the first request that failed or was slow until the last node was back."""
+        """Seconds from the first failed or slow request to the end of the rollback; None without either."""
         first = min((operation.invoked_ns for operation in self.felt), default=None)
         if first is None or self.last["state"] != "rolled-back":
             return None

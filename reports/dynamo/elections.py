@@ -56,7 +56,7 @@ def elections(
     faults: Sequence[FaultRecord],
     recoveries: Sequence[Recovery],
 ) -> list[Election] | None:
-    """Every change of a leader in order; None where the nodes did not say why yet. ``said``: their events."""
+    """List the leader changes and their causes from the node events ``said``; None if nodes logged no causes."""
     elected: dict[str, dict[int, Event]] = {}
     stopped: dict[tuple[str, int], Event] = {}
     for event in said:
@@ -122,7 +122,7 @@ def in_words(election: Election) -> str:
 
 
 def by_cause(found: Iterable[Election]) -> list[dict[str, Any]]:
-    """How many there were for each reason, the most frequent first."""
+    """Count the elections, and the needless ones among them, by cause, the most frequent first."""
     counts: dict[str, list[int]] = {}
     for election in found:
         count = counts.setdefault(WORDS.get(election.why, election.why), [0, 0])

@@ -14,8 +14,8 @@ TOLD = ("suspects",)
 
 
 class Failover(NamedTuple):
-    """In seconds after the fault began. A leader that handed over, or lost its power with all others, was suspected by
-    nobody."""
+    """The seconds from a fault until a leader was suspected and until its successor was elected. A leader that
+    transferred leadership, or lost power with all other nodes, was never suspected."""
 
     suspected_s: float | None
     elected_s: float
@@ -47,7 +47,7 @@ def _elections(verdict: Verdict, said: Sequence[Event]) -> list[Election]:
 
 
 def _cause(election: Election, faults: Sequence[FaultRecord]) -> str:
-    """The newest fault that the old leader was under, or else the one that the verdict names."""
+    """Name the fault behind an election: the newest one active on the old leader, else the one in the verdict."""
     under = [
         (fault.injected_s, fault.name)
         for fault in faults

@@ -41,7 +41,7 @@ KEPT, NEVER, UNKNOWN = Step(state="kept"), Step(state="never"), Step()
 
 
 class PartitionRange(NamedTuple):
-    """Where a group's partition lies. An empty ``end`` is that of the key space."""
+    """A partition's table, replication group and key range. An empty ``end`` means the end of the key space."""
 
     group: str
     table: str
@@ -60,13 +60,13 @@ class PartitionRange(NamedTuple):
 
     @property
     def keys(self) -> str:
-        """Its range of keys, which are ordered by their hashes."""
+        """The partition's range of key hashes as text: ``hashes 0000 to 7fff``."""
         begin, end = (edge.hex()[:4] for edge in (self.start, self.end))
         return f"hashes {begin or '0000'} to {end or 'ffff'}"
 
 
 class RunSpan(NamedTuple):
-    """A time in seconds of the run; ``end`` is infinite where it did not end within it."""
+    """An interval in seconds of the run; ``end`` is infinite if it outlasted the run."""
 
     begin: float
     end: float
@@ -74,7 +74,7 @@ class RunSpan(NamedTuple):
 
 @dataclass(slots=True)
 class RecordedPartition:
-    """What a run recorded of one group."""
+    """One partition's recorded timeline: when it was under-replicated, changed leader or accepted no writes."""
 
     short: list[RunSpan] = field(default_factory=list)
     """Fewer than three durable copies."""
@@ -89,7 +89,7 @@ class RecordedPartition:
 
 
 def places(events: Iterable[Event]) -> dict[str, PartitionRange]:
-    """Where partitions lay, by group, as the run recorded it."""
+    """Read each partition's table and key range from the run's events, by group name."""
     found, ended = {}, {}
     for event in events:
         if event.get("event") == "split":
@@ -102,7 +102,7 @@ def places(events: Iterable[Event]) -> dict[str, PartitionRange]:
 
 
 def place_finder(known: Mapping[str, PartitionRange]) -> Callable[[str, str, float], PartitionRange | None]:
-    """From a table, a key and a second of the run to their partition; None where the table's were not recorded."""
+    """Return a function that finds the partition for a table, key and run time, or None if none was recorded."""
     tables: dict[str, list[PartitionRange]] = {}
     for place in sorted(known.values(), key=lambda place: place.start):
         if place.until_s == math.inf:
@@ -122,7 +122,7 @@ def place_finder(known: Mapping[str, PartitionRange]) -> Callable[[str, str, flo
 
 
 def name_of(group: str, known: Mapping[str, PartitionRange]) -> str:
-    """A partition as the report calls it."""
+    """The display name of a replication group's partition in reports."""
     place = known.get(group)
     if group.startswith("system@"):
         return f"the control plane of {group.partition('@')[2]}"
@@ -136,7 +136,7 @@ def with_chains(
     load: Sequence[Operation],
     start_ns: int,
 ) -> list[Recovery]:
-    """The recoveries with what single partitions went through, where the run recorded that."""
+    """Add per-partition recovery times to each fault's recovery record, if the run recorded them."""
     if not any(event.get("event") == "copies" for event in events):
         return list(recoveries)
     known = places(events)
@@ -203,7 +203,7 @@ def _with_chains(
 
 
 def _worst(chains: Sequence[Chain]) -> Chain:
-    """The worst of each step. It has a partition's name where one was the worst in all of them."""
+    """Combine partitions' recoveries into the worst time of each step; named if one partition was worst in all."""
     names = ("detected", "writes", "copies", "whole")
     steps = {name: max((getattr(chain, name) for chain in chains), key=_lateness, default=UNKNOWN) for name in names}
     for chain in reversed(chains):
@@ -326,7 +326,7 @@ def _partitions(
 
 
 def _stretches(said: Sequence[Event], what: str) -> list[RunSpan]:
-    """When a group was not ``full``, or not ``whole``. A voter that only had to catch up for a moment is no loss."""
+    """The periods in which a group's events did not report it ``full`` (or ``whole``), ignoring brief catch-ups."""
     found, begin, behind = [], None, True
     for event in said:
         if not event.get(what):
@@ -340,7 +340,7 @@ def _stretches(said: Sequence[Event], what: str) -> list[RunSpan]:
 
 
 def keys_of(operation: Operation) -> set[str]:
-    """The items that an operation is about."""
+    """The keys of the items that an operation or transaction accesses."""
     if operation.op not in TRANSACTIONS:
         return {operation.key}
     try:

@@ -11,7 +11,7 @@ BEGAN, DONE = TOLD = ("replacement-began", "replacement-done")
 
 
 def replacements(said: Iterable[Event], places: Mapping[str, PartitionRange]) -> list[Replacement]:
-    """The replacements in the node events ``said``, in order. Older nodes logged no reason."""
+    """List the replica replacements in the node events ``said``, in order. Older nodes logged no reason."""
     done: dict[tuple[str, int], float] = {}
     began = []
     for event in said:

@@ -14,7 +14,7 @@ THROTTLES_TOLD_S = 1.0
 
 
 class SplitSeen(NamedTuple):
-    """One split. ``key`` is in hex."""
+    """A partition split found in the nodes' events. ``key`` is the split key in hex."""
 
     group: str
     children: tuple[str, str]

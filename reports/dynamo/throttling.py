@@ -18,7 +18,7 @@ THROTTLES = ("ProvisionedThroughputExceededException", "ThrottlingException", "R
 def grade(
     expect: Mapping[str, Any], load: Sequence[Operation], events: Sequence[Event], start_ns: int, ended: str
 ) -> list[Expectation]:
-    """Each of ``expect.throttled``; their times count from the start of the method."""
+    """Grade each ``expect.throttled`` expectation against the load; its times count from the start of the method."""
     began_s = next((e["t"] for e in events if e.get("event") == "phase" and e.get("phase") == "method"), math.inf)
     return [_grade(promise, load, start_ns + began_s * 1e9, ended) for promise in expect.get("throttled") or ()]
 

@@ -11,7 +11,7 @@ from reports.rundir import Plan, RunDir
 
 
 def program() -> str:
-    """``blackstart``, by its path where the shell would not find it."""
+    """The shell command for ``blackstart``: its name, or its full path if it is not on ``PATH``."""
     beside = Path(sys.executable).with_name("blackstart")
     return "blackstart" if shutil.which("blackstart") or not beside.exists() else shlex.quote(str(beside))
 

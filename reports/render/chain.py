@@ -26,7 +26,7 @@ STEPS = (
 
 @dataclass(frozen=True, slots=True)
 class StepCell:
-    """How one partition came to one step. ``during``: the fault was active."""
+    """A cell of the recovery diagram: when one partition reached one step. ``during``: the fault was still active."""
 
     figure: str
     note: str
@@ -36,7 +36,7 @@ class StepCell:
 
 @dataclass(frozen=True, slots=True)
 class Column:
-    """One step, for each partition that is shown."""
+    """A column of the recovery diagram: one recovery step, with a cell for each partition shown."""
 
     name: str
     title: str
@@ -56,7 +56,7 @@ class Picture:
 
 
 def pictures(verdict: Verdict, plan: Plan, said: Sequence[Event] = ()) -> list[Picture]:
-    """A chain for each fault that struck a partition. ``said``: by the nodes."""
+    """Build a recovery diagram for each fault that affected a partition. ``said`` are the nodes' events."""
     faults = {fault.name: fault for fault in verdict.faults}
     return [
         _picture(recovery, worst, fault, plan, failovers(fault, verdict, said))
@@ -66,7 +66,7 @@ def pictures(verdict: Verdict, plan: Plan, said: Sequence[Event] = ()) -> list[P
 
 
 def _of_the_whole(recovery: Recovery) -> Chain | None:
-    """Early releases recorded no single partitions. They had no log replicas either: three copies were all."""
+    """Build cluster-wide recovery steps for runs of early releases, which had no partition records or log replicas."""
     if recovery.struck is not None or not recovery.redundancy_lost:
         return None
     moments = (
@@ -103,7 +103,7 @@ def _picture(recovery: Recovery, worst: Chain, fault: FaultRecord, plan: Plan, l
 
 
 def _failover(chain: Chain, led: Mapping[str, Failover], fault: FaultRecord) -> tuple[StepCell, StepCell]:
-    """Suspicion and election in one partition, or the latest of each where the chain is the worst of each step."""
+    """The diagram cells for when a partition's leader was suspected and replaced; for a combined chain, the latest."""
     its = [one for partition, one in led.items() if chain.partition in ("", partition)]
 
     def latest(moments: Sequence[float], kept: str) -> StepCell:

@@ -53,7 +53,7 @@ class LabelledSpan:
 
 @dataclass(slots=True)
 class Bin:
-    """Several seconds as one column."""
+    """One column of the timeline chart: load statistics aggregated over one or more seconds."""
 
     begin_s: float
     sent: float = 0.0
@@ -70,7 +70,7 @@ class Bin:
 
 @dataclass(frozen=True, slots=True)
 class Axis:
-    """Time to pixels."""
+    """A chart's time axis, which maps seconds to horizontal pixel positions."""
 
     begin_s: float
     end_s: float
@@ -84,7 +84,7 @@ class Axis:
 
 
 def bins(seconds: Sequence[Second], begin: int, end: int, zones: Sequence[str]) -> list[Bin]:
-    """Columns for seconds ``begin`` to ``end``, at most :data:`BINS_MAX`; rates are per second."""
+    """Aggregate seconds ``begin`` to ``end`` into at most :data:`BINS_MAX` chart columns; rates are per second."""
     width = max(1, math.ceil((end - begin) / BINS_MAX))
     columns = []
     for first in range(begin, end, width):
@@ -123,7 +123,7 @@ def timeline(
     host: Sequence[HostSample] = (),
     labels: Mapping[str, str] | None = None,
 ) -> str:
-    """The whole drawing. ``apart``: the zones are endpoints that have nothing to do with each other.
+    """Render the run's timeline chart as SVG. With ``apart``, the zones are independent endpoints.
 
     ``labels`` names the row of each zone of an external system, which has no routers and no clients in zones.
     """
@@ -164,18 +164,18 @@ def timeline(
 
 
 def _strips(rows: int) -> float:
-    """The height of some strips, one below the other."""
+    """The pixel height of ``rows`` stacked chart strips, including the gaps between them."""
     return rows * (STRIP + 3) - 3
 
 
 def _newest(columns: Sequence[Bin]) -> float:
-    """When the newest column with anything in it begins: what somebody on a small screen wants to see first."""
+    """The start time of the newest chart column with data, which a small screen should show first."""
     full = [column.begin_s for column in columns if column.sent or column.skipped or column.canaries]
     return full[-1] if full else columns[0].begin_s if columns else 0.0
 
 
 def days(rows: Sequence[tuple[str, Sequence[tuple[float, float | None]]]], axis: Axis) -> str:
-    """Availability over days: a row for each zone, (begin, share) in order; times are Unix seconds, days are UTC."""
+    """Render availability over days as SVG, one row of (begin, share) per zone; times are Unix seconds, days UTC."""
     y, out = 16.0, []
     for label, columns in rows:
         out.append(_row_name(y, label))
@@ -273,7 +273,7 @@ def _latency(columns: Sequence[Bin], axis: Axis, y: float, height: float, note: 
 
 
 def _host(samples: Sequence[HostSample], axis: Axis, y: float, height: float) -> str:
-    """Stacked CPU use. The share that can affect the verdict is at the bottom, for comparison with the limit."""
+    """Render the host's CPU use as a stacked SVG panel, with the share that can affect the verdict at the bottom."""
     note = f"from the bottom: other processes and steal time (limit {whole_percent(SHARE_MAX)}), unattributed, this run"
     out = [_title(y, "CPU of the host", note)]
     layers = {
@@ -293,7 +293,7 @@ def _host(samples: Sequence[HostSample], axis: Axis, y: float, height: float) ->
 
 
 def _runs(columns: Sequence[Bin], name: str) -> Iterable[list[Bin]]:
-    """Stretches of columns that have a value: a line must not bridge a time without data."""
+    """Yield runs of consecutive columns that have a value for ``name``, so that no line bridges missing data."""
     run: list[Bin] = []
     for column in columns:
         if getattr(column, name) is None:
@@ -311,7 +311,7 @@ def _ms(value: float) -> str:
 
 
 def share_class(share: float | None) -> str:
-    """The shade of a share of success."""
+    """The CSS class that colours a success rate."""
     if share is None:
         return "s-none"
     for css, floor in (("s-full", 1.0), ("s-high", 0.99), ("s-mid", 0.9), ("s-low", 0.5)):
@@ -337,7 +337,7 @@ def _zones(columns: Sequence[Bin], axis: Axis, y: float, zones: Sequence[str], l
 
 
 def _strip(shades: Sequence[tuple[float, str]], axis: Axis, y: float) -> str:
-    """One row of columns, (begin, shade) each; neighbours of one shade are one rectangle."""
+    """Render (begin, CSS class) pairs as one row of SVG rectangles, merging neighbours of the same class."""
     out = []
     first = 0
     for n in range(1, len(shades) + 1):
@@ -354,7 +354,7 @@ def _strip(shades: Sequence[tuple[float, str]], axis: Axis, y: float) -> str:
 def _canaries(
     columns: Sequence[Bin], axis: Axis, y: float, zones: Sequence[str], alarms: Sequence[LabelledSpan], *, apart: bool
 ) -> str:
-    """A row for each zone's endpoint as all canaries see it, and below them one for each alarm that fired."""
+    """Render the canary panel as SVG: an availability row for each zone's endpoint, then a row per fired alarm."""
     title, note = "Canaries, by zone of the endpoint", "all zones' canaries through it; below, firing alarms"
     if apart:
         title, note = "Canaries, by endpoint", "below, firing alarms"
@@ -369,7 +369,7 @@ def _canaries(
 
 
 def _alarm_row(firings: Sequence[LabelledSpan], axis: Axis, y: float) -> str:
-    """One alarm's firings, named once: left of the first where there is room, else right of the last."""
+    """Render one alarm's firings as SVG bars, labelled left of the first if there is room, else right of the last."""
     name = firings[0].label
     first, last = axis.x(firings[0].begin_s), axis.x(firings[-1].end_s)
     room = first - 4 - 7 * (len(name) + 2) > LEFT
@@ -410,7 +410,7 @@ def _redundancy(states: Sequence[LabelledSpan], leaders: Sequence[float], axis: 
 
 @dataclass(frozen=True, slots=True)
 class _Flag:
-    """A fault's bar above the drawing, with its name: pixels. ``anchor`` is the side at which the name begins."""
+    """The pixel position of a fault's bar and label above the chart. ``anchor`` is the label's text anchor."""
 
     window: LabelledSpan
     row: int
@@ -421,7 +421,7 @@ class _Flag:
 
 
 def _flags(windows: Sequence[LabelledSpan], axis: Axis) -> list[_Flag]:
-    """Rows in which neither bars nor names touch."""
+    """Lay out the faults' bars and labels in rows so that none overlap."""
     free_from: list[float] = []
     flags = []
     for window in sorted(windows, key=lambda w: w.begin_s):
@@ -444,7 +444,7 @@ def _rows(windows: Sequence[LabelledSpan], axis: Axis) -> int:
 
 
 def _faults(windows: Sequence[LabelledSpan], axis: Axis, plots: Sequence[tuple[float, float]]) -> str:
-    """Each fault's name over a bar as long as it lasted, and the same time shaded in every plot (top and height).
+    """Render each fault as a labelled SVG bar, and shade its duration in every plot (given as top and height).
 
     No line of a fault leaves the plots, so that none runs through a name or a heading.
     """

@@ -15,7 +15,7 @@ _FORBIDDEN = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 
 
 def junit(verdict: Verdict) -> bytes:
-    """The document, UTF-8 with declaration."""
+    """Render a verdict as JUnit XML (UTF-8, with declaration), with one test case per check and expectation."""
     verdict = verdict.for_display()
     cases = [
         ("checks", check.name, check.result, check.why, check.seconds, _evidence(check.findings))
@@ -59,5 +59,5 @@ def _evidence(findings: list[dict[str, object]]) -> str:
 
 
 def _clean(text: str) -> str:
-    """Without the characters XML cannot hold."""
+    """Replace the characters that XML forbids with U+FFFD."""
     return _FORBIDDEN.sub("\ufffd", text)

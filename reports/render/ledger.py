@@ -18,7 +18,7 @@ STEPS = (0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600)
 
 
 def rows(entries: Sequence[DamageEntry]) -> list[dict[str, Any]]:
-    """What the table shows, in order of injection."""
+    """Build the rows of the report's corruption table, in order of injection."""
     return [
         {
             "id": entry.id,
@@ -37,7 +37,7 @@ def rows(entries: Sequence[DamageEntry]) -> list[dict[str, Any]]:
 
 
 def fate(entry: DamageEntry) -> str:
-    """What became of a damage, in a few words."""
+    """Describe in a few words whether an injected corruption was detected and repaired."""
     if not entry.live:
         return "free space: may never be read"
     if entry.found_s is not None:
@@ -46,7 +46,7 @@ def fate(entry: DamageEntry) -> str:
 
 
 def tone(entry: DamageEntry) -> str:
-    """The pill's colour: ok, unknown, or failed."""
+    """The status that colours a corruption's badge in the report: ok, unknown or failed."""
     if entry.live and entry.found_s is not None and entry.repaired_s is not None:
         return "ok"
     return "unknown" if not entry.live or entry.gone_s is not None else "failed"

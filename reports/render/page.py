@@ -113,7 +113,7 @@ VERDICT_WORDS = {
 
 @dataclass(frozen=True, slots=True)
 class Tile:
-    """One big number: its label, the figure, what it is compared with, and a tone (good, bad, plain)."""
+    """A headline metric in the report: its label, value, a note for comparison, and a tone (good, bad, plain)."""
 
     label: str
     figure: str
@@ -123,7 +123,7 @@ class Tile:
 
 @cache
 def environment() -> Environment:
-    """Shared by all pages of a process: compiling the templates takes longer than filling them in."""
+    """The Jinja environment for report pages; cached, because compiling templates takes longer than rendering."""
     environment = Environment(
         loader=FileSystemLoader(TEMPLATES),
         autoescape=True,
@@ -195,7 +195,7 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
 
 
 def style(*files: str) -> Markup:
-    """What all pages share, and style sheets of one page's own."""
+    """Concatenate ``base.css`` and the given style sheets, for inlining in a page."""
     return Markup("".join((TEMPLATES / name).read_text() for name in ("base.css", *files)))
 
 
@@ -229,7 +229,7 @@ def _seconds(value: float | None) -> str:
 
 
 def _wrappable(text: str) -> Markup:
-    """Long identifiers may break after their punctuation."""
+    """Escape text as HTML and insert ``<wbr>`` after punctuation, so that long identifiers can wrap."""
     return Markup("").join(
         Markup.escape(part) + Markup("<wbr>") if part in "-_/#.:" else part
         for part in re.split(r"([-_/#.:])", text)
@@ -405,7 +405,7 @@ def _fact(name: str, value: Any) -> str:
 
 
 def _places(plan: Plan, faults: Sequence[FaultRecord]) -> list[dict[str, Any]]:
-    """Zones with their racks with their nodes; nodes that a fault hit are marked."""
+    """Group the nodes by zone and rack for the report's topology view, marking the targets of faults."""
     hit = {target for fault in faults if fault.injected_s is not None for target in fault.targets}
     zones: dict[str, dict[str, list[NodeInfo]]] = {}
     declared = wording.declared_zones(plan.nodes)
@@ -428,7 +428,7 @@ _QUIET = {"t", "boot", "wall", "event"}
 
 
 def _event_rows(events: Sequence[Event]) -> list[dict[str, str]]:
-    """Rows of the log: load windows and probes left out (the chart shows them), the rest up to a limit."""
+    """Build the rows of the report's event log, without load, status and heat events; a long log loses its middle."""
     rows = []
     for event in events:
         if event.get("event") in ("load", "status", "heat"):

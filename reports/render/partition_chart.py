@@ -27,7 +27,7 @@ REASONS = {"asked": "on request", "": ""}
 
 
 class Chart(NamedTuple):
-    """The drawing, and what the control plane did: when, to which partition, and in words."""
+    """The SVG chart of partitions over time, and the control plane's actions as (time, partition, description)."""
 
     svg: Markup
     steps: list[tuple[float, str, str]]

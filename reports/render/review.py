@@ -18,7 +18,7 @@ WORST_SHOWN = 5
 
 
 def review(evidence: Evidence, verdict: Verdict, seconds: Sequence[Second]) -> dict[str, Any]:
-    """The template's data; only the alarms if there was no fault or no load."""
+    """Build the incident review's template data: alarms and, given faults and load, client impact and recovery."""
     faults = [fault for fault in verdict.faults if fault.injected_s is not None]
     if not faults or not evidence.load:
         return {"alarms": reviewed(verdict), "impact": None, "aftermath": None}

@@ -11,7 +11,7 @@ from reports.rundir import RunDir, RunDirError, Scrub, ScrubGroup, ScrubReplica
 
 @dataclass(frozen=True, slots=True)
 class CopyCell:
-    """One copy of a partition: whose it is, what is said of it, and whether that is good (ok, failed, unknown)."""
+    """A cell of the scrub table for one copy of a partition: its holder, text, and status (ok, failed, unknown)."""
 
     name: str
     text: str
@@ -20,7 +20,7 @@ class CopyCell:
 
 @dataclass(frozen=True, slots=True)
 class PartitionRow:
-    """One partition at its barrier."""
+    """A row of the scrub table: one partition's replicas and archived copy, compared at the same log slot."""
 
     name: str
     slot: int
@@ -30,7 +30,7 @@ class PartitionRow:
 
 @dataclass(frozen=True, slots=True)
 class ScrubSection:
-    """The whole section; ``disks`` and ``notes`` are sentences."""
+    """The report's scrub section: a row per partition, and sentences about disks and background repairs."""
 
     rows: tuple[PartitionRow, ...]
     disks: str
@@ -38,7 +38,7 @@ class ScrubSection:
 
 
 def scrubbed(run: RunDir) -> ScrubSection | None:
-    """What ``scrub.json`` shows; None where there is none that can be read (a check then says so)."""
+    """Build the report's scrub section from ``scrub.json``; None if missing or unreadable, which a check reports."""
     try:
         scrub = run.read_scrub()
     except RunDirError:

@@ -18,7 +18,7 @@ WEIGHTIEST_FIRST = (1, 4, 2, 3)
 
 
 class Played(NamedTuple):
-    """What became of one playbook. ``run`` is the name of its directory within the suite's."""
+    """The result of one playbook in a suite. ``run`` is the name of its directory within the suite's."""
 
     playbook: str
     verdict: str = NOT_PLAYED
@@ -33,7 +33,7 @@ def exit_code(played: Sequence[Played]) -> int:
 
 
 def publish(directory: Path, played: Sequence[Played]) -> None:
-    """Write all three files."""
+    """Write a suite's ``suite.json``, ``junit.xml`` and ``report.html`` to ``directory``."""
     code = exit_code(played)
     verdict = {0: "passed", 1: "failed"}.get(code, "invalid")
     summary = {"schema": 1, "verdict": verdict, "exit_code": code, "runs": [one._asdict() for one in played]}

@@ -28,7 +28,7 @@ TITLES = {"availability": "Load without a good answer"}
 
 @dataclass(frozen=True, slots=True)
 class Point:
-    """One run."""
+    """One run in a trend report: its directory, verdict and metric values."""
 
     path: Path
     verdict: Verdict
@@ -36,24 +36,24 @@ class Point:
 
     @property
     def when(self) -> str:
-        """When it began, to the minute; its directory's name where it did not record that."""
+        """The run's start time to the minute, or its directory name if none was recorded."""
         return self.verdict.started[:16].replace("T", " ") or self.path.name
 
     @property
     def commit(self) -> str:
-        """Its commit as git shortens it, with a star where the code had been changed."""
+        """The run's short commit hash, with a star if there were uncommitted changes."""
         commit = self.verdict.commit
         return commit[:7] + ("*" if commit.endswith(regressions.DIRTY) else "")
 
     def cell(self, key: str) -> str:
-        """A figure for a table; a number stays together with its unit."""
+        """The text of metric ``key`` for a table cell, with a no-break space between number and unit."""
         text = self.values[key].text
         return text.replace(" ", "\N{NO-BREAK SPACE}") if text[:1].isdigit() else text
 
 
 @dataclass(frozen=True, slots=True)
 class Bar:
-    """One figure of one run: its height in percent of the drawing's, and its tooltip."""
+    """A trend chart's bar for one metric of one run: its height in percent, and its tooltip."""
 
     height: float
     kind: str
@@ -63,7 +63,7 @@ class Bar:
 
 @dataclass(frozen=True, slots=True)
 class TrendPanel:
-    """One figure over the runs of one runtime. ``top`` is what its upper edge stands for."""
+    """A bar chart of one metric over the runs on one runtime. ``top`` labels the upper end of its scale."""
 
     title: str
     top: str
@@ -73,7 +73,7 @@ class TrendPanel:
 
 @dataclass(frozen=True, slots=True)
 class Section:
-    """The runs on one runtime, with their commits and how many runs in a row each had."""
+    """The trend page's section for one runtime: its runs, charts, and commits with their consecutive run counts."""
 
     runtime: str
     summary: str
@@ -83,12 +83,12 @@ class Section:
 
 
 def point(path: Path, verdict: Verdict) -> Point:
-    """What is shown of a run."""
+    """Build a run's entry in the trend report by reading all key metrics from its verdict."""
     return Point(path, verdict, {figure.key: figure.read(verdict) for figure in FIGURES})
 
 
 def page(playbook: str, points: Sequence[Point]) -> str:
-    """The page over the runs of ``playbook``, which are in order of time. It lies beside their directories."""
+    """Render the HTML trend page for a playbook's runs, given oldest first. It belongs beside their directories."""
     page = environment().get_template("trend.html.j2")
     return page.render(
         title=next((p.verdict.title for p in reversed(points) if p.verdict.title), playbook),
@@ -125,7 +125,7 @@ def _ended(verdict: Verdict) -> str:
 
 
 def sections(points: Sequence[Point]) -> list[Section]:
-    """The runs by runtime, that of the latest run first."""
+    """Group the runs into one trend section per runtime, that of the latest run first."""
     runtimes = dict.fromkeys(point.verdict.runtime for point in reversed(points))
     return [_section(name, [point for point in points if point.verdict.runtime == name]) for name in runtimes]
 
@@ -155,7 +155,7 @@ def _panel(figure: Figure, points: Sequence[Point]) -> TrendPanel:
 
 
 def costs_of(figure: Figure, points: Sequence[Point]) -> list[float | None]:
-    """The figure of each run so that less is better."""
+    """Each run's value of a metric, converted so that lower is better; None where unknown."""
     numbers = [point.values[figure.key].number for point in points]
     return [None if number is None else figure.cost(number) for number in numbers]
 

@@ -26,7 +26,7 @@ LASTING_S = 10
 
 
 class Level(NamedTuple):
-    """How the load did over some seconds."""
+    """The load's goodput and median latency over a period."""
 
     goodput: float
     p50_ms: float | None
@@ -35,7 +35,7 @@ class Level(NamedTuple):
         return percent(self.goodput) + ("" if self.p50_ms is None else f" at a median of {latency(self.p50_ms)}")
 
     def is_below(self, usual: Level) -> bool:
-        """Whether this is degraded."""
+        """Whether goodput or median latency is significantly worse than the baseline ``usual``."""
         limit_ms = math.inf if usual.p50_ms is None else max(SLOWER * usual.p50_ms, usual.p50_ms + SLOWER_MS)
         return self.goodput < GOODPUT_KEPT * usual.goodput or (self.p50_ms or 0.0) > limit_ms
 
@@ -48,7 +48,7 @@ class Aftermath(NamedTuple):
 
 
 def aftermath(seconds: Sequence[Second], faults: Sequence[FaultRecord]) -> Aftermath:
-    """``faults`` are those that were injected, at least one."""
+    """Determine whether the load returned to its baseline after the last of the injected ``faults`` (at least one)."""
     if lasting := [fault.name for fault in faults if fault.healed_s is None]:
         return Aftermath("not known", f"'{lasting[0]}' lasted to the end of the run.")
     began, lifted = min(fault.injected_s or 0.0 for fault in faults), max(fault.healed_s or 0.0 for fault in faults)

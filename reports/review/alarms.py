@@ -19,7 +19,7 @@ _SAID = {
 
 
 class Mistake(NamedTuple):
-    """An alarm's mistake. ``found`` is the finding of the ``alarms`` check, if any."""
+    """An alarm that was early, late, missed or false. ``found`` is the finding of the ``alarms`` check, if any."""
 
     alarm: str
     kind: str
@@ -27,7 +27,7 @@ class Mistake(NamedTuple):
 
 
 class Reviewed(NamedTuple):
-    """How one alarm did: in a word for each mistake, as ok, failed or unknown, and with its times."""
+    """One alarm's row in the incident review: its mistakes, its result (ok, failed, unknown) and its times."""
 
     name: str
     words: list[str]
@@ -36,7 +36,7 @@ class Reviewed(NamedTuple):
 
 
 def mistakes(verdict: Verdict) -> Iterator[Mistake]:
-    """Everything that alarms did wrong."""
+    """Yield every early, late, missed or false alarm, from failed expectations and the ``alarms`` check."""
     for promise in verdict.expect:
         if kind := _broken(promise):
             yield Mistake(promise.name.split(" ")[1], kind)

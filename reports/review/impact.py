@@ -15,7 +15,7 @@ from reports.rundir import Operation
 
 @dataclass(slots=True)
 class Felt:
-    """Operations of one zone, table, partition or key, and when the first and the last that suffered were due."""
+    """Counts the sent, failed and slow operations of a zone, table, partition or key, and when they were affected."""
 
     sent: int = 0
     failed: int = 0
@@ -28,7 +28,7 @@ class Felt:
         return self.failed + self.slow
 
     def add(self, due_s: float, *, failed: bool, slow: bool) -> None:
-        """Count one operation; one that failed slowly has failed."""
+        """Count one operation; one that is both failed and slow counts only as failed."""
         self.sent += 1
         if failed or slow:
             self.failed += failed
@@ -37,7 +37,7 @@ class Felt:
 
 
 class CustomerImpact(NamedTuple):
-    """A transaction counts once for each of its keys, and once for each of its partitions."""
+    """Failed and slow operations by zone, table, partition and key. A transaction counts once per key and partition."""
 
     total: Felt
     zones: dict[str, Felt]
@@ -54,7 +54,7 @@ def impact(
     *,
     has_tables: bool = True,
 ) -> CustomerImpact:
-    """Impact on operations that had not ended by ``since_s``, the start of the first fault."""
+    """Count failed and slow operations by zone, table, partition and key, from the first fault (``since_s``) on."""
     found = CustomerImpact(Felt(), defaultdict(Felt), defaultdict(Felt), defaultdict(Felt), defaultdict(Felt))
     place_of = place_finder(places)
     for operation in load:
@@ -75,5 +75,5 @@ def impact(
 
 
 def worst_first(each: Mapping[str, Felt]) -> list[tuple[str, Felt]]:
-    """The affected entries, worst first."""
+    """The entries with failed or slow operations, sorted by their number, highest first."""
     return sorted((item for item in each.items() if item[1].suffered), key=lambda item: (-item[1].suffered, item[0]))

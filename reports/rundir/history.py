@@ -107,7 +107,7 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def is_write(self) -> bool:
-        """Whether it is meant to change the item."""
+        """Whether the operation is a write to a single item, whatever its outcome."""
         return self.op in WRITES
 
     @property
@@ -117,7 +117,7 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def cancelled(self) -> bool:
-        """Whether a transaction stood in the way of this operation, or its condition did not hold."""
+        """Whether the operation was cancelled by a conflicting transaction or a failed transaction condition."""
         return self.outcome == "fail" and self.error in CANCELLED
 
     @property
@@ -138,7 +138,7 @@ class Problem(msgspec.Struct, frozen=True):
 
 
 class HistoryWriter:
-    """Appends one client's operations. Not for threads; greenlets are fine (no method yields).
+    """Appends one client's operations to its history file. Not for threads; greenlets are fine (no method yields).
 
     ``path`` must not exist: one file is one writer's life, and ids start at 1 in each.
     Every call makes one ``write`` system call before it returns; nothing is buffered. After an :class:`OSError` (a full

@@ -23,7 +23,7 @@ class HostSample(msgspec.Struct, frozen=True):
 
 
 def read_host_samples(path: Path) -> list[HostSample]:
-    """In order of time. A missing file or a damaged line means no sample, which excuses no failure."""
+    """Read the host's CPU samples in time order. A missing file or damaged line gives none, and excuses no failure."""
     samples = []
     for line in path.read_bytes().splitlines() if path.exists() else ():
         try:

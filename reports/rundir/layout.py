@@ -80,7 +80,7 @@ class RunDir:
 
     @classmethod
     def open(cls, path: str | os.PathLike[str]) -> RunDir:
-        """Take the run directory at ``path``. Raises :class:`RunDirError` if it is none."""
+        """Open the existing run directory at ``path``. Raises :class:`RunDirError` if it is not one."""
         where = Path(path).resolve()
         if not where.is_dir():
             raise RunDirError(f"{where} is not a directory; give a run directory, as `blackstart run` prints it")
@@ -91,7 +91,7 @@ class RunDir:
         return run
 
     def event_log(self) -> EventLog:
-        """The timeline, for appending."""
+        """Open the run's ``events.jsonl`` for appending."""
         return EventLog(self.events, self.start_boot_s)
 
     def write_plan(self, plan: Plan) -> None:
@@ -101,49 +101,49 @@ class RunDir:
         self._write(self.plan, plan)
 
     def read_plan(self) -> Plan:
-        """The plan. Raises :class:`RunDirError`."""
+        """Read the run's ``plan.json``. Raises :class:`RunDirError`."""
         return self._read(self.plan, Plan)
 
     def write_scrub(self, scrub: Scrub) -> None:
         self._write(self.scrub, scrub)
 
     def read_scrub(self) -> Scrub | None:
-        """What the replicas' digests were; None if no scrub was made. Raises :class:`RunDirError`."""
+        """Read the replicas' digests from ``scrub.json``; None if it is missing. Raises :class:`RunDirError`."""
         return self._read(self.scrub, Scrub) if self.scrub.exists() else None
 
     def write_index_rows(self, rows: IndexRows) -> None:
         self._write(self.indexes, rows)
 
     def read_index_rows(self) -> IndexRows | None:
-        """What tables with indexes and these indexes held; None if it was not read. Raises :class:`RunDirError`."""
+        """Read the table and index dumps from ``indexes.json``; None if it is missing. Raises :class:`RunDirError`."""
         return self._read(self.indexes, IndexRows) if self.indexes.exists() else None
 
     def write_restores(self, restored: RestoredTables) -> None:
         self._write(self.restores, restored)
 
     def read_restores(self) -> RestoredTables | None:
-        """The restored tables; None if none was read. Raises :class:`RunDirError`."""
+        """Read the restored tables from ``restores.json``; None if it is missing. Raises :class:`RunDirError`."""
         return self._read(self.restores, RestoredTables) if self.restores.exists() else None
 
     def write_stream(self, read: StreamReadings) -> None:
         self._write(self.stream, read)
 
     def read_stream(self) -> StreamReadings | None:
-        """The consumers' records; None if no stream was read. Raises :class:`RunDirError`."""
+        """Read the stream consumers' records from ``stream.json``; None if missing. Raises :class:`RunDirError`."""
         return self._read(self.stream, StreamReadings) if self.stream.exists() else None
 
     def write_regions(self, read: RegionItems) -> None:
         self._write(self.regions, read)
 
     def read_regions(self) -> RegionItems | None:
-        """Each region's items; None if they were not read. Raises :class:`RunDirError`."""
+        """Read each region's items from ``regions.json``; None if it is missing. Raises :class:`RunDirError`."""
         return self._read(self.regions, RegionItems) if self.regions.exists() else None
 
     def write_leftovers(self, leftovers: Leftovers) -> None:
         self._write(self.leftovers, leftovers)
 
     def read_leftovers(self) -> Leftovers | None:
-        """The host before and after; None if it was not looked at. Raises :class:`RunDirError`."""
+        """Read the host's resources before and after the run; None if not recorded. Raises :class:`RunDirError`."""
         return self._read(self.leftovers, Leftovers) if self.leftovers.exists() else None
 
     def write_verdict(self, verdict: Verdict) -> None:

@@ -41,7 +41,7 @@ class DamageEntry(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def append_damage(path: str | os.PathLike[str], entry: DamageEntry) -> None:
-    """Append and fsync: the ledger must know of a damage before the damage is done."""
+    """Append an entry to the corruption ledger and fsync it: damage must be on record before it is injected."""
     fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
     try:
         os.write(fd, msgspec.json.encode(entry) + b"\n")

@@ -19,8 +19,8 @@ _decode = msgspec.json.Decoder(dict[str, Any]).decode
 def read_node_events(
     directory: str | os.PathLike[str], names: Collection[str], start_boot_s: float
 ) -> list[dict[str, Any]]:
-    """The events of these names by time, each with ``t``, in seconds of the run. The last line of a node that lost its
-    power may be torn, and is left out."""
+    """Read the events with these names from the nodes' logs, sorted by ``t`` (seconds of the run). The last line of a
+    node that lost its power may be torn, and is left out."""
     wanted = [f'"{name}"'.encode() for name in names]
     found = []
     where = Path(directory)

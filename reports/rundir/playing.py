@@ -38,8 +38,8 @@ def is_played(path: Path) -> bool:
 
 @contextlib.contextmanager
 def abortable(path: Path) -> Iterator[Callable[[], str]]:
-    """This user may abort the run in ``path`` until the context ends. Yields a function that returns the first reason
-    that anybody gave, or nothing."""
+    """Let this user abort the run in ``path``, through an abort file that exists until the context ends. Yields a
+    function that returns the first abort reason given, or an empty string."""
     descriptor = os.open(path / ABORT, os.O_RDONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         with played(path / ABORT):

@@ -86,7 +86,7 @@ class ProbeLog:
 
 
 def parse_probe(line: bytes) -> Probe | dict[str, Any]:
-    """One line: a probe, or an event of the driver. Raises :class:`msgspec.DecodeError`."""
+    """Parse a line of a canary's log as a probe or a driver event. Raises :class:`msgspec.DecodeError`."""
     try:
         return _probe(line)
     except msgspec.ValidationError:

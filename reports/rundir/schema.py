@@ -34,7 +34,7 @@ KINDS: dict[str, Any] = {
 
 
 def schema_of(name: str) -> dict[str, Any]:
-    """The schema (draft 2020-12) of one file."""
+    """Generate the JSON Schema (draft 2020-12) of one file of the run directory."""
     described: dict[str, Any] = evenly(msgspec.json.schema(KINDS[name]))
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
@@ -44,7 +44,7 @@ def schema_of(name: str) -> dict[str, Any]:
 
 
 def evenly(schema: Any) -> Any:
-    """The same without the indentation of docstrings, which one version of msgspec keeps and another takes away."""
+    """Copy a JSON Schema with its descriptions dedented, since only some versions of msgspec dedent docstrings."""
     if isinstance(schema, list):
         return [evenly(each) for each in schema]
     if not isinstance(schema, dict):
@@ -56,7 +56,7 @@ def evenly(schema: Any) -> Any:
 
 
 def text_of(name: str) -> bytes:
-    """The published form."""
+    """Serialize the JSON Schema of one run file as it is published: indented, with sorted keys."""
     return msgspec.json.format(msgspec.json.encode(schema_of(name), order="sorted"), indent=2) + b"\n"
 
 

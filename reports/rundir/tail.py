@@ -15,7 +15,7 @@ LINE_MAX = 1 << 20
 
 
 class Tail:
-    """The lines of ``path`` from its beginning, or from the last ``last_bytes`` of what is there at the first look."""
+    """Follows a growing file line by line, like ``tail -F``, from its start or from its last ``last_bytes``."""
 
     def __init__(self, path: str | os.PathLike[str], last_bytes: int | None = None) -> None:
         self.path = Path(path)
@@ -27,7 +27,7 @@ class Tail:
         self._dropping = False
 
     def lines(self, limit_bytes: int = 8 * CHUNK) -> list[bytes]:
-        """Whole lines that came since the last call; at most about ``limit_bytes``, the rest comes with the next."""
+        """Read the complete lines appended since the last call, up to about ``limit_bytes``; the rest is read next."""
         found: list[bytes] = []
         while limit_bytes > 0:
             if self._fd < 0 and not self._open():
@@ -73,7 +73,7 @@ class Tail:
             self._rest, self._dropping = b"", True
 
     def _replaced(self) -> bool:
-        """Whether another file lies there now, or this one was cut short."""
+        """Whether the open file was truncated, or its path now names another file."""
         mine = os.fstat(self._fd)
         if mine.st_size < os.lseek(self._fd, 0, os.SEEK_CUR):
             return True

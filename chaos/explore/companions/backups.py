@@ -49,7 +49,7 @@ def draw(rng: Random, safety_s: float, admins: list[str]) -> list[Action]:
 
 
 class ExploredRestores:
-    """Tracks requested restores and clock errors."""
+    """Requests backups and restores during a scenario and checks the restored tables, allowing for clock errors."""
 
     def __init__(self, database: SimulatedDatabase, newest_catalog: Callable[[], Catalog | None]) -> None:
         self._database = database
@@ -110,7 +110,7 @@ class ExploredRestores:
         self._ended += 1
 
     async def _ask(self, operation: str, **body: Any) -> Any:
-        """Retry until a control-plane node answers. Raises :class:`RpcError` on a permanent error."""
+        """Retry a control-plane operation until a node answers. Raises :class:`RpcError` on a permanent error."""
         while True:
             for admin in self._admins():
                 try:
@@ -128,7 +128,7 @@ class ExploredRestores:
         return f"{running[0]} is still under way" if running else ""
 
     def judge(self, history: History) -> list[CheckResult]:
-        """Check the restores, which may fail if the archive has a gap. Advances time."""
+        """Check restored tables against the history; a restore may fail if the archive has a gap. Advances time."""
         catalog = self._catalog
         slack_s, holed = self._slack_s(), self._sim.count("archive-restarted") or self._sim.count("archive-limit")
         failures = {

@@ -53,12 +53,12 @@ def draw(rng: Random) -> Action:
 
 
 def joined(config: NodeConfig) -> NodeConfig:
-    """The configuration of a node of the first region, in a cluster with both."""
+    """Add the second region and its peers to the configuration of a node of the first region."""
     return msgspec.structs.replace(config, peers=[*config.peers, *PEERS], regions=REGIONS)
 
 
 class SecondRegion:
-    """The second region's nodes: simulated, but hidden from cluster inspection."""
+    """Runs a simulated second region and a global table with its load. Cluster inspection omits its nodes."""
 
     def __init__(
         self, cluster: SimulatedDatabase, scenario: Scenario, make_node: Callable[[SimWorld, NodeConfig], Node]
@@ -74,7 +74,7 @@ class SecondRegion:
         self._made: asyncio.Task[bool]
 
     def start(self) -> None:
-        """Start its nodes, make the table, and have the replica added a moment after the load has begun."""
+        """Start the second region's nodes, create the table, and add its replica shortly after the load begins."""
         cluster, sim = self._cluster, self._cluster.sim
         like = msgspec.structs.replace(joined(cluster.configs[0]), archive=None)
         places = [{"name": peer.name, "role": peer.role, "az": peer.az, "rack": peer.rack} for peer in PEERS]
@@ -121,7 +121,7 @@ class SecondRegion:
         teach(plan, planned, outcome)
 
     def judge(self) -> list[CheckResult]:
-        """Check convergence. Advances time."""
+        """Check that both regions converged on the last write of each item. Advances time."""
         sim = self._cluster.sim
         sim.run_for(ANSWER_S)
         if not sim.run(self._made, 20 * LIMIT_S):

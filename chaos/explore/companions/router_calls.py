@@ -21,7 +21,7 @@ ANSWER_S: Final = 5.0
 
 
 class RouterCalls:
-    """Implements :data:`loadgen.streams.consumer.Call`. It turns to another of the routers when one fails."""
+    """Sends API requests to simulated routers, switching routers on failure; a stream consumer's ``Call``."""
 
     def __init__(self, sim: Simulation, nodes: Mapping[str, Node]) -> None:
         self._sim = sim

@@ -19,7 +19,7 @@ PLAIN: Final = b'"pk":{"S"'
 
 
 class Secrecy:
-    """Checks a cluster's encryption."""
+    """Checks an encrypted table for plain text, reused nonces, and requests served while its key was disabled."""
 
     def __init__(self, database: SimulatedDatabase) -> None:
         self._database = database
@@ -50,7 +50,7 @@ class Secrecy:
         return ""
 
     def wrong(self) -> str:
-        """Describe a violation; empty if none."""
+        """Describe an encryption violation, such as a read served while the key was disabled; empty if none."""
         since, until = self.disabled
         for one in self._database.history:
             if one.observes and since < one.invoked_ns / 1e9 and one.ended_ns / 1e9 < until:

@@ -18,7 +18,7 @@ LOST: Final = "lost before they could be archived"
 
 
 class Streaming:
-    """The consumers. They belong to no node."""
+    """Runs consumers of the table's change stream outside any node, and checks their records against the history."""
 
     def __init__(self, database: SimulatedDatabase) -> None:
         self._database = database

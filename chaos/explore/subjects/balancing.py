@@ -20,7 +20,7 @@ ACTIONS_MAX = 3
 
 
 def draw(rng: Random) -> Action:
-    """Every other new node loses power while it is filled."""
+    """Generate an action that adds a storage node; half of them power it off while it receives replicas."""
     off = {"off_s": round(rng.uniform(0.01, 2), 3)} if rng.random() < 0.5 else {}
     return Action("grow", 0, round(rng.uniform(2, 5), 3) if off else 0.0, [], {"zone": rng.choice(ZONES), **off})
 
@@ -44,7 +44,7 @@ def grow(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
 
 
 def unfinished(cluster: ExploredCluster) -> str:
-    """Without load, every added node must get its share, be known to all, and no replica go on moving."""
+    """Describe unfinished rebalancing: a node that is underfilled, unknown to a peer or busy, or a moving replica."""
     state = cluster.acting()
     if state is None or state.catalog is None:
         return "the control plane has no leader"

@@ -73,7 +73,7 @@ async def _disable(cluster: ExploredCluster, secrecy: Secrecy, until: float) -> 
 
 
 async def _ask(cluster: ExploredCluster, action: str) -> bool:
-    """Change the key; return whether all nodes confirmed."""
+    """Ask the control plane to enable or disable the encryption key; return whether all nodes confirmed."""
     admin, request = cluster.acting(), {"action": action, "name": CUSTOMER_KEY}
     if admin is not None:
         with suppress(RpcError):

@@ -22,7 +22,7 @@ ACTIONS_MAX: Final = 6
 
 
 def mix(scenario: Scenario, rng: Random) -> Scenario:
-    """An upgrade that is half done. Its activations come late, so that there is time to go back and forth."""
+    """Randomly add mixed releases, deployments and rollbacks to a scenario, delaying activations to leave them time."""
     if rng.random() >= MIXED:
         return scenario
     names = [name for name, role, _, _ in scenario.nodes() + scenario.client_nodes() if role not in (ARCHIVE, "client")]

@@ -29,7 +29,7 @@ def draw(rng: Random) -> Action:
 
 
 def split(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    """Ask the control plane for a split, which it may refuse."""
+    """Request a partition split, which may be refused, and optionally power off nodes in the middle of it."""
     cluster, sim = faults.cluster, faults.sim
     admin, groups = cluster.acting(), cluster.promised()
     if admin is None or not groups or not cluster.scenario.splits:
@@ -64,7 +64,7 @@ def _stopped(cluster: ExploredCluster, group: str) -> list[str]:
 
 
 def unfinished(cluster: ExploredCluster) -> str:
-    """A split that is only planned, or whose parent is still there for no reason."""
+    """Describe an unfinished split (not yet executed, or its parent not yet removed); empty if none."""
     admin = cluster.acting()
     if admin is None or admin.catalog is None:
         return "the control plane has no leader"

@@ -29,7 +29,8 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 
 
 def check(scrub: Scrub | None, *, expected: bool, planned: Mapping[str, int] | None = None) -> CheckResult:
-    """Judge ``scrub.json``. ``expected``: the topology has an archive. ``planned``: partitions by table, at least."""
+    """Check that each group's archived log yields the same data as its replicas, according to ``scrub.json``.
+    ``expected`` means that the topology has an archive; ``planned`` is the minimum partition count by table."""
     if not expected and not (scrub is not None and scrub.archived):
         return CheckResult(name=NAME, result="skipped", why="this cluster has no archive")
     if scrub is None or not scrub.groups:

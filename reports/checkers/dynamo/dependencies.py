@@ -35,7 +35,7 @@ SERVICES = frozenset({"identity", "memds", "gac", "autoadmin"})
 
 
 class Outage(NamedTuple):
-    """One node's part in a fault, in seconds of the run."""
+    """The period in which a fault affected one node, in seconds of the run, with the node's role and zone."""
 
     role: str
     az: str
@@ -94,7 +94,7 @@ def _outages(events: Iterable[Event], plan: Plan) -> list[Outage]:
 
 
 def _tests_stability(outages: Sequence[Outage]) -> bool:
-    """Whether a service was away at a time when storage nodes and routers were left alone."""
+    """Whether the run tests static stability: a dependency was down while no storage node or router had a fault."""
     others = [outage for outage in outages if outage.role in ("storage", "router")]
     return any(
         all(
@@ -106,7 +106,7 @@ def _tests_stability(outages: Sequence[Outage]) -> bool:
 
 
 def _lookups(events: Iterable[Event]) -> dict[int, float]:
-    """Look-ups by window; a second that spans two is split."""
+    """Count MemDS look-ups per time window; a second that spans two windows is split between them."""
     found: dict[int, float] = {}
     for event in events:
         for ago_s, count in event["seconds"]:
@@ -120,7 +120,7 @@ def _lookups(events: Iterable[Event]) -> dict[int, float]:
 def _constant_work(
     windows: dict[int, list[Operation]], probes: Counter[int], lookups: dict[int, float], outages: Sequence[Outage]
 ) -> tuple[list[float], list[Finding]]:
-    """Look-ups per request in the windows that MemDS reported completely, and the findings."""
+    """Check that MemDS look-ups per request stay in bounds; return fully reported windows' ratios, and findings."""
     ratios: list[float] = []
     findings: list[Finding] = []
     last = max(windows, default=0) - TOLD_WITHIN_S / WINDOW_S
@@ -141,7 +141,7 @@ def _constant_work(
 def _static_stability(
     windows: dict[int, list[Operation]], outages: Sequence[Outage], start_ns: int
 ) -> tuple[int, list[Finding]]:
-    """How many requests zones with warm routers were served during outages of services, and where they were not."""
+    """Check that warm routers kept serving while a dependency was down; return the served count and the findings."""
     served, findings = 0, []
     for window, sent in windows.items():
         away = [outage for outage in outages if outage.role in SERVICES and outage.touches(window)]

@@ -28,8 +28,8 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 
 
 def check(history: History, provisioned: Mapping[str, Sequence[int]], item_bytes: int) -> CheckResult:
-    """``provisioned`` has each table's reads, writes and partitions. A request that was neither served nor throttled
-    is charged, but shows nothing."""
+    """Check that no request was throttled while its partition was within its share of the ``provisioned`` capacity
+    (reads, writes and partitions by table). A request neither served nor throttled is charged, but proves nothing."""
     costs = ceil(item_bytes / 4096), ceil(item_bytes / 1024)
     owed: dict[tuple[str, int, bool], tuple[float, int]] = {}
     """By table, partition and kind: seconds of its share that were used ahead of time, and as of when."""

@@ -37,8 +37,8 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 
 
 def check(rows: IndexRows | None, *, planned: Sequence[str] = ()) -> CheckResult:
-    """Compare the dumps of ``indexes.json``. ``planned`` names the indexes of the load's table. Only without any
-    may there be nothing to compare."""
+    """Check that every secondary index in ``indexes.json`` holds exactly the projection of its table's items.
+    ``planned`` names the indexes of the load's table; if there are any, a missing dump makes the result unknown."""
     if rows is not None and rows.error:
         return CheckResult(name=NAME, result="unknown", why=f"the indexes could not be read: {rows.error}")
     if rows is None or not rows.tables:
@@ -81,7 +81,7 @@ def check(rows: IndexRows | None, *, planned: Sequence[str] = ()) -> CheckResult
 
 
 def _compare(table: TableDump, index: IndexDump) -> list[Finding]:
-    """What differs in one index, by the items' keys."""
+    """Compare an index with its table and report missing, extra, duplicate or differing rows."""
     expected: dict[Key, Item] = {}
     for item in table.items:
         shown = _shown(table, index, item)

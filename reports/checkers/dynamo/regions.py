@@ -33,8 +33,8 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 def check(
     history: History, read: RegionItems | None, *, clocks_agree: bool = True, planned: Sequence[str] = ()
 ) -> CheckResult:
-    """Without ``clocks_agree``, only what a write has replaced counts as beaten by it. The regions in ``planned`` must
-    have been read."""
+    """Check that all regions hold the same items and that each item's last write won. Without ``clocks_agree``, a write
+    supersedes only the value that it replaced. The regions in ``planned`` must have been read."""
     if read is None:
         return CheckResult(name=NAME, result="unknown", why="the regions were not read: the run ended too early")
     held = {region: items for region, items in read.regions.items() if items is not None}
@@ -71,7 +71,7 @@ def _unequal(read: RegionItems, key: str, ends: Mapping[str, str | None]) -> Fin
 
 
 class _Item:
-    """The operations on one item, in all regions."""
+    """Checks one item's reads and final value in all regions against last-writer-wins."""
 
     def __init__(self, operations: Sequence[Operation], skew_ns: float, start_ns: int) -> None:
         self._skew_ns = skew_ns
@@ -86,7 +86,7 @@ class _Item:
         self._seen_ns = {each.observed: each.ended_ns for each in sorted(self._sights, key=lambda each: -each.ended_ns)}
 
     def _beats(self, winner: Operation, value: str | None, before_ns: float = math.inf) -> bool:
-        """Whether a write beats all that were sent before a moment and could have left the item with this value."""
+        """Whether ``winner`` supersedes every write of ``value`` sent before ``before_ns``, under last-writer-wins."""
         if value is not None and winner.observed == value:
             return True
         # A write without an answer was over when somebody had seen it.

@@ -37,7 +37,7 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 
 
 def planned_partitions(plan: Plan) -> dict[str, int]:
-    """By table of the load: how many partitions it has at least, in all regions together."""
+    """The minimum number of partitions of each table of the load, summed over all regions."""
     regions = len({node.region for node in plan.nodes if node.role == "storage"}) or 1
     planned = {name: units[2] for name, units in plan.extra.get("provisioned", {}).items()}
     return planned | {LOAD_TABLE: (plan.extra.get("partitions") or 0) * regions}
@@ -49,7 +49,7 @@ def check(
     planned: Mapping[str, int] | None = None,
     disks: Sequence[ScrubDisk] = (),
 ) -> CheckResult:
-    """Compare the digests in ``scrub.json``. A replica that did not answer leaves the result unknown, not ok.
+    """Check that each group's replicas have equal digests in ``scrub.json``; a missing one makes the result unknown.
 
     What nodes found by themselves during the run counts too, healed or not, except on nodes whose disks the run
     damaged on purpose (``damaged``): the scrub must not hide its repairs. ``planned`` is :func:`planned_partitions`.

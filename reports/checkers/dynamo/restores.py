@@ -31,7 +31,7 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 def check(
     history: History, restored: RestoredTables | None, *, planned: int = 0, window_max_s: float = WINDOW_MAX_S
 ) -> CheckResult:
-    """Judge every restore of the run, of which there must be ``planned`` at least."""
+    """Check that each restored table (at least ``planned``) holds what was acknowledged at its restore time."""
     if restored is not None and not restored.tables and not planned:
         return CheckResult(name=NAME, result="skipped", why="no table was restored")
     tables = restored.tables if restored is not None else []
@@ -128,7 +128,7 @@ class _Judge:
             yield f"{key} holds {value!r} more often than it was appended", None
 
     def _list_order(self) -> Iterator[Wrong]:
-        """No append stands behind one that was sent after it had been acknowledged."""
+        """Report restored lists in which an append follows one that was sent only after it had been acknowledged."""
         appends: dict[tuple[str, str], list[Operation]] = {}
         for write in self.transactions:
             for kind, key, value in steps_of(write):

@@ -28,7 +28,7 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 
 
 def check(history: History, read: StreamReadings | None, consumers: Sequence[str] = ()) -> CheckResult:
-    """Check each reading against the history. Each of ``consumers`` must have one."""
+    """Check that stream consumers got every change exactly once and in order. All ``consumers`` must have a record."""
     if read is None:
         return CheckResult(name=NAME, result="unknown", why="the stream was not read: the run ended too early")
     findings = [found for reading in read.readings for found in _findings(history, read.table, reading)]
@@ -51,8 +51,8 @@ def check(history: History, read: StreamReadings | None, consumers: Sequence[str
 
 
 def unrecorded(history: History, table: str, keys: Iterable[str]) -> list[str]:
-    """A doubt if the history lacks the writes of some of these items, or of all: they cannot be judged then. The items
-    of transactions are not in :attr:`History.by_item`, so a load with transactions is exempt."""
+    """Return a reason why a check is inconclusive if the history lacks the writes to any of these keys. The items of
+    transactions are not in :attr:`History.by_item`, so a load with transactions is exempt."""
     writes = {each.op for each in history.operations if each.table == table and each.op in CHANGES}
     if not writes:
         return [f"the history has no write to {table}"]
@@ -63,7 +63,7 @@ def unrecorded(history: History, table: str, keys: Iterable[str]) -> list[str]:
 
 
 def _findings(history: History, table: str, reading: Reading) -> Iterator[Finding]:
-    """The first thing that is wrong with each item; the others mostly follow from it."""
+    """Yield the first violation in a consumer's stream records for each item; later ones mostly follow from it."""
     by_key: dict[str, list[Delivery]] = {key: [] for name, key in history.by_item if name == table}
     for record in reading.records:
         by_key.setdefault(record.key, []).append(record)
@@ -97,7 +97,7 @@ def _acknowledged(operations: Sequence[Operation]) -> dict[tuple[str | None, str
 
 
 def _once(operations: Sequence[Operation], records: Sequence[Delivery]) -> Iterator[Wrong]:
-    """Each record has a write of its own."""
+    """Report stream records that were delivered twice or that no write produced."""
     acknowledged = _acknowledged(operations)
     in_doubt = Counter(each.value for each in operations if each.is_write and each.outcome == "unknown")
     told = set()

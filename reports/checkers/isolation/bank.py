@@ -19,7 +19,7 @@ _BEGUN, _READ_BEGUN, _READ_ENDED, _ACKNOWLEDGED = range(4)
 def violations(
     txns: Sequence[Operation], asked: Callable[[Operation], list[Step]], answered: Callable[[Operation], list[Step]]
 ) -> Iterator[Anomaly]:
-    """One anomaly for each read that breaks an invariant."""
+    """Yield an anomaly for each read of account balances with a wrong total or an impossible balance."""
     events = []
     for number, txn in enumerate(txns):
         if txn.op == "twrite" and txn.outcome != "fail":
@@ -52,7 +52,7 @@ def violations(
 
 
 def _violation(balances: dict[str, int], bounds: dict[str, tuple[int, int, int]]) -> str:
-    """``bounds`` are the lowest possible, the first, and the highest possible balance of each account."""
+    """Describe a wrong total or impossible balance, if any. ``bounds`` has (lowest, initial, highest) by account."""
     total, expected = sum(balances.values()), sum(first for _, first, _ in bounds.values())
     if total != expected:
         return f"{total} in {len(balances)} accounts that hold {expected}"

@@ -39,8 +39,8 @@ class Cycle(NamedTuple):
 
 
 class Graph:
-    """Transactions, numbered in order of invocation, and junctions, which stand for all edges from one set of
-    transactions to another so that the graph stays linear in size."""
+    """A dependency graph of transactions, numbered in order of invocation. Junction nodes stand for all edges from one
+    set of transactions to another, so that the graph stays linear in size."""
 
     def __init__(self, transactions: int) -> None:
         self.transactions = transactions
@@ -53,13 +53,13 @@ class Graph:
             self.out[source].append((target, kind, about))
 
     def junction(self, targets: Sequence[int]) -> int:
-        """A new node that leads to all ``targets``."""
+        """Add an auxiliary node with edges to all ``targets`` and return its number."""
         self.out.append([(target, _ONWARD, "") for target in targets])
         self.rank.append(min(self.rank[target] for target in targets))
         return len(self.out) - 1
 
     def add_real_time(self, spans: Mapping[int, tuple[int, int]]) -> None:
-        """Lead from each transaction to all that began after it ended. ``spans`` are (invoked, ended) by node."""
+        """Add edges from each transaction to all that began after it ended. ``spans`` are (invoked, ended) by node."""
         to_begin = sorted(spans, key=lambda node: spans[node][0])
         later: list[int] = []  # the node that leads to all that began after the end at hand
         for node in sorted(spans, key=lambda node: spans[node][1], reverse=True):
@@ -106,7 +106,7 @@ class Graph:
                         yield set(members)
 
     def close(self, first: CycleEdge, kinds: Collection[str], within: set[int]) -> tuple[list[CycleEdge], int]:
-        """The cycle of fewest transactions that begins with ``first``, empty if there is none; and the visits made."""
+        """Find the shortest cycle that begins with edge ``first``; return it (empty if none) and the visit count."""
         came = {first.target: first}
         queue = deque([first.target])
         while queue and first.source not in came:

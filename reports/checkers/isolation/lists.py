@@ -24,7 +24,7 @@ Step = list[Any]
 
 
 class Anomaly(NamedTuple):
-    """Something that no serial execution shows, without any cycle: ``what`` in words and the transactions it names."""
+    """A serializability violation: its kind, its description, and the transactions involved."""
 
     kind: str
     what: str
@@ -40,7 +40,7 @@ class Append(NamedTuple):
 
 @dataclass(slots=True)
 class KeyHistory:
-    """What is known of one list."""
+    """The appends to one list key and the reads of it, from which the order of its versions is inferred."""
 
     writers: dict[str, Append] = field(default_factory=dict)
     """By id, of the transactions that may have committed."""
@@ -54,8 +54,8 @@ class KeyHistory:
 
 
 class Dependencies:
-    """What the reads prove about the order of ``txns``. ``steps_of`` is called again rather than its result kept, since
-    the lists that were read are far larger than all else."""
+    """Builds the dependency graph and anomalies of list-append transactions. ``steps_of`` is called again rather than
+    its result kept, since the lists that were read are far larger than all else."""
 
     def __init__(self, txns: Sequence[Operation], steps_of: Callable[[Operation], list[Step]]) -> None:
         self.txns = txns
@@ -111,7 +111,7 @@ class Dependencies:
         return found
 
     def _note_read(self, number: int, key: str, read: list[str]) -> Iterator[int]:
-        """Yields the unanswered transactions that this read proves committed."""
+        """Record a list read and report its anomalies; yield the unanswered transactions that it proves committed."""
         history = self.keys[key]
         known = history.longest
         if read[: len(known)] != known if len(read) > len(known) else read != known[: len(read)]:

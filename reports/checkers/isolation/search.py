@@ -23,7 +23,7 @@ class _Candidate(NamedTuple):
 
 
 def search_order(known: Dependencies, steps_of: Callable[[Operation], list[Step]]) -> Anomaly | Exhausted | None:
-    """None if some order of the transactions explains all reads."""
+    """Search for a serial order that explains all reads; return None if found, else an anomaly or ``Exhausted``."""
     places = {key: place for place, key in enumerate(known.keys)}
     if len(known.txns) * len(places) > CELLS_MAX:
         return Exhausted()

@@ -46,7 +46,7 @@ _MODULES = ("errors", "change", "checker", "machine", "system", "capabilities", 
 
 
 def __getattr__(name: str) -> Any:
-    """Names are loaded on first use: every pytest session imports this package, and must not wait for pydantic."""
+    """Import a public name on first use: every pytest session loads this package, and must not wait for pydantic."""
     if name not in __all__:
         raise AttributeError(f"module 'blackstart' has no attribute '{name}'")
     if name != "__version__":

@@ -13,13 +13,13 @@ PACKAGE = Path(__file__).resolve().parent
 
 
 def home() -> Path:
-    """The directory of ``cluster``, ``chaos`` and the others."""
+    """The directory that contains Blackstart's internal packages, such as ``cluster`` and ``chaos``."""
     inside = PACKAGE / "_inside"
     return inside if inside.is_dir() else PACKAGE.parent
 
 
 def main() -> None:
-    """The console script."""
+    """Run the ``blackstart`` command, after putting the internal packages on the import path."""
     place = str(home())
     sys.path.insert(0, place)
     inherited = os.environ.get("PYTHONPATH")

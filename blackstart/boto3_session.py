@@ -18,7 +18,7 @@ def _descriptions() -> Any:
 
 
 def fresh_session() -> Any:
-    """A session that inherits no credentials, settings or event handlers."""
+    """Create a boto3 session that inherits no credentials, settings or event handlers."""
     inner = botocore.session.get_session()
     inner.register_component("data_loader", _descriptions())
     session = boto3.Session(botocore_session=inner)

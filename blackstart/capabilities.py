@@ -21,25 +21,25 @@ CutMode = Literal["drop", "reset", "new"]
 
 
 class Kill(Machine):
-    """Can end processes without warning."""
+    """The capability of a machine to kill its nodes' processes without warning."""
 
     @abstractmethod
     def kill(self, nodes: Sequence[str]) -> None:
-        """As SIGKILL: the operating system keeps unsynced writes and closes the connections."""
+        """Kill the nodes' processes like SIGKILL: the OS keeps unsynced writes and closes the connections."""
 
 
 class Power(Machine):
-    """Can cut the power of nodes."""
+    """The capability of a machine to cut the power of its nodes."""
 
     staggers: ClassVar[bool] = True
     """Whether it can start them one after the other afterwards."""
 
     @abstractmethod
     def power_off(self, lease: Lease, nodes: Sequence[str], *, lose_unsynced: bool, stagger_s: float) -> Change:
-        """End the nodes without a packet to their peers. The undo starts them, ``stagger_s`` apart."""
+        """Prepare a power cut that stops nodes with no packet to peers. The undo starts them ``stagger_s`` apart."""
 
     def probe_powered_off(self, nodes: Sequence[str]) -> Mapping[str, str]:
-        """Try connections that must now be ``silent``: the result of each, by the name of its target."""
+        """Try to connect to powered-off nodes; return each result by target name. All should be ``silent``."""
         return {}
 
     def isolated_canaries(self, nodes: Sequence[str]) -> Sequence[str]:
@@ -48,7 +48,7 @@ class Power(Machine):
 
 
 class Link(NamedTuple):
-    """A way for one node to connect to another."""
+    """A network path from a source node to an address of a target node."""
 
     source: str
     target: str
@@ -56,7 +56,7 @@ class Link(NamedTuple):
 
 
 class Network(Machine):
-    """Can stop the packets between nodes."""
+    """The capability of a machine to block network packets between its nodes."""
 
     meshed: ClassVar[bool] = False
     """Whether every node accepts connections from every other, so that an uncut link can serve as a control."""
@@ -66,7 +66,7 @@ class Network(Machine):
 
     @abstractmethod
     def cut(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> Change:
-        """Stop the packets from the first node of each pair to the second."""
+        """Prepare a change that blocks packets from the first node of each pair to the second."""
 
     def links(self, source: str, target: str) -> Sequence[Link]:
         """The links between two nodes that can be probed now."""
@@ -87,10 +87,10 @@ READ_BYTES_MAX = 16 << 20
 
 
 class DataFiles(Protocol):
-    """The files of one node's data directory, by their path below it."""
+    """Read access to the files in one node's data directory, by relative path."""
 
     def list(self) -> Mapping[str, int]:
-        """Name to size."""
+        """Map the relative path of each data file to its size in bytes."""
         ...
 
     def read(self, name: str, offset: int = 0, length: int = READ_BYTES_MAX) -> bytes: ...
@@ -119,7 +119,7 @@ class Damage:
 
 
 class Disk(Machine):
-    """Can fill and corrupt the file systems that hold the nodes' data."""
+    """The capability of a machine to fill and corrupt the file systems that hold its nodes' data."""
 
     @abstractmethod
     def shared_disk(self, node: str) -> str:
@@ -127,21 +127,21 @@ class Disk(Machine):
 
     @abstractmethod
     def fill(self, lease: Lease, nodes: Sequence[str], left_bytes: int) -> Change:
-        """Take all free space but ``left_bytes``."""
+        """Prepare a change that fills the nodes' file systems until only ``left_bytes`` are free."""
 
     @abstractmethod
     def free_bytes(self, node: str) -> int | None:
-        """None if it cannot be measured because the node has ended."""
+        """The free space on a node's data file system; None if it cannot be measured because the node is down."""
 
     @abstractmethod
     def files(self, node: str) -> DataFiles: ...
 
     @abstractmethod
     def corrupt(self, damage: Sequence[Damage]) -> Change:
-        """Overwrite ranges, with no undo. Applying it raises ``TargetChanged`` if one was rewritten meanwhile."""
+        """Prepare to overwrite byte ranges, with no undo. Applying raises ``TargetChanged`` if one was rewritten."""
 
     def own_disk_advice(self, node: str) -> str:
-        """How to give the node a file system of its own."""
+        """A hint for the user on how to give the node a file system of its own."""
         return ""
 
     def require_own_disks(self, fault: str, nodes: Sequence[str], otherwise: str = "") -> None:

@@ -33,7 +33,7 @@ class Change(NamedTuple):
     """Restarts timeouts after which the change would lapse."""
 
     def then(self, other: Change) -> Change:
-        """Both changes in this order. They are reverted in the opposite order."""
+        """Combine two changes into one that applies this, then ``other``, and reverts them in the opposite order."""
         return Change(
             lambda: "; ".join(text for text in (self.apply(), other.apply()) if isinstance(text, str) and text),
             [*other.undo, *self.undo],

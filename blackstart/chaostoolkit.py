@@ -25,7 +25,7 @@ def inject(
     cluster: str | None = None,
     unsafe: bool = False,
 ) -> dict[str, Any]:
-    """As ``blackstart fault inject``, on a target file or a cluster. Returns once the effect is confirmed.
+    """Chaos Toolkit action that injects a fault into a target file's nodes or a cluster, and confirms its effect.
 
     Otherwise the experiment is interrupted: after a failed action it would go on, and pass without its fault.
     Chaos Toolkit takes every exception for such a failure, except SystemExit.
@@ -38,7 +38,7 @@ def inject(
 
 
 def heal(targets: str | None = None, cluster: str | None = None) -> dict[str, Any]:
-    """As ``blackstart fault heal``: end all faults now."""
+    """Chaos Toolkit action that reverts all active faults now, like ``blackstart fault heal``."""
     return _fault(["heal"], targets, cluster)
 
 

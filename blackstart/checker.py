@@ -40,7 +40,7 @@ class Evidence(NamedTuple):
 
 
 class Result(NamedTuple):
-    """The check fails with any violation. Otherwise it is ``unknown`` if it examined nothing or has a doubt."""
+    """A checker's result: failed with any violation, otherwise ``unknown`` if it examined nothing or has a doubt."""
 
     examined: int
     violations: Sequence[str] = ()
@@ -48,11 +48,12 @@ class Result(NamedTuple):
 
 
 class Checker(ABC):
-    """The first line of a subclass's docstring states the property that holds if the check passes."""
+    """Base class of plug-ins that check a run's evidence. The first line of a subclass's docstring states the property
+    that holds if the check passes."""
 
     name: ClassVar[str]
     """Of the form ``vendor.checker``."""
 
     @abstractmethod
     def check(self, evidence: Evidence) -> Result:
-        """An exception makes the check ``unknown``, and the run invalid."""
+        """Examine a run's evidence for violations. An exception makes the check ``unknown``, and the run invalid."""

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 
 class DidNotHappen(Exception):
-    """Raise this only if the operation certainly had no effect and never will, as when the connection was refused.
+    """Raised by a client only if an operation certainly had no effect and never will, as on a refused connection.
 
     Any other exception means that it may have happened.
     """
@@ -42,7 +42,7 @@ class Invocation(NamedTuple):
 
 
 class Client:
-    """One connection, used by one thread. After an exception it is dropped, and a new one is opened.
+    """Base class of custom load clients: one connection, used by one thread, and replaced after an exception.
 
     Keys and values are short ASCII texts, and every key is new. Never retry a write: it could happen twice.
     Define :meth:`open`, and either a method for each operation or :meth:`invoke` alone.
@@ -69,7 +69,7 @@ class Client:
         raise NotImplementedError
 
     def compare_and_set(self, key: str, expected: str, value: str) -> bool:
-        """Set the value if the key holds ``expected``; whether it did. Optional."""
+        """Set the key to ``value`` if it holds ``expected``, and return whether it was set. Optional."""
         raise NotImplementedError
 
     def append(self, key: str, value: str) -> None:

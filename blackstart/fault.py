@@ -49,7 +49,7 @@ class Spec:
 
 
 class FaultDescription(ABC, Generic[OptionsT]):
-    """What playbooks, plans and reports know about a fault. The docstring of a subclass is shown to users."""
+    """Base class with a fault's metadata for playbooks, plans and reports. Users see a subclass's docstring."""
 
     name: ClassVar[str]
     """The action in playbooks. A plug-in's has the form ``vendor.fault``."""
@@ -77,7 +77,7 @@ class FaultDescription(ABC, Generic[OptionsT]):
         return "down"
 
     def refusal(self, *, simulated: bool) -> str | None:
-        """Why these options cannot work on any simulated node, or on any real one."""
+        """Why the fault's options cannot work on simulated nodes (or real ones, if not ``simulated``), or None."""
         return None
 
     @classmethod
@@ -86,7 +86,7 @@ class FaultDescription(ABC, Generic[OptionsT]):
 
 
 class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
-    """A fault of any number of nodes. An instance serves one injection: :meth:`prepare`, then :meth:`verify`."""
+    """Base class of faults on any number of nodes. One instance per injection: :meth:`prepare`, :meth:`verify`."""
 
     requires: ClassVar[tuple[type[Any], ...]] = ()
     """The capabilities that the machine must have."""
@@ -112,21 +112,21 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
 
     @abstractmethod
     def prepare(self, machine: MachineT, spec: Spec, lease: Lease) -> Change:
-        """Decide what to do and how to undo it, without changing anything."""
+        """Return the change that injects the fault, with its undo steps, without applying it."""
 
     @abstractmethod
     def verify(self, machine: MachineT, spec: Spec, lease: Lease) -> Effect:
-        """Observe the effect after the change was applied."""
+        """Observe the targets after injection, and report whether the fault took effect."""
 
     def check(self, machine: MachineT, spec: Spec) -> None:
-        """Before the game day: raise :class:`~blackstart.errors.FaultRefused` if these targets cannot have it."""
+        """Check before the game day that the targets support this fault; raise ``FaultRefused`` if not."""
 
     def pairs(self, targets: Sequence[NodeRef], nodes: Sequence[NodeRef], rng: random.Random) -> frozenset[Pair]:
-        """The links that it disturbs. If its harm is ``cut``, the guard counts them as cut."""
+        """The node pairs whose traffic the fault disturbs. If its harm is ``cut``, the blast radius counts them."""
         return frozenset()
 
     def verify_end(self, machine: MachineT, spec: Spec, lease: Lease, restarted: Sequence[str]) -> Effect | None:
-        """Just before the undo: whether the fault lasted. Their owner has started the nodes ``restarted`` again."""
+        """Just before reverting, verify the fault again if any nodes were ``restarted`` externally; else None."""
         if not restarted:
             return None
         state, detail = self.verify(machine, spec, lease)
@@ -134,7 +134,7 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
 
     @classmethod
     def resources(cls) -> tuple[Resource, ...]:
-        """Everything that it may disturb."""
+        """The node resources that this fault may disturb, including the process if the fault can end it."""
         return (*cls.disturbs, "process") if cls.ends_process else cls.disturbs
 
     @classmethod

@@ -28,7 +28,7 @@ OPERATIONS: dict[str, Callable[..., Effect | None]] = {}
 
 
 class MachineNode(msgspec.Struct, frozen=True, kw_only=True):
-    """A node as its machine knows it."""
+    """The description of a node that a :class:`Machine` controls: its name, role, zone, address and settings."""
 
     name: str
     role: str
@@ -59,7 +59,8 @@ class HealthCheck(NamedTuple):
 
 
 class Machine(ABC):
-    """The nodes of one system. Methods may be called from several threads, and by the reaper in another process."""
+    """Base class of backends that start, stop and inspect the nodes of one system. Methods may be called from several
+    threads, and by the reaper in another process."""
 
     name: ClassVar[str]
     """As ``blackstart fault list`` shows it. A plug-in's has the form ``vendor.machine``."""
@@ -86,7 +87,7 @@ class Machine(ABC):
 
     @abstractmethod
     def stop(self, nodes: Sequence[str]) -> None:
-        """Shut the running ones down gracefully."""
+        """Gracefully shut down those of the given nodes that are running."""
 
     # Everything below has a default.
 
@@ -110,7 +111,7 @@ class Machine(ABC):
         """Close connections. The nodes keep running."""
 
     def sleep(self, seconds: float) -> None:
-        """Wait on the nodes' clock."""
+        """Sleep for ``seconds`` on the nodes' clock, which is real time by default."""
         time.sleep(seconds)
 
     def running(self, nodes: Iterable[str], wait_s: float = 0.0) -> list[str]:
@@ -126,25 +127,25 @@ class Machine(ABC):
         """Raise :class:`~blackstart.errors.FaultRefused` if the fault would affect anything but these nodes."""
 
     def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
-        """Precedes a fault that may end processes: suspends automatic restarts, and starts the nodes afterwards.
+        """Prepare a change that suspends automatic restarts before a fault ends processes; its undo starts them.
 
         ``remount``: their file systems may be broken by then.
         """
         return Change(undo=[step("revive", nodes=list(nodes))])
 
     def revive(self, nodes: Sequence[str]) -> None:
-        """As an undo step, this differs from :meth:`start` in skipping nodes that another fault keeps down."""
+        """Start nodes as an undo step. Unlike :meth:`start`, the step skips nodes that another fault keeps down."""
         self.start(nodes)
 
     def holding(self, lease: Lease, undo: Sequence[Step]) -> AbstractContextManager[object]:
-        """Surrounds an injection. A remote machine stores the undo, to apply it if it loses the controller."""
+        """A context manager around an injection. Remote machines store the undo in case they lose the controller."""
         return nullcontext()
 
     def renew(self, lease: Lease, undo: Sequence[Step]) -> None:
         """Extend the lease of an undo that :meth:`holding` stored."""
 
     def revert(self, lease: Lease, undo: Sequence[Step], kept_down: Collection[str] = ()) -> Effect | None:
-        """Run all steps, even after one fails. Returns an effect that shows only now, such as lost unsynced data."""
+        """Run all undo steps of a fault, even if one fails. Returns any effect seen only now, such as lost data."""
         results, errors = [], []
         for operation, args in sparing(undo, kept_down):
             try:
@@ -157,14 +158,14 @@ class Machine(ABC):
         return least_confirmed([result for result in results if isinstance(result, Effect)])
 
     def detach(self) -> None:
-        """This process is about to exit on purpose. Active faults must last until their leases end."""
+        """Prepare for this process's deliberate exit, so that active faults last until their leases end."""
 
     def clean_up(self) -> None:
         """Remove whatever was set up for injecting faults. No fault is active."""
 
 
 def sparing(undo: Sequence[Step], kept_down: Collection[str]) -> list[Step]:
-    """The steps, changed so that they revive none of the nodes ``kept_down``."""
+    """Return the undo steps with the nodes ``kept_down`` removed from every ``revive`` step."""
     return [
         (name, args | {"nodes": [it for it in args["nodes"] if it not in kept_down]} if name == "revive" else args)
         for name, args in undo

@@ -11,7 +11,7 @@ CLIENT = "client"
 
 
 class NodeRef(NamedTuple):
-    """A node as selectors see it. ``client`` is the role of a zone's load drivers, no part of the cluster."""
+    """A node's name, role and location, which selectors match. Role ``client`` is a zone's load drivers."""
 
     name: str
     role: str

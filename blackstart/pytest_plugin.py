@@ -41,7 +41,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    """Redirect clients before a conftest imports the application."""
+    """With ``blackstart = on``, point AWS clients at a test server before a conftest imports the application."""
     value = str(early_config.getini(SETTING)).strip().lower()
     if value in OFF:
         return

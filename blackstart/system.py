@@ -13,7 +13,8 @@ from blackstart.machine import Machine, MachineNode
 
 
 class System(ABC):
-    """One instance serves one game day. ``blackstart plan`` and ``blackstart fault`` never set it up."""
+    """Base class of plug-ins that set up, health-check and tear down a system under test. One instance serves one game
+    day. ``blackstart plan`` and ``blackstart fault`` never set it up."""
 
     name: ClassVar[str]
     """A plug-in's name has the form ``vendor.system``."""

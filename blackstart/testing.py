@@ -86,12 +86,12 @@ class Hits:
 
 
 class Server:
-    """A cluster in a process of its own. It ends with :meth:`close`, or when this process ends."""
+    """Runs an embedded cluster for tests in a subprocess, until :meth:`close` or until this process ends."""
 
     def __init__(self, port: int = 0, region_port: int = 0, topology: str = "lean") -> None:
-        """``port`` is zone a's loopback port; b and c use the next two. ``region_port`` routes to any available zone. 0
-        picks free ports. ``topology`` is a built-in name or a file; backups need the archive of ``small``. The cluster
-        starts in the background, and calls that need it wait."""
+        """Start the cluster in the background; calls that need it wait. ``port`` is zone a's loopback port; b and c use
+        the next two. ``region_port`` routes to any available zone. 0 picks free ports. ``topology`` is a built-in name
+        or a file; backups need the archive of ``small``."""
         self._home = tempfile.TemporaryDirectory(prefix="blackstart-")
         program = [sys.executable, "-m", "blackstart", "serve", "--json", "--with-parent"]
         program += ["--port", str(port), "--region-port", str(region_port), "--topology", topology]
@@ -124,7 +124,7 @@ class Server:
         return self._about
 
     def wait(self) -> None:
-        """Wait until it is ready. Raises :class:`BlackstartError`."""
+        """Wait until the server is ready. Raises :class:`BlackstartError` if it failed to start."""
         _ = self.about
 
     @property
@@ -142,12 +142,12 @@ class Server:
         return str(self.about["region"])
 
     def database(self, access_key: str = "", secret_key: str = "") -> Database:
-        """An account, by default a new one. Any two keys will do."""
+        """Return a :class:`Database` for the account with these keys (any are accepted), by default a new one."""
         access_key = access_key or "TEST" + secrets.token_hex(8).upper()
         return Database(self, access_key, secret_key or secrets.token_urlsafe(30))
 
     def ask(self, method: str, path: str, body: Any = None) -> Any:
-        """Use the server's control API (``docs/control-api.yaml``). Raises :class:`BlackstartError`."""
+        """Call the control API (``docs/control-api.yaml``) and return its JSON reply. Raises ``BlackstartError``."""
         connection = http.client.HTTPConnection(urlsplit(self.about["control"]).netloc, timeout=ANSWER_S)
         head = {"Authorization": f"Bearer {self.about['token']}", "Content-Type": "application/json"}
         try:
@@ -318,7 +318,7 @@ class Database:
         return self.answering("throttled", **which)
 
     def answer_lost(self, **which: Any) -> Block[Hits]:
-        """The request is carried out, and the connection breaks before its answer. See :meth:`answering`."""
+        """In a ``with`` block, execute requests but cut the connection before the reply. See :meth:`answering`."""
         return self.answering("cut-after", **which)
 
     # End.

@@ -45,7 +45,7 @@ class FaultRequest(msgspec.Struct, forbid_unknown_fields=True, rename={"lasting"
 
 
 class InForce(msgspec.Struct):
-    """An active fault."""
+    """The description of an active fault that an embedded cluster's control API returns."""
 
     id: str
     action: str
@@ -65,7 +65,7 @@ class ManualEntry(NamedTuple):
 
 
 class FaultsByHand:
-    """All faults of one embedded cluster. Methods may advance the simulation."""
+    """Injects, lists and reverts the ad hoc faults of an embedded cluster. Methods may advance the simulation."""
 
     def __init__(
         self,

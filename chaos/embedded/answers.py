@@ -60,10 +60,10 @@ class UnknownAnswer(InputError):
 
 
 class BadRequests:
-    """The API fault rules on all routers of an embedded cluster."""
+    """Installs, lists and removes API fault rules on all routers of an embedded cluster."""
 
     def __init__(self, sim: Simulation, routers: list[str], access_key: str) -> None:
-        """``access_key`` is the cluster's own."""
+        """Start with no API fault rules. ``access_key`` is the key of the cluster's own account."""
         self._sim = sim
         self._routers = routers
         self._own = access_key
@@ -72,7 +72,7 @@ class BadRequests:
         """Rules not yet removed, by id: request, form sent to routers, and expiry time."""
 
     def begin(self, wanted: WantedAnswer) -> dict[str, Any]:
-        """Install a rule and return its id. Raises :class:`InputError` if it is invalid."""
+        """Install an API fault rule on the routers and return its id. Raises :class:`InputError` if invalid."""
         for name in ("attempts", "times"):
             if getattr(wanted, name) < 0:
                 raise InputError(f"'{name}' must be at least 1, or 0 for no limit, not {getattr(wanted, name)}")
@@ -105,7 +105,7 @@ class BadRequests:
         return [self.end(fault_id) for fault_id in reversed(list(self._standing))]
 
     def in_force(self) -> list[ActiveAnswers]:
-        """The unexpired rules, oldest first."""
+        """The API fault rules that have not expired, with their request counts, oldest first."""
         now, counts = self._sim.now, self._counts("api-faults", None) if self._standing else {}
         return [
             ActiveAnswers(

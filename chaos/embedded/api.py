@@ -32,7 +32,7 @@ ROUTES = (
 
 
 def respond(service: Service, asked: WaitingRequest) -> Answer:
-    """Handle a request. Returns the response status and body."""
+    """Handle a request to an embedded cluster's control API. Returns the HTTP status and body."""
     route = asked.path.strip("/").split("/")
     try:
         return _carry_out(service, asked.method, route, asked.body)

@@ -29,7 +29,7 @@ LetRun = Callable[[float, Callable[[], bool]], None]
 
 
 class Condition:
-    """The health of the nodes in ``running``, which keeps the last incarnation of a stopped node."""
+    """Checks and waits for an embedded cluster's health. ``running`` keeps a stopped node's last incarnation."""
 
     def __init__(self, sim: Simulation, running: dict[str, Node], let_run: LetRun) -> None:
         self._sim = sim
@@ -43,7 +43,7 @@ class Condition:
 
     @property
     def regions(self) -> list[str]:
-        """Region names for :meth:`acting`; the first region's is empty."""
+        """The sorted names of the cluster's regions. The first region's name is the empty string."""
         return sorted({"", *(node.config.later_region for node in self._running.values())})
 
     def acting(self, region: str = "") -> tuple[str, AutoAdmin] | None:
@@ -61,8 +61,8 @@ class Condition:
         return self._wait(lambda region: self._unserved(region, away), limit_s)
 
     def wait_until_whole(self, limit_s: float, away: Collection[str] = ()) -> str:
-        """Like :meth:`wait_until_served`, but each replica must also catch up with current commits and be able to
-        vote."""
+        """Wait until all groups have a serving leader and each replica outside ``away`` has caught up and can vote.
+        Returns the unmet condition on timeout, otherwise an empty string."""
         decided: dict[tuple[str, str], int] = {}
         return self._wait(lambda region: self._unserved(region, away) or self._behind(region, away, decided), limit_s)
 

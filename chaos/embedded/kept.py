@@ -22,7 +22,7 @@ LOCK: Final = "lock"
 
 
 class KeptCluster(msgspec.Struct):
-    """The content of ``cluster.json``."""
+    """The id, keys and topology of a persistent embedded cluster, as stored in ``cluster.json``."""
 
     id: str
     key: str
@@ -33,16 +33,16 @@ class KeptCluster(msgspec.Struct):
 
     @property
     def keys(self) -> dict[str, str]:
-        """The key fields of a cluster record."""
+        """The cluster key, access key and secret key, by their field names in a cluster record."""
         return {"key": self.key, "access_key": self.access_key, "secret_key": self.secret_key}
 
     def grown(self, topology: Topology) -> Topology:
-        """The topology that it was made with, and the nodes that were added since."""
+        """Return ``topology`` extended with the nodes that were added since the cluster was created."""
         return topology.grown(self.topology.get("added", [])[len(topology.added) :])
 
 
 class Kept:
-    """A locked data directory. Raises :class:`InputError` if it is in use or contains unrelated files."""
+    """An embedded cluster's locked data directory. Raises :class:`InputError` if in use or holding other files."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -68,7 +68,7 @@ class Kept:
 
     @property
     def disks(self) -> Path:
-        """A directory for each node."""
+        """The directory that holds the nodes' disks, one subdirectory per node."""
         return self.path / "disks"
 
     def topology(self) -> Topology | None:
@@ -104,7 +104,7 @@ class Kept:
         return known
 
     def keep(self, record: ClusterState) -> None:
-        """Write ``cluster.json``."""
+        """Save the cluster's id, keys and topology to ``cluster.json``."""
         topology = record.topology.as_data()
         known = KeptCluster(record.id, record.key, record.access_key, record.secret_key, topology)
         state.write_private(self.path / IDENTITY, msgspec.json.encode(known))

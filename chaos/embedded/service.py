@@ -86,7 +86,7 @@ NO_WISHES: Final = Wishes()
 
 
 class Service:
-    """The cluster of one record. Use as a context manager."""
+    """Runs an embedded cluster in this process and serves it to clients. Use as a context manager."""
 
     def __init__(self, record: ClusterState, planted: Planted | None = None, wishes: Wishes = NO_WISHES) -> None:
         self.record = record
@@ -128,7 +128,7 @@ class Service:
         return self._faults
 
     def expect_faults(self) -> None:
-        """Enable sync latency. It matters only to faults, and adds a tenth to the cost of a put."""
+        """Enable simulated fsync latency on all disks. Only faults need it, and it makes a put 10 % costlier."""
         for node in self.sim.nodes.values():
             node.disk.time_syncs(True)
         self._let_run(IN_FLIGHT_S, lambda: False)
@@ -232,7 +232,7 @@ class Service:
                 file.writelines(said)
 
     def drop_account(self, access_key: str) -> int:
-        """Remove all tables of an access key; how many there were. Raises :class:`PlatformError`."""
+        """Drop all tables of an access key and return their number. Raises :class:`PlatformError`."""
         if access_key == self.record.access_key:
             raise InputError("that is the cluster's own key", hint="Its tables are deleted one by one.")
         if self.witness is not None:
@@ -261,13 +261,13 @@ class Service:
         )
 
     def judge(self, access_key: str) -> dict[str, Any]:
-        """Check the request history of an access key. Raises :class:`PlatformError`."""
+        """Check an account's requests for duplicate writes, lost writes and stale reads. Raises ``PlatformError``."""
         if self.witness is None:
             raise InputError("requests are not recorded", hint="Start blackstart serve with --accept-any-credentials.")
         return self.witness.judge(access_key)._asdict()
 
     def archive(self) -> SimReader:
-        """A reader for scrubs, which rebuild a copy from the archived log."""
+        """A reader of the cluster's archive, from which scrubs rebuild a reference copy of the data."""
         if ROLE not in self.sim.nodes:
             raise InputError("this cluster has no archive", hint="The topology 'small' has one.")
         if self.sim.nodes[ROLE].state != "running":
@@ -279,6 +279,6 @@ class Service:
         return scraped(it for name, it in self._metrics.items() if self.sim.nodes[name].state == "running")
 
     def about(self) -> dict[str, Any]:
-        """Status that needs no token."""
+        """The cluster's id, region and node states, which the control API serves without a token."""
         states = {name: node.state for name, node in self.sim.nodes.items()}
         return {"schema": 1, "cluster": self.record.id, "region": self.record.topology.region, "nodes": states}

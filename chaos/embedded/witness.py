@@ -67,7 +67,7 @@ class Origin(NamedTuple):
 
 
 class WitnessedDecision(msgspec.Struct):
-    """A leader's result for one command. An image is None if there is no item."""
+    """The record of one command that a leader executed, with the item before and after (None if absent)."""
 
     kind: str
     """As in :class:`Command`; ``final``: a closing read; ``other``: no command, but a step of a transaction, or an item
@@ -96,7 +96,7 @@ class WitnessedAccount:
 
 
 class WitnessVerdict(NamedTuple):
-    """The violations found. ``doubt`` describes anything left unchecked."""
+    """The result of checking an account's history: its violations and, in ``doubt``, anything left unchecked."""
 
     decisions: int
     problems: list[str]
@@ -118,7 +118,7 @@ class Witness:
     def __init__(
         self, sim: Simulation, running: dict[str, Node], let_run: Callable[[float, Callable[[], bool]], None]
     ) -> None:
-        """``let_run(seconds, until)`` advances the simulation."""
+        """Start with an empty history. ``let_run(seconds, until)`` advances the simulation."""
         self._sim = sim
         self._let_run = let_run
         self._running = running
@@ -129,7 +129,7 @@ class Witness:
         """Calls with writes whose result has not reached the application."""
 
     def watch(self, node: Node) -> None:
-        """Instrument a node. Called before each start."""
+        """Hook into a router or storage node to record the commands that it handles. Called before each start."""
         if isinstance(node.role, Router):
             self._watch_router(node.role)
         elif isinstance(node.role, StorageNode):
@@ -282,7 +282,7 @@ class Witness:
 
 
 def origin_of(command: Command) -> Origin:
-    """Decode the tag set by :meth:`Witness._mark`."""
+    """The client call that caused a command, decoded from the tag set by :meth:`Witness._mark`."""
     if command.collection in (None, CLOSING):
         return Origin()
     return msgspec.json.decode(command.collection or b"", type=Origin)
@@ -311,7 +311,7 @@ def writes_by_item(decisions: list[WitnessedDecision]) -> Iterator[list[Witnesse
 
 
 def done_twice(writes: list[WitnessedDecision]) -> Iterator[str]:
-    """Calls of which more than one attempt changed an item."""
+    """Yield a message for each client call that changed an item more than once because it was retried."""
     first: dict[str, WitnessedDecision] = {}
     for one in filter(changes, writes):
         earlier = first.setdefault(one.origin.call, one)
@@ -323,7 +323,7 @@ def done_twice(writes: list[WitnessedDecision]) -> Iterator[str]:
 
 
 def maybe_retried(writes: list[WitnessedDecision], unanswered: Container[str]) -> Iterator[str]:
-    """Calls that changed an item without the application's knowledge, after which the next call changed it again."""
+    """Yield a message for each seemingly failed call that changed an item which the next call changed again."""
     calls = [next(filter(changes, same), None) for _, same in groupby(writes, key=lambda one: one.origin.call)]
     for earlier, one in pairwise(calls):
         if earlier is not None and one is not None and earlier.origin.call in unanswered:
@@ -346,7 +346,7 @@ def both_changes(earlier: WitnessedDecision, one: WitnessedDecision) -> str:
 
 
 def operations(decisions: list[WitnessedDecision]) -> Iterator[Operation]:
-    """The decisions as a history for the checkers: values are unique, and each write names the previous one."""
+    """Convert recorded commands into a history for the checkers: values are unique, and writes name the last one."""
     from reports.rundir.history import NEVER_NS, Operation
 
     names: dict[tuple[str, bytes, int], str] = {}

@@ -32,7 +32,7 @@ def unrecorded(event: str, **fields: object) -> None:
 
 
 def plan_ad_hoc(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> RunPlan:
-    """Plan a playbook that was made from flags. Errors refer to the flags."""
+    """Build the run plan of a playbook made from command-line flags. Error messages refer to those flags."""
     with errors_as_flags(playbook, nodes):
         return make_plan(playbook, nodes, seed)
 
@@ -40,7 +40,7 @@ def plan_ad_hoc(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> RunP
 def inject_ad_hoc(
     playbook: Playbook, plan: RunPlan, nemesis: Nemesis, watch: Watch, ledger: CorruptionLedger
 ) -> AdHocFault:
-    """Guard, inject and verify the plan's only action. A failed injection is reverted at once."""
+    """Check the blast radius of the plan's only fault, inject it and verify it. A failed injection is reverted."""
     stop, targets = StopRequest(), Targets(plan.nodes, watch, nemesis, active_harm=nemesis.active_harm)
     method = Method(playbook, plan, targets, ledger, RealClock(stop), unrecorded, stop, explain=False)
     method.preflight()

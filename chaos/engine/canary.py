@@ -27,7 +27,7 @@ LOOK_S = 0.25
 
 
 class RealCanaries:
-    """Canary processes on the load's table, one per zone, and their alarm board."""
+    """Runs one canary process per zone against the load's table, and evaluates alarms on their probes."""
 
     def __init__(
         self, fleet: CanaryFleet, launcher: Launcher, spec: CanarySpec, emit: Emit, plant: ModuleType | None = None
@@ -44,19 +44,19 @@ class RealCanaries:
         self._thread = threading.Thread(target=self._run, name="canaries", daemon=True)
 
     def launch(self) -> None:
-        """Start the processes; they take a while to be ready. The load's table must exist."""
+        """Start the canary processes without waiting for them to be ready. The load's table must exist."""
         self._fleet.launch(self.launcher)
         self._attend()
 
     def await_ready(self) -> None:
-        """Return when every canary probes. Raises :class:`PlatformError`."""
+        """Wait until every canary is sending probes. Raises :class:`PlatformError` if one fails to start."""
         try:
             self._fleet.await_ready(READY_LIMIT_S)
         except CanaryFailed as error:
             raise PlatformError(str(error)) from error
 
     def start(self) -> None:
-        """Start evaluating windows. Probes from the warm-up raise no alarm."""
+        """Start evaluating alarms on the canaries' probes. Probes from the warm-up raise no alarm."""
         zones = sorted({endpoint.az for endpoint in self._fleet.endpoints})
         self._board = open_board(
             self.spec, self._fleet.zones, zones, boot_s(), self._fleet.grace_s, self.emit, self.plant
@@ -70,7 +70,7 @@ class RealCanaries:
         return self.failure or self._fleet.died()
 
     def firing(self) -> list[str]:
-        """Names of the alarms that are on."""
+        """The names of the alarms that are currently firing."""
         return [] if self._board is None else self._board.firing()
 
     def stop(self) -> list[str]:
@@ -87,7 +87,7 @@ class RealCanaries:
         return problems
 
     def close(self) -> None:
-        """End whatever still runs; idempotent."""
+        """Stop evaluating alarms and kill any remaining canary processes; idempotent."""
         self.stopping = True
         self._close()
         self._fleet.kill()
@@ -131,7 +131,7 @@ def open_board(
     emit: Emit,
     plant: ModuleType | None,
 ) -> AlarmBoard:
-    """A game day's alarm board. Its settings and windows are written to the timeline."""
+    """Create the board that evaluates a game day's alarms, and log its settings and windows to the timeline."""
 
     def record(window: Window) -> None:
         emit("window", **event_of(window, zones))

@@ -35,10 +35,10 @@ TELLING = ("tree-damage", "snapshot-installed", "tree-replayed", "recovered", "l
 
 
 class CorruptionLedger:
-    """The ledger of one run. Thread-safe. Every change becomes an event through ``emit``."""
+    """Tracks a run's injected disk corruption, its detection and its repair. Thread-safe; emits every change."""
 
     def __init__(self, path: Path, start_boot_s: float, emit: Emit, now: Callable[[], float] = boot_s) -> None:
-        """``now`` reads the boot clock."""
+        """Load any existing ledger entries from ``path``. ``now`` reads the boot clock."""
         self.path = path
         self._start = start_boot_s
         self._emit = emit
@@ -77,7 +77,7 @@ class CorruptionLedger:
                 self._put(msgspec.structs.replace(entry, live=False, what="nothing: the place had been rewritten"))
 
     def injected(self, fault: str) -> None:
-        """Record that the fault's damage was done."""
+        """Record that a fault's planned corruption was written to disk, and emit an event for each entry."""
         with self._lock:
             self._done.add(fault)
         for entry in self.entries:
@@ -87,7 +87,7 @@ class CorruptionLedger:
         self._close_faults()
 
     def take(self, event: Mapping[str, Any]) -> None:
-        """Update the entries from a node event."""
+        """Mark ledger entries as detected or repaired according to an event that a node logged."""
         if event.get("event") not in TELLING:
             return
         with self._lock:
@@ -143,11 +143,11 @@ class CorruptionLedger:
         return any(entry.found_s is not None for entry in self.open())
 
     def open(self) -> list[DamageEntry]:
-        """Entries for unrepaired damage to live bytes."""
+        """The ledger entries for corruption of live data that is neither repaired nor overwritten yet."""
         return [e for e in self.entries if e.live and e.repaired_s is None and e.gone_s is None]
 
     def standing(self) -> Disturbance:
-        """The replicas with unrepaired damage, for the guard."""
+        """The replicas with unrepaired corruption, as a :class:`Disturbance` for the blast-radius check."""
         open_ = [entry for entry in self.open() if entry.place != "archive"]
         hurt = frozenset(
             Hurt(entry.node, group, entry.place)
@@ -179,7 +179,7 @@ class CorruptionLedger:
 
 
 def after(entry: DamageEntry, event: Mapping[str, Any], at_s: float) -> DamageEntry:
-    """The entry updated by a node event; the same object if the event does not affect it."""
+    """Apply a node's detection or repair event to a ledger entry. Returns the same object if it is unaffected."""
     what = str(event.get("event"))
     if at_s < entry.injected_s or entry.gone_s is not None:
         return entry
@@ -210,7 +210,7 @@ def after(entry: DamageEntry, event: Mapping[str, Any], at_s: float) -> DamageEn
 
 
 def after_archive(entry: DamageEntry, what: str, event: Mapping[str, Any], at_s: float) -> DamageEntry:
-    """As :func:`after`, for an object that any replica's agent may find and repair."""
+    """Return the entry of a corrupted archive object, marked as detected or repaired if any node's event says so."""
     if not entry.file.endswith(str(event.get("object") or "\0")):
         return entry
     if what == "archive-damage" and entry.found_s is None:

@@ -115,7 +115,7 @@ class GameDay:
 
     @contextlib.contextmanager
     def _threads_supervised(self) -> Iterator[None]:
-        """End the run if a thread crashes: a dead observer would keep showing its last good state."""
+        """Within the block, stop the run if a thread crashes: a dead observer would keep its last good state."""
         previous = threading.excepthook
 
         def crashed(crash: threading.ExceptHookArgs) -> None:
@@ -136,7 +136,7 @@ class GameDay:
         return host_sampled(self.run.host, self.clock.now, about.cluster, about.unmarked)
 
     def _forward(self) -> None:
-        """Everything up to the end of the method and its steady state; may be cut short anywhere."""
+        """Run the phases from resolving the plan to the final steady-state check; may be cut short anywhere."""
         self._phase("resolve", self._resolve)
         if isinstance(self.system, OnHost):
             self._phase("preflight", self.system.look_before)

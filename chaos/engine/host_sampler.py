@@ -45,7 +45,7 @@ class ProcessTimes(NamedTuple):
 
 
 class Ticks(NamedTuple):
-    """Clock ticks since boot; those of ``own`` and ``other`` only of processes that were seen."""
+    """CPU time since boot in clock ticks, by category. ``own`` and ``other`` cover only observed processes."""
 
     total: int
     busy: int
@@ -55,7 +55,7 @@ class Ticks(NamedTuple):
 
 
 class CpuAccounting:
-    """Attributes CPU time to the run of the process ``controller``, whose cluster has the id ``mark``."""
+    """Splits the host's CPU time between this run (process ``controller``, cluster id ``mark``) and all others."""
 
     def __init__(self, controller: int, mark: str, unmarked: Unmarked, proc: Path = PROC) -> None:
         self._controller, self._mark, self._unmarked, self._proc = controller, mark.encode(), unmarked, proc
@@ -97,7 +97,7 @@ class CpuAccounting:
         return owner == "own" or pid not in self._parents_of_own
 
     def _keep_ended(self, counted: dict[int, tuple[ProcessTimes, Owner, int]]) -> None:
-        """Keep the ticks of processes that have ended, unless an ancestor of the same owner now has them."""
+        """Add exited processes' CPU ticks to their owner's total, unless an ancestor of that owner has them."""
         before, self._counted = self._counted, counted
         for pid in before.keys() - counted.keys():
             process, owner, count = before[pid]
@@ -150,7 +150,7 @@ def sample_between(before: Ticks, after: Ticks, begin_s: float, end_s: float) ->
 
 @contextlib.contextmanager
 def host_sampled(path: Path, now: Callable[[], float], mark: str, unmarked: Unmarked) -> Iterator[None]:
-    """Append a sample to ``path`` every second until the block ends."""
+    """Append a sample of the host's CPU usage to ``path`` every second until the block ends."""
     if not (PROC / "stat").exists():
         yield
         return

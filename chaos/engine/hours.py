@@ -18,7 +18,7 @@ HINT = "Write it like 'Mon-Fri 09:00-17:00' or 'Tue,Thu 10:00-12:00 Europe/Berli
 
 
 class Hours(NamedTuple):
-    """``opens`` and ``closes`` count from midnight on the wall clock of ``zone``; None is this machine's."""
+    """The weekly time window of ``--hours``. Times count from midnight in time zone ``zone`` (None: local)."""
 
     days: frozenset[int]
     opens: timedelta
@@ -27,7 +27,7 @@ class Hours(NamedTuple):
 
     @classmethod
     def of(cls, text: str) -> Hours:
-        """Raises :class:`InputError`."""
+        """Parse an ``--hours`` value into weekdays, times and a time zone. Raises :class:`InputError`."""
         match = _FORM.fullmatch(text.strip())
         if match is None:
             raise InputError(f"--hours '{text}' is not understood", hint=HINT)

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class LoadWindow:
-    """``lines`` are the statistics of the window, ``earlier`` those of some time before it.
+    """Computes the load's metrics over a time window from its per-second ``lines`` and some ``earlier`` ones.
 
     Requests count as the verdict counts them (:func:`reports.metrics.is_good`). One that was sent before the window and
     is still unanswered is overdue: it counts as a failure, with the window's length as its latency. A figure without
@@ -52,6 +52,6 @@ def _answered(line: Line) -> int:
 
 
 def within(lines: Mapping[str, Sequence[Line]], until: float, seconds: float) -> list[Line]:
-    """Of the lines of all zones, those whose second lies wholly within the last ``seconds`` before ``until``."""
+    """Select all zones' per-second load statistics that lie wholly within the ``seconds`` before ``until``."""
     newest = [line for own in lines.values() for line in own[-int(seconds + 10) :]]
     return [line for line in newest if until - seconds <= line["boot"] and line["boot"] + 1 <= until]

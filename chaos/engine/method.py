@@ -49,7 +49,7 @@ class ActiveFault(NamedTuple):
 
 
 class Method:
-    """The actions and active faults of one run. With ``explain``, a note reports each action's impact."""
+    """Runs a playbook's actions, injecting and reverting faults. With ``explain``, logs each action's impact."""
 
     def __init__(
         self,
@@ -172,20 +172,20 @@ class Method:
         return struck.intersection(node.name for node in self.nodes)
 
     def _wait_alone(self, action: Planned) -> None:
-        """Raise :class:`BeyondBudget` if an action with ``alone`` cannot start yet."""
+        """Raise :class:`BeyondBudget` if an action that must run by itself (option ``alone``) cannot start yet."""
         why = not_alone(action, self.plan, self.playbook, self.finished, bool(self.active), self.watch.view)
         if why:
             raise BeyondBudget(f"'{action.name}' timed out waiting: {why}")
 
     def _wait_for_power(self, action: Planned) -> None:
-        """Raise :class:`BeyondBudget` if a delayed power-off still keeps a target of this one off."""
+        """Raise :class:`BeyondBudget` if a target of this power-off is still off from an earlier, delayed one."""
         if action.kind == "power-off" and patience_of(action, self.playbook):
             for other, _, _ in list(self.active.values()):
                 if other.kind == action.kind and set(other.targets) & set(action.targets):
                     raise BeyondBudget(f"'{action.name}' timed out waiting: '{other.name}' keeps its target off")
 
     def inject(self, planned: Planned, fault_id: str) -> ActiveFault:
-        """Resolve, guard, inject. Call it for one fault at a time: the guard counts those that are active."""
+        """Resolve a fault's targets, check the blast radius of all active faults, and inject. Not thread-safe."""
         view = self.watch.view
         action = resolve_late(planned, self.playbook, self.nodes, self.plan.seed, view.group_views())
         if not action.targets:
@@ -217,7 +217,7 @@ class Method:
         return reduce(Disturbance.and_also, [*own, *self.active_harm()], self.ledger.standing())
 
     def verify(self, standing: ActiveFault) -> Effect:
-        """Read a fault's effect back, and put it on record. A read-back that fails confirms nothing."""
+        """Check that an injected fault took effect, and log the result. An error counts as not confirmed."""
         action, fault, _ = standing
         try:
             effect = fault.verify()
@@ -295,7 +295,7 @@ class Method:
 def not_alone(
     action: Planned, plan: RunPlan, playbook: Playbook, finished: set[int], others_in: bool, view: View
 ) -> str:
-    """Why an action with ``alone`` cannot start yet; empty if it can, or lacks that option."""
+    """Why an action that must run by itself (option ``alone``) cannot start yet; otherwise the empty string."""
 
     def alone(number: int) -> bool:
         return bool(getattr(playbook.method[number], "alone", False))
@@ -308,7 +308,7 @@ def not_alone(
 
 
 def harm_of(damage: Sequence[Damage], options: Mapping[str, Any], view: View) -> Disturbance:
-    """The impact of damage. A helix is repairable if every log still holds its group's full history."""
+    """The replicas that a corruption harms. Mode ``helix`` is repairable if each log has its group's history."""
     complete = {group.view.group for group in view.groups if group.log_from_start}
     whole = all(name in complete for one in damage for name in one.groups)
     return hurt(damage, healable=options.get("mode") == "helix" and whole)

@@ -20,7 +20,7 @@ LOOK_S = 0.2
 
 
 class MethodPause:
-    """The pauses of one method. Without a run directory there are none."""
+    """Tracks the user's pauses of a run, which delay later actions. Pausing needs a run directory."""
 
     def __init__(self, run: Path | None, clock: Clock, emit: Emit) -> None:
         self._file = run and run / PAUSED
@@ -31,7 +31,7 @@ class MethodPause:
         self._lock = threading.Lock()
 
     def look(self) -> float | None:
-        """The length of all pauses so far; None during one."""
+        """Poll the pause file, logging a pause or resume. Returns the total seconds paused; None while paused."""
         with self._lock:
             wanted = self._file is not None and self._file.exists()
             if wanted and self._since is None:
@@ -44,7 +44,7 @@ class MethodPause:
             return None if wanted else self._total_s
 
     def until(self, moment: float) -> Generator[float, None, float]:
-        """Wait for a moment of the schedule; returns by how much pauses have moved it."""
+        """Yield wake-up times until a scheduled moment, postponed by any pauses, arrives. Returns the delay."""
         moved_s = 0.0
         yield moment
         while (total_s := self.look()) != moved_s:

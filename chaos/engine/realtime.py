@@ -14,7 +14,7 @@ LOOK_S = 0.5
 
 
 class RealClock:
-    """Implements :class:`chaos.engine.system.Clock` with the boot clock."""
+    """The real-time clock of a run, based on the host's boot clock. A stop request interrupts its sleeps."""
 
     def __init__(self, stop: StopRequest) -> None:
         self._stop = stop
@@ -36,7 +36,7 @@ class RealClock:
 
 
 class Threads:
-    """Implements :class:`chaos.engine.system.Scheduler` with one mostly idle thread per action."""
+    """A real-time scheduler that runs each playbook action in its own, mostly idle, thread."""
 
     def __init__(self, clock: RealClock, stop: StopRequest) -> None:
         self._clock = clock

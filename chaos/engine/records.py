@@ -37,7 +37,7 @@ DATABASE_KINDS = {"deploy": "deployments", "drain": "drained nodes", "api-fault"
 
 
 def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptions) -> Plan:
-    """``plan.json``: everything that was decided before anything was touched."""
+    """Build the content of ``plan.json``: the faults, load and checks chosen before the run changes anything."""
     playbook, plan = prepared.playbook, prepared.plan
     load, probes = playbook.load, playbook.steady_state_hypothesis.probes
     faults = [
@@ -105,7 +105,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
 
 
 def environment(prepared: Prepared, options: RunOptions) -> dict[str, Any]:
-    """Plan fields for a run that deployed nothing. An external system counts as a single partition."""
+    """Extra ``plan.json`` fields for a run on an existing system. An external one counts as a single partition."""
     if isinstance(prepared.subject, ExternalTarget):
         return {"targets": str(prepared.topology_path.resolve()), "partitions": 1}
     return {"shipped": False} if options.cluster else {}

@@ -42,7 +42,7 @@ class Monitor:
         self._deadline = clock.now() + playbook.safety.max_duration
 
     def edge(self, when: When, seconds: float) -> list[str]:
-        """Evaluate the edge probes; return a message for each that fails."""
+        """Evaluate the steady-state probes due before or after the actions; return a message for each failure."""
         return [
             text
             for probe in self.playbook.steady_state_hypothesis.probes
@@ -89,7 +89,7 @@ class Monitor:
         return window.availability() if query == "availability" else window.operations_per_second()
 
     def _is_met(self, condition: StopCondition) -> bool | None:
-        """None if there is no data."""
+        """Whether a stop condition currently holds; None if there is no data to evaluate it."""
         if condition.query is not None and condition.when is not None:
             measured = self._compare(condition.query, condition.when)
             return None if measured.no_data else measured.ok
@@ -107,7 +107,7 @@ class Monitor:
         return max(condition.for_, NO_DATA_S + answer_s)
 
     def _enforce(self, condition: StopCondition, now: float) -> None:
-        """A time without data does not interrupt a condition that held before it."""
+        """Abort the run if a stop condition holds, or lacks data, for too long. A data gap keeps its timer going."""
         name, met = condition.name, self._is_met(condition)
         if met is not None:
             self._no_data_since.pop(name, None)

@@ -103,7 +103,7 @@ def aborts(stop: StopRequest, run: Path, also: Callable[[], str] = str) -> Itera
 
 @contextmanager
 def signals(stop: StopRequest) -> Iterator[None]:
-    """SIGINT, SIGTERM and SIGHUP ask the run to end; a second one skips all but rollback and cleanup.
+    """Make SIGINT, SIGTERM and SIGHUP stop the run in this block; a second skips all but rollback and cleanup.
 
     Under ``nohup`` a run survives its terminal. Otherwise the shell and the kernel both send SIGHUP, so SIGHUP never
     counts as a second signal.

@@ -37,7 +37,7 @@ Work = Iterator[float]
 
 @dataclass(frozen=True, slots=True)
 class RunOptions:
-    """How a run is to be played, besides its playbook."""
+    """The settings of a run that are not in its playbook, such as the runtime and the output directory."""
 
     runtime: str | None = None
     out: Path = Path("runs")
@@ -53,10 +53,10 @@ class RunOptions:
 
 
 class RunLog(Protocol):
-    """A run's timeline."""
+    """The interface for appending events to a run's timeline."""
 
     def append(self, event: str, **fields: Any) -> dict[str, Any]:
-        """Write one event that happens now; returns it as written."""
+        """Append an event to the timeline with the current time, and return the written record."""
         ...
 
     def close(self) -> None: ...
@@ -66,13 +66,13 @@ class Clock(Protocol):
     """The clock of a run: seconds since it began."""
 
     def begin(self, run: RunDir) -> tuple[RunDir, RunLog]:
-        """Let the run begin now. Returns its directory and its timeline, both on this clock."""
+        """Start the run's clock. Returns the run directory and the event log, both timed by this clock."""
         ...
 
     def now(self) -> float: ...
 
     def sleep(self, seconds: float) -> None:
-        """Let time pass. Raises :class:`~chaos.engine.stop.Stopped` as soon as the run is asked to end."""
+        """Sleep for ``seconds``. Raises :class:`~chaos.engine.stop.Stopped` as soon as the run is asked to end."""
         ...
 
     def pause(self, seconds: float) -> None:
@@ -96,7 +96,7 @@ class Scheduler(Protocol):
 
 
 class Load(Protocol):
-    """The clients whose history is the evidence."""
+    """The interface of a run's load generator, whose recorded requests the checkers examine."""
 
     @property
     def started(self) -> bool: ...
@@ -108,7 +108,7 @@ class Load(Protocol):
         ...
 
     def recent(self, seconds: float) -> list[Line]:
-        """The statistics of the seconds that lie wholly within the last ``seconds``."""
+        """The load's per-second statistics that lie wholly within the last ``seconds``."""
         ...
 
     def died(self) -> str | None:
@@ -116,26 +116,26 @@ class Load(Protocol):
         ...
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
-        """Read every key once more, strongly: ``keys``, ``answered`` and ``problems``."""
+        """Do a final strongly consistent read of every key. Returns ``keys``, ``answered`` and ``problems``."""
         ...
 
 
 class Canaries(Protocol):
-    """The probes of every zone, and their alarms."""
+    """The interface of a run's canaries, which probe the system from every zone and raise alarms."""
 
     def start(self) -> None: ...
 
     def stop(self) -> list[str]: ...
 
     def firing(self) -> list[str]:
-        """Names of the alarms that are on."""
+        """The names of the alarms that are currently firing."""
         ...
 
     def died(self) -> str | None: ...
 
 
 class EvidenceReader(Protocol):
-    """Gathers evidence of its own beside the load, such as a consumer of the table's stream."""
+    """Collects evidence for the checkers besides the load's history, for example from the table's stream."""
 
     def finish(self, check: Callable[[], None]) -> None:
         """Complete and store the evidence after writes have stopped. ``check`` raises to cancel."""
@@ -164,11 +164,11 @@ class Watch(Protocol):
 
 
 class Injection(Protocol):
-    """One fault for certain targets. Nothing has happened before :meth:`inject`."""
+    """A fault prepared for specific targets, to inject, verify and revert. Nothing changes before :meth:`inject`."""
 
     @property
     def damage(self) -> Sequence[Damage]:
-        """Bytes that it changes for good; empty for a fault that is undone."""
+        """The byte ranges on disk that the fault corrupts permanently; empty for a fault that can be reverted."""
         ...
 
     @property
@@ -177,12 +177,12 @@ class Injection(Protocol):
         ...
 
     def inject(self) -> str:
-        """Inject it, and return a description. Raises :class:`~blackstart.errors.TargetChanged`, with nothing done,
-        if a target has changed since the fault was prepared."""
+        """Inject the fault and return a description. Raises :class:`~blackstart.errors.TargetChanged`, with nothing
+        done, if a target has changed since the fault was prepared."""
         ...
 
     def verify(self) -> Effect:
-        """Read the effect back."""
+        """Observe the targets and report whether the injected fault took effect."""
         ...
 
     def heal(self) -> Effect | None:
@@ -198,7 +198,7 @@ class Faults(Protocol):
         ...
 
     def prepare(self, kind: str, fault_id: str, spec: Spec) -> Injection:
-        """Decide everything about a fault, and touch nothing."""
+        """Plan a fault for its targets and return it ready to inject, without changing the system."""
         ...
 
     def close(self) -> None:
@@ -210,7 +210,7 @@ class Procedure(Protocol):
     """A kind of action that takes many steps and has no undo, such as a deployment."""
 
     def prepare(self, action: Planned) -> None:
-        """Called before the load starts. Raises :class:`~blackstart.errors.InputError` if the action cannot work."""
+        """Validate and set up an action before the load starts. Raises ``InputError`` if it cannot work."""
         ...
 
     def play(
@@ -235,7 +235,7 @@ class About:
 
 
 class RunRecords(NamedTuple):
-    """The outputs for a system's evidence."""
+    """The places where a system records evidence: the run directory, the event callback, the corruption ledger."""
 
     run: RunDir
     emit: Emit
@@ -292,7 +292,7 @@ class OnHost(Protocol):
     def look_before(self) -> None: ...
 
     def look_after(self) -> None:
-        """Write down how the host has changed."""
+        """After tear-down, record any resources that the run has left behind on the host."""
         ...
 
 

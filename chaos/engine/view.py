@@ -32,7 +32,7 @@ class WatchedGroup:
 
 @dataclass(frozen=True, slots=True)
 class View:
-    """The cluster at one moment."""
+    """A snapshot of the cluster's state: the nodes that respond, and the health of each replication group."""
 
     answering: frozenset[str]
     groups: tuple[WatchedGroup, ...]
@@ -47,17 +47,17 @@ class View:
 
     @property
     def below(self) -> int:
-        """Groups with fewer durable voters than they should have."""
+        """The number of replication groups with fewer durable voters than they should have."""
         return sum(1 for group in self.groups if not group.full)
 
     @property
     def lacking(self) -> int:
-        """Groups that lack a storage replica, whether or not log replicas stand in for it."""
+        """The number of groups that lack a storage replica, whether or not a log replica substitutes for it."""
         return sum(1 for group in self.groups if not group.whole)
 
     @property
     def redundancy(self) -> float:
-        """The share of groups that are full; 0 if there are none."""
+        """The share of replication groups that have a leader and enough durable voters; 0 without groups."""
         return 1 - self.below / len(self.groups) if self.groups else 0.0
 
     @property
@@ -71,7 +71,7 @@ class View:
         return self.lacking == 0 and len(data) >= partitions
 
     def group_views(self) -> list[GroupView]:
-        """The groups as targets and the guard see them."""
+        """Each replication group's voters and leader, for target selection and the blast-radius check."""
         return [group.view for group in self.groups]
 
 

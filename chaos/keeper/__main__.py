@@ -21,7 +21,7 @@ LOOK_S = 0.5
 
 
 def keep(cluster_id: str, commands: Mapping[str, list[str]]) -> None:
-    """Run the commands, and replace failed nodes, until SIGTERM, or for as long as the cluster has a record."""
+    """Supervise a cluster: run its observers and replace failed nodes, until SIGTERM or its record is removed."""
     directory = directory_of(cluster_id)
     record = directory.parent / state.RECORD
     known = state.load(cluster_id)

@@ -34,7 +34,7 @@ KEPT: Final = "1GB"
 
 
 class Addresses(NamedTuple):
-    """Host and port of each observer."""
+    """The ``host:port`` listen addresses of Prometheus, Alertmanager and the canaries."""
 
     prometheus: str
     alertmanager: str
@@ -71,7 +71,7 @@ def start(cluster: Cluster) -> None:
 
 
 def commands(cluster: Cluster, directory: Path, at: Addresses) -> dict[str, list[str]]:
-    """Each observer's command line."""
+    """The command lines that start Prometheus, Alertmanager and the canaries for a cluster."""
     found = programs()
     return {
         "prometheus": [
@@ -100,7 +100,7 @@ def commands(cluster: Cluster, directory: Path, at: Addresses) -> dict[str, list
 
 
 def write(cluster: Cluster, directory: Path, at: Addresses) -> None:
-    """Write the files that :func:`commands` names, and a dashboard for Grafana."""
+    """Write the configuration and alert rules for Prometheus and Alertmanager, and a dashboard for Grafana."""
     canaries = CanarySpec()
     files = {
         "prometheus.yml": {

@@ -22,7 +22,7 @@ CALL_S: Final = ASK_TIMEOUT_S + 2.0
 
 
 class Replacing:
-    """Polls the control plane of one cluster, :data:`LOOKS` times within the topology's ``failed.after``."""
+    """Replaces the nodes that the control plane reports as failed. Polls :data:`LOOKS` times per ``failed.after``."""
 
     def __init__(self, record: ClusterState) -> None:
         self._record = record

@@ -22,7 +22,7 @@ class ObservedFault(NamedTuple):
     entry: str
 
     def same(self, other: ObservedFault) -> bool:
-        """Compare by ``entry``, or without one by kind and targets."""
+        """Whether both are the same fault, compared by ``entry`` id or, without one, by kind and targets."""
         return self.entry == other.entry if self.entry else self[:2] == other[:2]
 
 
@@ -33,7 +33,7 @@ class FaultsThere(Protocol):
         """The active faults with their names, which need not be unique. None if currently unknown."""
 
     def start(self) -> None:
-        """Prepare for calls to :meth:`seen`."""
+        """Start any background polling that :meth:`seen` needs to list the active faults."""
 
     def close(self) -> None:
         """Stop polling; idempotent."""

@@ -53,7 +53,7 @@ class Companion(Protocol):
         """Set up the canaries' table and return the endpoints to probe. Raises user-facing errors."""
 
     def watch(self, fleet: CanaryFleet) -> None:
-        """Called once the canaries run. :meth:`look` is then called several times a second."""
+        """Start observing the target once the canaries run. :meth:`look` is then called several times a second."""
 
     def look(self, probes: Sequence[Probe]) -> None:
         """Poll the target and process the probes since the last call. Must not block."""
@@ -64,7 +64,7 @@ class Companion(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class MonitorTarget:
-    """The target of canaries. ``id`` names the directory, which is reused after a restart."""
+    """The cluster or endpoints that canaries monitor. ``id`` names the run directory, reused after a restart."""
 
     id: str
     name: str
@@ -88,14 +88,14 @@ class EventListener(Protocol):
         """Receive a logged event."""
 
     def alive(self) -> None:
-        """Heartbeat of alarm evaluation."""
+        """Receive a heartbeat that shows that alarms are still being evaluated."""
 
     def close(self) -> None:
-        """Called when the canaries end. Events emitted until it returns are still logged."""
+        """Shut the listener down when the canaries end. Events emitted until this returns are still logged."""
 
 
 class CanaryRun:
-    """The directory and its event log. ``again`` is the command that starts the same canaries."""
+    """Owns the locked directory and event log of standalone canaries. ``again`` is the command to restart them."""
 
     _before: RunDir | None = None
     """The newest directory for the same target from before the last reboot."""
@@ -131,7 +131,7 @@ class CanaryRun:
             self.listener.hear(written)
 
     def judged(self) -> None:
-        """Heartbeat; alarm evaluation calls it several times a second."""
+        """Send the listener a heartbeat. Alarm evaluation calls this several times a second."""
         if self.listener is not None:
             self.listener.alive()
 
@@ -239,7 +239,7 @@ def remember(path: Path) -> list[dict[str, Any]]:
 
 
 def unfinished(events: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Of these events, those about alarms that never cleared."""
+    """Select the alarm and notification events of alarms that fired and never cleared."""
     on: dict[str, list[dict[str, Any]]] = {}
     for event in events:
         if event["event"] == "alarm":

@@ -59,7 +59,7 @@ class ClusterObserver:
         return self._endpoints
 
     def watch(self, fleet: CanaryFleet) -> None:
-        """Ask the nodes for their status from now on."""
+        """Start background polling of the cluster's node status and active faults."""
         self._control = Control(self.cluster.peers, self.cluster.key, self.cluster.id)
         self._watcher = Watcher(self.cluster, self._control, self._emit, POLL_S)
         self._watcher.start()
@@ -115,7 +115,7 @@ class ClusterObserver:
 
 
 def cluster_target(cluster: Cluster) -> MonitorTarget:
-    """A cluster of this machine: a canary in every zone of its first region, and a node observer."""
+    """Describe a cluster as a monitoring target: a canary in each zone of its first region, and a node observer."""
 
     zones = tuple(az for az in sorted(cluster.endpoints) if cluster.topology.region_of(az) == cluster.region)
     return MonitorTarget(

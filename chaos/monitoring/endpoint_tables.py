@@ -55,7 +55,7 @@ class KnownEndpoint(msgspec.Struct):
 
 
 class EndpointTables:
-    """Companion of canaries at endpoints; see :class:`chaos.monitoring.canary_run.Companion`."""
+    """Creates, recreates and deletes the canaries' tables at external endpoints, and renews their credentials."""
 
     def __init__(
         self,
@@ -104,7 +104,7 @@ class EndpointTables:
         ]
 
     def watch(self, fleet: CanaryFleet) -> None:
-        """Keep the fleet, to renew its credentials later."""
+        """Store a reference to the running canaries, to renew their credentials later."""
         self._fleet = fleet
 
     def look(self, probes: Sequence[Probe]) -> None:
@@ -119,7 +119,7 @@ class EndpointTables:
             self._pool.submit(self._renew)
 
     def close(self) -> None:
-        """Remove the tables that were made here."""
+        """Delete the tables that these canaries created, unless ``keep`` is set; idempotent."""
         if self._closed:
             return
         self._closed = True
@@ -165,8 +165,8 @@ class EndpointTables:
             )
 
     def _lacking(self, name: str, admin: Admin) -> tuple[tuple[OpName, ...], tuple[OpName, ...]]:
-        """Try every operation once, on one item, which the last of them deletes. Returns the operations that were
-        refused, and those of them that were denied."""
+        """Find an endpoint's unsupported operations by trying each on one item, which the last one deletes. Returns the
+        operations that were refused, and those of them that were denied."""
         refused: dict[OpName, str] = {}
         denied: list[OpName] = []
         trial = Round(0, 0, Key(f"trial-{time.time_ns():x}"), self._tables[name])

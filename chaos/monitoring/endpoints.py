@@ -32,14 +32,14 @@ class EndpointCanarySpec(CanarySpec):
 
     @model_validator(mode="after")
     def window_of_some_rounds(self) -> EndpointCanarySpec:
-        """Overrides the rule for zones."""
+        """Validate that an alarm window spans at least two probe intervals. Overrides the rule for zones."""
         if self.window < 2 * self.interval * (1 - 1e-9):
             raise ValueError("a window holds at least two intervals, or some would be without a request")
         return self
 
 
 def parse_endpoints(texts: Sequence[str]) -> tuple[Endpoint, ...]:
-    """``[NAME=]URL`` each; without a name it is the host and the port. Raises :class:`InputError`."""
+    """Parse ``[NAME=]URL`` arguments into endpoints, named by host and port by default. Raises ``InputError``."""
     found: dict[str, Endpoint] = {}
     for text in texts:
         name, equals, url = text.partition("=")
@@ -73,7 +73,7 @@ def endpoints_watched(
     operations: Sequence[OpName] = STEPS,
     watch_file: str | None = None,
 ) -> MonitorTarget:
-    """A target of endpoints, treated as independent databases. One canary on this machine probes them all.
+    """Build a monitoring target from endpoints, treated as independent databases and probed by one local canary.
 
     ``say`` prints notes for the user. ``watch_file`` is the file that lists the endpoints, if any.
     """

@@ -19,7 +19,7 @@ EVERY_S = 1.0
 
 
 class ProbeReading(NamedTuple):
-    """Whether a probe holds, and what was measured: a number, or words."""
+    """The result of a steady-state probe: whether it passed, and the measured number or a description."""
 
     ok: bool
     value: float | str | None
@@ -44,7 +44,7 @@ class OutsideProbes:
         return ProbeReading(not why, f"failing ({why})" if why else "ok")
 
     def latest(self, probe: SteadyStateProbe) -> ProbeReading | None:
-        """The latest result, or None. Refreshes in the background, so that a hung probe delays no stop condition."""
+        """A probe's latest result, or None. Refreshed in the background, so a hang delays no stop condition."""
         at, asked = self._asked.get(probe.name, (-math.inf, None))
         if asked is not None and asked.done():
             self._latest[probe.name] = asked.result()
@@ -61,7 +61,7 @@ class OutsideProbes:
 
 
 def _promql(probe: SteadyStateProbe) -> ProbeReading:
-    """Every series of the result must be within the tolerance. An empty result fails."""
+    """Run a probe's Prometheus query. It passes if the result is not empty and every series is within tolerance."""
     server = Prometheus(str(probe.prometheus), str(probe.promql), probe.authorization_file, probe.timeout or TIMEOUT_S)
     try:
         values = server.values(time.time())

@@ -20,7 +20,7 @@ from cluster.runtime.base import Cluster
 
 
 def inject_on_cluster(cluster: Cluster, playbook: Playbook, seed: int) -> AdHocFault:
-    """Inject the playbook's only action. The reaper reverts it when its lease, which is its whole length, ends."""
+    """Inject a playbook's only fault into a running cluster. The reaper reverts it when its duration has passed."""
     plan = plan_ad_hoc(playbook, node_refs(cluster), seed)
     ledger = CorruptionLedger(cluster.state_dir / LEDGER, 0.0, unrecorded)
     with (

@@ -26,7 +26,7 @@ def canaries_of(
     *,
     indexed: bool = False,
 ) -> RealCanaries:
-    """The canaries of all zones, each pointed at every zone's router as it is reached inside the network.
+    """Create a canary for each zone, which probes every zone's router at its address inside the network.
 
     ``indexed``: the load's profile has a table with indexes, whose items have a sort key.
 

@@ -70,7 +70,7 @@ Part = TypeVar("Part", bound=Closes)
 
 
 class ClusterSystem(DynamoSystem):
-    """A new cluster on docker or local. ``progress`` receives the steps of its deployment."""
+    """A system under test that is deployed as a new docker or local cluster. ``progress`` receives the steps."""
 
     def __init__(self, prepared: Prepared, options: RunOptions, stop: StopRequest, progress: Progress) -> None:
         super().__init__(prepared, options)
@@ -246,7 +246,7 @@ class ClusterSystem(DynamoSystem):
 
 
 def shared_in(topology: Topology) -> Sequence[str]:
-    """Sentences on the resources that zones share."""
+    """Sentences for the report that say which resources the topology's zones share."""
     if topology.engines is None:
         return SHARED
     return (
@@ -257,7 +257,7 @@ def shared_in(topology: Topology) -> Sequence[str]:
 
 
 class ClusterInspector:
-    """Implements :class:`Inspector` over the control protocol."""
+    """Inspects a deployed cluster's replicas and disks over the nodes' control protocol."""
 
     def __init__(
         self,
@@ -286,7 +286,7 @@ class ClusterInspector:
 
 
 def copy_from(source: Path, offset: int, target: Path) -> None:
-    """Copy the rest of a file, if there is any."""
+    """Copy ``source`` from ``offset`` onwards to ``target``; do nothing if it has no bytes there."""
     if source.stat().st_size > offset:
         with source.open("rb") as read, target.open("wb") as written:
             read.seek(offset)

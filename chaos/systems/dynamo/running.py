@@ -39,7 +39,7 @@ def refuse_in_use(cluster: Cluster) -> None:
 
 
 class RunningCluster(ClusterSystem):
-    """A cluster that was started earlier, as with ``run --cluster``."""
+    """A system under test that uses an already running cluster instead of deploying one (``run --cluster``)."""
 
     def __init__(
         self, prepared: Prepared, options: RunOptions, stop: StopRequest, progress: Progress, running: Cluster

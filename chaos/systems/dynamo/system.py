@@ -60,7 +60,7 @@ class DynamoSystem(InstrumentedSystem):
         fleet: DeployableFleet,
         grow: Callable[[Sequence[str]], None],
     ) -> Parts:
-        """``parts`` with restores, surges, growth, deployments and the final inspection."""
+        """Return the run's components with restore, surge, grow and deploy actions and a final inspection added."""
         playbook, records, targets = self.playbook, self.records, parts.targets
         self._restores = WithRestores(targets.faults, api, self.clock, records, playbook.load.item_bytes)
         targets = targets._replace(

@@ -89,7 +89,7 @@ class Traffic:
             raise PlatformError(str(error)) from error
 
     def start(self) -> None:
-        """Let all zones' load begin at the same moment."""
+        """Start the load in all zones at the same moment, and begin collecting its statistics."""
         self._fleet.begin()
         self.started = True
         self._tailer.start()
@@ -112,7 +112,7 @@ class Traffic:
         return problems
 
     def close(self) -> None:
-        """End whatever still runs; idempotent."""
+        """Stop collecting statistics and kill any remaining load drivers; idempotent."""
         self.stopping = True
         self._close_tail()
         self._fleet.kill()
@@ -127,7 +127,7 @@ class Traffic:
         return None
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
-        """The closing strong read of every key, shared among the zones; the totals of all parts."""
+        """Do a final strongly consistent read of every key, divided among the zones; return the totals."""
         neighbours, workload = tuple(self.spec.neighbours), profile_named(self.spec.profile).workload
         fleet = self._fleet_of({"mode": "sweep", "limit_s": limit_s, "users": SWEEP_USERS, "neighbours": neighbours})
         fleet.launch(self._launch)
@@ -150,7 +150,7 @@ class Traffic:
         return total
 
     def recent(self, seconds: float) -> list[Line]:
-        """The lines of the seconds that lie wholly within the last ``seconds``."""
+        """The load's per-second statistics that lie wholly within the last ``seconds``."""
         return within(self.lines, boot_s(), seconds)
 
     def _fleet_of(self, more: Line) -> LoadFleet:

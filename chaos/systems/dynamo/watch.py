@@ -43,7 +43,7 @@ Event = dict[str, Any]
 
 
 class NodeCalls(Protocol):
-    """Asks a node directly: over its control protocol, or in the simulator."""
+    """The interface for calling a method on one node, over its control protocol or in the simulator."""
 
     def call(self, node: str, method: str, params: Any = None, timeout_s: float = 2.0) -> Any: ...
 
@@ -91,7 +91,7 @@ class Memory:
                 del self.known[name], self.committed[name]
 
     def digest(self, answers: Mapping[str, Mapping[str, Any]], roles: Mapping[str, str]) -> View:
-        """The view from one round of ``status`` answers. A known group that no node reports is not full."""
+        """Build a cluster view from one round of ``status`` replies. An unreported group is under-replicated."""
         reports: dict[str, list[tuple[str, Mapping[str, Any]]]] = {}
         logs = {
             (group_name(one, answers[node]), node): int(one["commit"])
@@ -160,12 +160,12 @@ class Memory:
         )  # fmt: skip
 
     def durable(self, name: str, voters: Iterable[str], commits: Mapping[str, int], standing: Mapping[str, int]) -> int:
-        """Voters of either kind that answer and have what was committed by the round before."""
+        """Count a group's storage and log replicas that respond and have all commits seen in the previous poll."""
         wanted = self.committed.get(name, 0)
         return sum(at >= wanted for at in (*(commits.get(voter, -1) for voter in voters), *standing.values()))
 
     def missing(self, name: str, view: GroupView, commits: Mapping[str, int]) -> str:
-        """Why a group is not full; empty if it is."""
+        """Why a group is not fully replicated (no leader, or absent or lagging voters); empty if it is."""
         if view.leader is None:
             return "no leader"
         if len(view.voters) < self.voters:
@@ -179,18 +179,18 @@ class Memory:
 
 
 def group_name(replica: Mapping[str, Any], status: Mapping[str, Any]) -> str:
-    """The name of a replica's group among those of all regions, each of which has a system group."""
+    """The name of a replica's group, with ``@region`` added for a system group, since each region has one."""
     name = str(replica["group"])
     return f"{name}@{status['region']}" if name == SYSTEM and "region" in status else name
 
 
 def as_ballot(value: Any) -> tuple[int, ...]:
-    """A ballot as something that sorts; an absent one is lowest."""
+    """Convert a reported ballot number to a sortable tuple; a missing ballot sorts lowest."""
     return tuple(int(part) for part in value) if isinstance(value, list | tuple) else (int(value or 0),)
 
 
 class Watcher:
-    """Polls in a thread of its own until it is closed."""
+    """Polls a cluster's nodes for their status in a background thread, and emits an event for each change."""
 
     def __init__(self, cluster: Cluster, control: NodeCalls, emit: Emit, every_s: float = POLL_S) -> None:
         self.cluster = cluster
@@ -217,8 +217,8 @@ class Watcher:
 
     @property
     def redundancy(self) -> float:
-        """The share of groups that are full, tolerating a voter that has lagged for under a second. An unreachable
-        voter or a missing leader counts at once."""
+        """The share of groups with a leader and enough durable voters, tolerating a lag of under a second. An
+        unreachable voter or a missing leader counts at once."""
         groups = self.view.groups
         good = [g for g in groups if g.full or (g.behind and any(g.view.group in full for full in self._full))]
         return len(good) / len(groups) if groups else 0.0
@@ -237,7 +237,7 @@ class Watcher:
             self._closing.wait(max(0.02, self.every_s - (time.monotonic() - began)))
 
     def poll(self) -> View:
-        """Poll once; return the view."""
+        """Ask all nodes for their status once, emit the changes, and return the new cluster view."""
         self.roles = self.roles | dict.fromkeys(self._added, "storage")
         asked = self._asked
         asked.update({name: self._pool.submit(self._status, name) for name in self.roles if name not in asked})
@@ -332,8 +332,8 @@ def tables_in(placed: Mapping[str, Any]) -> dict[str, str]:
 
 
 def placement(control: NodeCalls, roles: Mapping[str, str]) -> Mapping[str, Any]:
-    """The placement from the control plane leader; empty if there is none. With several regions it has the tables of
-    all, and is ``partial`` if one does not answer."""
+    """Fetch the map of tables and partitions from the control plane leader; empty if there is no leader. With several
+    regions it has the tables of all, and is ``partial`` if one does not answer."""
     regions: dict[str, Mapping[str, Any]] = {}
     wanted = 1
     for node in sorted(name for name, role in roles.items() if role == "autoadmin"):

@@ -24,7 +24,7 @@ from cluster.runtime.engine import at_once
 
 
 def inject_on_targets(path: Path, playbook: Playbook, seed: int) -> AdHocFault:
-    """Inject the playbook's one action."""
+    """Inject a playbook's only fault into the external system that the target file at ``path`` describes."""
     variables = Variables(os.environ, settable=False)
     targets = file.load(path, variables)
     # A node that an earlier fault keeps off could not be found again.

@@ -24,7 +24,7 @@ PLACES = ("az", "rack", "role")
 
 
 def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
-    """Raises :class:`InputError` if a node is missing or cannot be a target."""
+    """Find the containers or hosts that a target file names. Raises :class:`InputError` if missing or unsuitable."""
     if targets.machine:
         nodes = tuple(targets.node(name, spec, spec.role or name) for name, spec in sorted(targets.nodes.items()))
         targets.refuse_unused_roles(nodes)

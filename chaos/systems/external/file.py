@@ -102,7 +102,7 @@ class OwnLoad(Strict):
     )
 
     def client_from(self, directory: Path) -> str:
-        """The client with the absolute path of its file; empty if there is none."""
+        """The ``client`` setting with its file path resolved against ``directory``; empty if it is not set."""
         return str(directory / self.client) if self.client and ":" in self.client else self.client or ""
 
     @model_validator(mode="after")

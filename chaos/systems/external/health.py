@@ -25,7 +25,7 @@ STALE = "it has not been seen healthy since the last fault ended"
 
 @dataclass(frozen=True, slots=True)
 class NodesView(View):
-    """A view whose ``lacking`` also counts nodes outside replication groups."""
+    """A health snapshot of an external system. ``lacking`` also counts unhealthy nodes outside any group."""
 
     missed: int = 0
 
@@ -35,12 +35,12 @@ class NodesView(View):
 
 
 def probe_target(machine: Machine, name: str) -> ProbeTarget:
-    """A node's current probe target. A stopped node has no address, which may have been reassigned."""
+    """A node's address and command runner, for probes. A stopped node gets no address: it may be reassigned."""
     return ProbeTarget("" if machine.process(name) is None else machine.address(name), partial(machine.execute, name))
 
 
 def groups_of(machine: Machine, roles: Mapping[str, TargetRole]) -> list[GroupView]:
-    """Each role that has a leader is one group, and ``leader-of(ROLE)`` selects by it."""
+    """Build one replication group for each role that has a leader probe, for ``leader-of(ROLE)`` to select."""
     return [
         GroupView(role, role, tuple(it.name for it in machine.nodes.values() if it.role == role), None)
         for role, spec in roles.items()
@@ -49,12 +49,12 @@ def groups_of(machine: Machine, roles: Mapping[str, TargetRole]) -> list[GroupVi
 
 
 def _reason(result: object) -> str:
-    """Rejects a plug-in's ``False`` or missing return value, either of which would read as healthy."""
+    """Return a plug-in's health result if it is a string, else an error text: False or None would mean healthy."""
     return result if isinstance(result, str) else f"health() returned {result!r}, not a reason or the empty string"
 
 
 class TargetHealth:
-    """Implements :class:`chaos.engine.system.Watch`, with a thread for each node."""
+    """Monitors the health and leadership of an external system's nodes, with one polling thread per node."""
 
     def __init__(
         self, machine: Machine, roles: Mapping[str, TargetRole], emit: Emit, system: System | None = None
@@ -129,7 +129,8 @@ class TargetHealth:
     def wait_for(
         self, what: Callable[[View], bool], limit_s: float, stop: Callable[[], bool], *, patient: bool = True
     ) -> bool:
-        """From now on only checks since the last fault count. ``patient`` adds :attr:`delay_s` to the limit."""
+        """Wait until health checks since the last fault satisfy ``what``; False on timeout or stop. ``patient`` adds
+        :attr:`delay_s` to the limit."""
         self._required_wall_s = self._reverted_wall_s
         deadline = time.monotonic() + limit_s
         while not what(self.view):
@@ -144,11 +145,11 @@ class TargetHealth:
             self._ours.update(names)
 
     def corrupted(self, names: Iterable[str]) -> None:
-        """A fault has damaged the files of these nodes."""
+        """Record that a fault has damaged these nodes' files, so that they are not required to recover."""
         self.damaged.update(names)
 
     def reverted(self) -> None:
-        """A fault has just ended."""
+        """Record the time at which a fault was reverted, so that :meth:`wait_for` ignores older health checks."""
         self._reverted_wall_s = time.time()
 
     def booted(self, names: Iterable[str]) -> None:
@@ -165,7 +166,7 @@ class TargetHealth:
             self.poll(name)
 
     def poll(self, name: str) -> None:
-        """Check one node once."""
+        """Run one node's health and leader checks once, and record the result."""
         health, leader = (
             self._machine.nodes[name].settings.get("health"),
             self._leader_questions.get(self.roles[name]),

@@ -20,7 +20,7 @@ LOOK_S = 10.0
 
 
 def discover_hosts(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
-    """Raises errors with exit code 2 for a host that cannot be reached, or whose service does not run."""
+    """Look up a target file's hosts over SSH. Fails with exit code 2 if one is unreachable or its service is down."""
     config = str((path.parent / Path(targets.ssh_config).expanduser()).resolve()) if targets.ssh_config else ""
     written = tuple(_as_written(targets, name, spec, config) for name, spec in sorted(targets.nodes.items()))
     targets.refuse_unused_roles(written)

@@ -75,7 +75,7 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
 
 
 class CustomLoad:
-    """Implements :class:`chaos.engine.system.Load`. Without ``own`` nothing is sent, and probes alone judge."""
+    """Runs the user's client or locustfile as the load. Without ``own`` nothing is sent, and probes alone judge."""
 
     def __init__(self, own: OwnLoad | None, cluster: Machine, prepared: Prepared, records: RunRecords) -> None:
         self.started = False
@@ -118,7 +118,7 @@ class CustomLoad:
         self._process = self._with_orders("", argv, mounts=(), log=self._directory / "own.log")
 
     def _with_orders(self, az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path) -> Driver:
-        """A :class:`loadgen.fleet.Launcher` that passes node addresses to its programs."""
+        """Write the node addresses to ``orders.json``, and launch a program on this host that is given its path."""
         self._directory.mkdir(exist_ok=True)
         self._give_orders()
         program = sys.executable if argv[0] == "python" else argv[0]
@@ -126,7 +126,7 @@ class CustomLoad:
         return on_this_host(az, told, mounts=mounts, log=log)
 
     def canaries(self, spec: CanarySpec, run: RunDir) -> RealCanaries:
-        """One canary on this machine, with the load's client and at the load's nodes."""
+        """Create one canary on this machine that probes the load's nodes through the user's client."""
         endpoints = [Endpoint(self._cluster.nodes[name].az, name) for name in self._names]
         fleet = CanaryFleet(
             run.canaries, run.path, [CANARY], endpoints, Credentials("", "", ""), table=TABLE,

@@ -15,7 +15,7 @@ from cluster.runtime import claims, state
 
 
 def records(source: Path | None = None) -> list[TargetRecord]:
-    """This user's records, or those that came from one target file."""
+    """Load this user's saved records of external systems, optionally only those of the target file ``source``."""
     found = [record for record in map(load, known_ids()) if record is not None]
     return [record for record in found if source is None or record.source == str(source.resolve())]
 

@@ -84,7 +84,7 @@ def nodes_of(record: TargetRecord) -> list[NodeRef]:
 def prepare_external(
     name: str, path: Path, *, seed: int | None = None, values: Sequence[str] = (), shared: bool = False
 ) -> Prepared:
-    """As :func:`chaos.planning.prepare.prepare`, with a target file in the place of a topology."""
+    """Load a playbook and plan its run against the external system that a target file describes."""
     variables = Variables(os.environ, settings(values))
     playbook, playbook_path = load(name, variables, own_topology=False)
     resolved = find(path, variables)

@@ -39,7 +39,7 @@ ONE_MACHINE = "All containers ran on one machine: they shared its kernel, its cl
 
 
 def recovered(health: TargetHealth) -> CheckResult:
-    """Every node must be healthy at the end, unless we damaged its files."""
+    """Check that every node is healthy at the end of the run, except those whose files a fault damaged."""
     result = partial(CheckResult, name=RECOVERED, looked_at=len(health.roles))
     if missing := health.missing():
         why = f"not healthy at the end: {'; '.join(missing)}"
@@ -56,7 +56,7 @@ def recovered(health: TargetHealth) -> CheckResult:
 
 
 class ExternalSystem(InstrumentedSystem):
-    """Only a system plug-in sets anything up or tears it down. Otherwise the nodes are taken and left running."""
+    """A system under test described by a target file. It is set up and torn down only if it has a system plug-in."""
 
     name = "external"
 
@@ -90,7 +90,7 @@ class ExternalSystem(InstrumentedSystem):
             self._plug_in.set_up()
 
     def health(self, node: str) -> str:
-        """The latest result: a check that hangs must not block the caller."""
+        """Why a node is unhealthy, or an empty string. Cached, so that a hung check cannot block the caller."""
         return UNASKED if self._health is None else self._health.trouble[node]
 
     def report(self) -> Mapping[str, Sequence[str]]:
@@ -150,7 +150,7 @@ class ExternalSystem(InstrumentedSystem):
                 (self.records.run.nodes / f"{name}.err").write_bytes(output)
 
     def live_checks(self) -> list[CheckResult]:
-        """Whether the system came back, and whether the load ever reached it."""
+        """Check results for whether the system recovered, and whether any operation of the load succeeded."""
         if self._health is None or self._load is None or self.stop.hurry.is_set():
             return []
         in_vain = self._load.in_vain()

@@ -15,7 +15,7 @@ from loadgen.surges import Surge
 
 
 class WithCapacity:
-    """Implements :class:`chaos.engine.system.Faults`."""
+    """Wraps a system's fault factory to add the actions that surge the load and grow the cluster."""
 
     def __init__(
         self, faults: Faults, watch: Watch, load: Load, grow: Callable[[Sequence[str]], None], surges: Sequence[Surge]

@@ -26,11 +26,11 @@ PASSING = ("Throttling", "ThroughputExceeded", "BackupInUse")
 
 
 class NotRestored(Exception):
-    """The database refused a request or timed out."""
+    """Raised when a restore fails because the database refused a request or timed out."""
 
 
 class Clocks:
-    """The clocks of the machine that records the history."""
+    """Converts wall-clock time to boot-clock time on the machine that records the history."""
 
     def __init__(self, wall: Callable[[], float], boot_ns: Callable[[], int]) -> None:
         self.wall = wall
@@ -56,7 +56,7 @@ class Clocks:
 
 
 def contents(items: Iterable[Json], item_bytes: int) -> dict[str, Any]:
-    """Items of the load as the fields of a :class:`RestoredTable`."""
+    """Convert scanned items of the load's table into the values, lists and gains of a :class:`RestoredTable`."""
     found: dict[str, dict[str, Any]] = {"values": {}, "lists": {}, "gains": {}}
     for item in items:
         key = item["pk"]["S"]
@@ -74,7 +74,7 @@ def contents(items: Iterable[Json], item_bytes: int) -> dict[str, Any]:
 
 
 class Drill:
-    """One restore into the table ``name``."""
+    """Restores the load's table into the new table ``name``, and reads the result back for checking."""
 
     def __init__(self, call: Call, clocks: Clocks, name: str) -> None:
         self._call = call
@@ -85,7 +85,7 @@ class Drill:
         self.served = False
 
     def limit(self, seconds: float) -> None:
-        """Set the deadline, relative to now."""
+        """Set the deadline for the restore's API calls to ``seconds`` from now."""
         self._until_ns = self._clocks.boot_ns() + seconds * 1e9
 
     def _note(self, **fields: Any) -> None:
@@ -143,7 +143,7 @@ class Drill:
         return bool(shown["Table"]["TableStatus"] == "ACTIVE")
 
     async def read(self, item_bytes: int) -> None:
-        """Scan the new table."""
+        """Scan the restored table and record its contents, or the reason why it could not be read."""
         items: list[Json] = []
         body: Json = {"TableName": self.found.name, "ConsistentRead": True}
         try:

@@ -63,7 +63,7 @@ def grow(
 
 
 class Growing:
-    """Implements :class:`chaos.engine.system.Injection`. ``add`` starts nodes in the racks that it is given."""
+    """The action that adds storage nodes to a cluster. ``add`` starts nodes in the racks that it is given."""
 
     damage = ()
     no_path = ()

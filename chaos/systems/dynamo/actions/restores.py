@@ -23,7 +23,7 @@ Started = Future[None] | asyncio.Task[None]
 
 
 class ApiAccess(NamedTuple):
-    """How the controller uses a cluster's API beside the load."""
+    """The controller's means of calling a cluster's API: a connection factory, a coroutine starter and clocks."""
 
     connect: Callable[[], Call]
     start: Callable[[Coroutine[Any, Any, None]], Started]
@@ -31,7 +31,7 @@ class ApiAccess(NamedTuple):
 
 
 def in_thread(work: Coroutine[Any, Any, None]) -> Started:
-    """:attr:`ApiAccess.start` on the machine's clock."""
+    """Run a coroutine in a new thread, in real time, and return its future."""
     pool = ThreadPoolExecutor(1, "restore")
     started = pool.submit(asyncio.run, work)
     pool.shutdown(wait=False)
@@ -39,8 +39,7 @@ def in_thread(work: Coroutine[Any, Any, None]) -> Started:
 
 
 class WithRestores:
-    """Adds restores to a system's :class:`chaos.engine.system.Faults`, and is their
-    :class:`~chaos.engine.system.EvidenceReader`."""
+    """Wraps a system's fault factory to add restore actions, and collects the restored tables as evidence."""
 
     def __init__(self, faults: Faults, api: ApiAccess, clock: Clock, records: RunRecords, item_bytes: int) -> None:
         self._faults = faults
@@ -93,7 +92,7 @@ class WithRestores:
 
 
 class Restoring:
-    """Implements :class:`chaos.engine.system.Injection`."""
+    """The action that restores the load's table into a new one, from a backup or to a point in time."""
 
     damage = ()
     no_path = ()

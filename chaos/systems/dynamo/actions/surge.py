@@ -18,7 +18,7 @@ SENT_SHARE_MIN = 0.8
 
 
 class Surging:
-    """Implements :class:`chaos.engine.system.Injection`."""
+    """The action for a surge in the load's request rate, run and verified like a fault."""
 
     damage = ()
     no_path = ()

@@ -26,7 +26,7 @@ Sums = dict[bytes, list[Any]]
 
 
 class ComparedTable(NamedTuple):
-    """One global table. ``differences`` are sentences about the first of the ``differing`` items."""
+    """The result of comparing a global table across regions. ``differences`` describes the first differing items."""
 
     table: str
     regions: list[str]
@@ -59,7 +59,7 @@ class RegionScrub:
         self._sleep = sleep
 
     def compare(self) -> list[ComparedTable]:
-        """Every table that has active replicas in several regions."""
+        """Compare the items of every table that has active replicas in several regions; one result per table."""
         found = {(table["name"], *table["replicas"]): None for table in self._tables() if table.get("replicas")}
         return [self._table(name, regions) for name, *regions in found]
 

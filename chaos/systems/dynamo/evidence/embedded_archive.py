@@ -12,7 +12,7 @@ from cluster.world import ObjectFailed
 
 
 class EmbeddedReader:
-    """Implements :class:`ArchiveReader`."""
+    """Lists and reads the objects in an embedded cluster's archive."""
 
     def __init__(self, cluster: EmbeddedCluster) -> None:
         self._cluster = cluster

@@ -13,11 +13,11 @@ from reports.rundir import RunDir
 
 
 class GlobalTable:
-    """Implements :class:`chaos.engine.system.EvidenceReader`. ``wait`` runs a coroutine to its end, on the system's
-    time."""
+    """Replicates the load's table to all regions, and records their final contents as evidence. ``wait`` runs a
+    coroutine to its end, on the system's time."""
 
     def __init__(self, calls: Mapping[str, Call], run: RunDir, wait: Callable[[Coroutine[Any, Any, Any]], Any]) -> None:
-        """Returns once every region serves the table. Raises :class:`PlatformError`."""
+        """Make the load's table global and wait until every region serves it. Raises :class:`PlatformError`."""
         self._calls = calls
         self._run = run
         self._wait = wait

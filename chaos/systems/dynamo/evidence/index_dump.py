@@ -42,7 +42,7 @@ class Dumper:
         self._sleep = sleep
 
     def dump(self) -> IndexRows:
-        """Everything that ``indexes.json`` holds."""
+        """Read the rows of every indexed table and of its indexes, for ``indexes.json``."""
         try:
             tables = {str(table[0]): table for table in self._built_tables()}
             own = [table for table in tables.values() if _is_own(table)]
@@ -56,7 +56,7 @@ class Dumper:
             return IndexRows(error=str(error))
 
     def _built_tables(self) -> list[Any]:
-        """The tables, as soon as no index is being built, or as they are after :data:`DRAIN_S`."""
+        """Wait up to :data:`DRAIN_S` until no index is being built, then return the list of tables."""
         for _ in range(int(DRAIN_S / RETRY_S)):
             tables = self._tables()
             entries = [entry for table in tables if _is_own(table) for entry, _ in _indexes(_description(table))]
@@ -144,7 +144,7 @@ class Dumper:
 
 
 def _is_own(table: Any) -> bool:
-    """Whether it is a user's table, not that of an index or of the database itself."""
+    """Whether a table belongs to a user, rather than to an index or to the database itself."""
     return not is_index_table(str(table[0])) and not str(table[0]).startswith("!")
 
 

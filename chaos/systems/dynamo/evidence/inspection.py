@@ -23,7 +23,7 @@ class Inspector(Protocol):
     """Reads the database's internal state."""
 
     def call(self, node: str, method: str, params: Any = None, timeout_s: float = 2.0) -> Any:
-        """Ask a node directly."""
+        """Call a control method on one node and return its reply."""
         ...
 
     def scrub(self, tell: Emit, *, heal: bool = False) -> Scrub:
@@ -41,7 +41,7 @@ class Inspector(Protocol):
 
 
 class Inspection(NamedTuple):
-    """Implements :class:`chaos.engine.system.EvidenceReader`."""
+    """The final inspection of a run: collects evidence from the database's disks, replicas and indexes."""
 
     wanted: Verify
     inspector: Inspector

@@ -32,7 +32,7 @@ class NodeEvents:
         self._thread.start()
 
     def include(self, events: Path) -> None:
-        """Follow the file of a node that was added."""
+        """Start following the event file of a node that was added to the cluster."""
         with self._lock:
             self._tails.append(Tail(events))
 
@@ -51,7 +51,7 @@ class NodeEvents:
                 self._ledger.whole()
 
     def close(self) -> None:
-        """Stop after a final read."""
+        """Stop the thread, feed the remaining node events to the ledger, and close the files; idempotent."""
         if self._closing.is_set():
             return
         self._closing.set()

@@ -58,7 +58,7 @@ Tell = Callable[..., object]
 
 
 class ArchiveReader(Protocol):
-    """Reading archived objects, blocking: :class:`cluster.store.objects.Objects` is one."""
+    """A blocking interface to list and read archived objects, such as :class:`cluster.store.objects.Objects`."""
 
     def get_now(self, name: str) -> bytes | None: ...
 
@@ -79,7 +79,7 @@ class ScrubTarget:
 
 @dataclass(frozen=True, slots=True)
 class PlacedGroup:
-    """A group's entry in the placement."""
+    """A replication group as the control plane lists it: its table, partition number and key range."""
 
     group: str
     table: str
@@ -95,7 +95,7 @@ UNLISTED = PlacedGroup("(unlisted)", "", 0, b"", b"")
 
 
 class ControlCalls:
-    """The controller's blocking calls, for a coroutine that has a thread of its own."""
+    """Adapts the controller's blocking node calls to an async interface, for a coroutine with its own thread."""
 
     def __init__(self, control: NodeCalls) -> None:
         self._control = control
@@ -183,7 +183,7 @@ def through_splits(
 
 
 def damage_told(cluster: Cluster) -> list[dict[str, Any]]:
-    """The nodes' events about replica and archive mismatches, oldest first."""
+    """Read the events about replica and archive mismatches from all nodes' logs, oldest first."""
     told: list[dict[str, Any]] = []
     for node in cluster.nodes.values():
         try:
@@ -218,7 +218,7 @@ def partitions(placed: Mapping[str, Any], known: Sequence[str] = ()) -> list[Pla
 
 
 def read_disks(control: NodeCalls, roles: Mapping[str, str], check: Callable[[], None]) -> list[ScrubDisk]:
-    """Have every node read its disk through, one after another."""
+    """Have each storage and control plane node in turn scan its disk for corruption; return the results."""
     found = []
     for node in sorted(name for name, role in roles.items() if role in ("storage", "autoadmin")):
         check()
@@ -233,7 +233,7 @@ def read_disks(control: NodeCalls, roles: Mapping[str, str], check: Callable[[],
 
 
 async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -> ScrubGroup:
-    """One group: barrier, digests, the copy from the archive, and where they differ."""
+    """Scrub one group: compare its replicas' digests with each other and with a copy rebuilt from the archive."""
     about: dict[str, Any] = {"group": part.group, "table": part.table, "partition": part.number}
     if part == UNLISTED:
         return ScrubGroup(**about, error="the control plane did not list its partitions")
@@ -337,7 +337,7 @@ def record(
     *,
     archived: bool,
 ) -> ScrubGroup:
-    """A group's result as ``scrub.json`` has it."""
+    """Convert a group's scrub result into its record in ``scrub.json``."""
     if result.error is not None:
         return ScrubGroup(**about, error=result.error)
     differs = {difference.node: difference for difference in result.differences}
@@ -366,7 +366,7 @@ def record(
 
 
 def as_record(result: Scrubbed) -> ScrubReference:
-    """The copy from the archive, as ``scrub.json`` has it."""
+    """Summarize the reference copy that a scrub rebuilt from the archive, for ``scrub.json``."""
     copy = result.reference
     return ScrubReference(
         digest=copy.digest if copy is not None else None,

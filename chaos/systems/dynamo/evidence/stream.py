@@ -21,7 +21,7 @@ LOOK_S = 0.2
 
 
 def calls_to(cluster: Cluster, region: str) -> Call:
-    """Calls that block: for an event loop that has nothing else to do."""
+    """Return an async function that calls a region's DynamoDB API. It blocks, so it needs its own event loop."""
     urls = [url for az, url in cluster.endpoints.items() if cluster.topology.region_of(az) == region]
     admin = Admin(urls, cluster.access_key, cluster.secret_key, region)
 
@@ -35,7 +35,7 @@ def calls_to(cluster: Cluster, region: str) -> Call:
 
 
 class StreamReading:
-    """Consumes the stream from construction on."""
+    """Records the change stream of the load's table in the background, starting when it is constructed."""
 
     def __init__(self, cluster: Cluster, run: RunDir) -> None:
         self._run = run
@@ -50,7 +50,7 @@ class StreamReading:
             self._read.set_exception(error)
 
     def finish(self, check: Callable[[], None]) -> None:
-        """Read to the end, and keep what was read."""
+        """Read the table's stream to its end, and write the records to the run directory."""
         self._recording.finish(FINISH_S)
         while not wait([self._read], LOOK_S).done:
             check()

@@ -44,7 +44,7 @@ Operation = Literal[
 
 
 def as_text(value: Any) -> Any:
-    """A key may be a number, which DynamoDB writes as text, too."""
+    """Convert a numeric key to a string, as DynamoDB encodes it; return any other value unchanged."""
     return str(value) if isinstance(value, int | float) and not isinstance(value, bool) else value
 
 
@@ -81,13 +81,13 @@ class ApiFaultOptions(Strict):
 
 
 def fault_in(fault_id: str, spec: Spec) -> dict[str, Any]:
-    """The rule as routers take it (:class:`cluster.core.api_faults.ApiFault`)."""
+    """Convert an action's options into the rule sent to routers (:class:`cluster.core.api_faults.ApiFault`)."""
     options = dict(spec.options)
     return {"id": fault_id, "seed": spec.seed, "seconds": options.pop("lag") or LAG_S, **options}
 
 
 class BadRouters:
-    """One fault, at some routers of a cluster."""
+    """Injects, verifies and reverts one API fault on the selected routers of a cluster."""
 
     def __init__(
         self, call: Call, routers: Sequence[str], fault: Mapping[str, Any], pause: Callable[[float], None]
@@ -142,7 +142,7 @@ class BadRouters:
 
 
 def judge(told: Sequence[Mapping[str, Any]], share: float) -> Effect:
-    """Whether a fault did what it should, by the routers' counts."""
+    """Decide whether an API fault took effect, from the routers' counts of matched and affected requests."""
     matched, chosen, hit = (sum(each[count] for each in told) for count in ("matched", "chosen", "hit"))
     if hit:
         return Effect("confirmed", f"hit {hit} of {counted(matched, 'matching request')}")

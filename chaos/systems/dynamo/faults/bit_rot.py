@@ -104,7 +104,7 @@ def candidates(
 
 
 def means(wanted: DamageRequest, group: GroupView) -> bool:
-    """Whether an action's ``of`` selects a group. The system group must be named explicitly."""
+    """Whether a bit-rot action's ``of`` option selects a group. The system group must be named explicitly."""
     return wanted.of in (group.table, group.group) if wanted.of else group.table not in ("", "system")
 
 

@@ -34,7 +34,7 @@ class DrainProgress(NamedTuple):
     """Groups that could not write without all of these nodes."""
 
     def count(self, *what: str) -> int:
-        """Groups that are led (``leads``), or replicas that are ``leaving`` or ``staying``."""
+        """Count the drained nodes' groups in the given categories: ``leads``, ``leaving`` or ``staying``."""
         return sum(len(node[each]) for node in self.nodes.values() for each in what)
 
     @property
@@ -57,7 +57,7 @@ class Draining:
         self._pause = pause
 
     def ask(self, **params: Any) -> DrainProgress:
-        """Send a request. Raises :class:`InputError` if refused, :class:`PlatformError` if there is no leader."""
+        """Send a drain request and return the progress. Raises if it is refused or there is no leader."""
         waited_s, said = 0.0, ""
         while waited_s < ACTING_TIMEOUT_S:
             for node in self._admins:
@@ -110,7 +110,7 @@ def what_left(before: DrainProgress, now: DrainProgress) -> str:
 
 
 def in_progress(draining: Draining, nodes: Sequence[str]) -> Effect:
-    """Whether the nodes are drained, and can be stopped."""
+    """Verify a drain: confirmed if the control plane lists the nodes as drained and safe to stop."""
     if not nodes:
         return Effect("not-confirmed", "none of its targets holds replicas, so there was nothing to drain")
     now = draining.ask(of=list(nodes))

@@ -39,7 +39,8 @@ HINT: Final = (
 
 
 def build(source: str, name: str = "", flaw: str | None = None, engine: Any = None) -> Release:
-    """``engine`` is the docker client of a cluster that can run images. Raises :class:`InputError`."""
+    """Build a release from installed code, a wheel, a git revision or, given a docker ``engine``, an image. Raises
+    :class:`InputError`."""
     if source == INSTALLED:
         return of_code(files_in(ROOT), name, flaw)
     if source.endswith(".whl"):
@@ -53,7 +54,7 @@ def build(source: str, name: str = "", flaw: str | None = None, engine: Any = No
 
 
 def files_in(root: Path) -> Files:
-    """The nodes' code in a checkout or an installation."""
+    """Read the files of the nodes' code from a checkout or an installation; returns their content by path."""
     found = {path.relative_to(root).as_posix(): path for path in (root / "cluster").rglob("*") if path.is_file()}
     return {name: path.read_bytes() for name, path in found.items() if _is_of_nodes(name)}
 
@@ -87,7 +88,7 @@ def _unzipped(file: Path | IO[bytes], source: str) -> Files:
 
 
 def of_code(files: Files, name: str = "", flaw: str | None = None) -> Release:
-    """A release of these files; without a name, it is called by their hash."""
+    """Store source files in the cache as a release, with an optional seeded bug. The default name is their hash."""
     if flaw is not None:
         hook = f"\nfrom cluster.node.flaws import build_into\n\nbuild_into(Node, {flaw!r})\n"
         files = files | {PROCESS: files[PROCESS] + hook.encode()}

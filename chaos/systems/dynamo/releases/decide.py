@@ -26,7 +26,7 @@ class Observation(NamedTuple):
 
 
 def decide(it: Deployment, seen: Observation) -> list[str]:
-    """The nodes to upgrade or roll back now, according to the updated ``it.state``; empty if waiting or finished."""
+    """Advance a deployment's state and return the nodes to upgrade or roll back now; empty if waiting or done."""
     if it.state in ("rolling", "paused"):
         if (cause := _cause(it, seen)) is None:
             return _forward(it, seen)
@@ -48,13 +48,13 @@ def turn_back(it: Deployment, cause: RollbackCause) -> None:
 
 
 def begin(it: Deployment, batch: list[str]) -> None:
-    """Record that a batch is about to be stopped."""
+    """Record in the deployment that a batch of nodes is about to be restarted."""
     it.in_hand, it.doing = batch, f"restarting {', '.join(batch)}"
     it.changed = [*it.changed, *(node for node in batch if node not in it.changed)]
 
 
 def finish(it: Deployment) -> None:
-    """Record that the batch was restarted."""
+    """Record in the deployment that its current batch of nodes was restarted."""
     if it.state == "rolling-back":
         it.changed = [node for node in it.changed if node not in it.in_hand]
     it.in_hand, it.waited_s, it.doing = [], 0.0, ""

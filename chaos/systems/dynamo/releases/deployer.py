@@ -76,7 +76,7 @@ class Deployer:
         self._said = ""
 
     def step(self) -> float:
-        """Run one step and return the seconds until the next. No node is left stopped in between."""
+        """Advance the deployment one step and return the seconds until the next. No node stays stopped between."""
         it = self.deployment
         try:
             with self.ledger.turn(it.number):

@@ -11,7 +11,7 @@ SLOW_S: Final = 0.6
 
 
 def errors(node: Any) -> None:
-    """Routers fail 2 % of the requests."""
+    """Seeded bug: patch a router so that it fails 2 % of its requests."""
     if node.config.role != "router":
         return
     begin, requests = node.role._begin, count(1)
@@ -25,7 +25,7 @@ def errors(node: Any) -> None:
 
 
 def slow_leader(node: Any) -> None:
-    """Storage nodes are slow as leaders, but not as followers."""
+    """Seeded bug: patch a storage node so that it responds slowly as a leader, but not as a follower."""
 
     def slow_down(replica: Any) -> None:
         execute, world = replica.execute, node.world
@@ -41,7 +41,7 @@ def slow_leader(node: Any) -> None:
 
 
 def unreadable(node: Any) -> None:
-    """Leaders replicate log entries with a new field, without waiting for a format that has it."""
+    """Seeded bug: make leaders send log entries with an extra field that the active format does not have."""
     if node.config.role != "storage":
         return
     send = node.role.host.send
@@ -58,7 +58,7 @@ FLAWS: Final = {"errors": errors, "slow-leader": slow_leader, "unreadable": unre
 
 
 def build_into(node_class: Any, flaw: str) -> None:
-    """Give every node of this class the flaw."""
+    """Patch a node class's constructor so that every new node has the seeded bug ``flaw``."""
     sound = node_class.__init__
 
     def flawed(node: Any, *arguments: Any) -> None:

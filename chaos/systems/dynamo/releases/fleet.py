@@ -39,7 +39,7 @@ class DeployableFleet(Protocol):
         ...
 
     def divert(self, routers: Mapping[str, str]) -> None:
-        """Redirect the clients of each key's router to its value, replacing all earlier redirections."""
+        """Send clients from one router to another as ``routers`` maps them, replacing all earlier redirections."""
         ...
 
     def stop(self, nodes: Sequence[str]) -> None:

@@ -13,15 +13,15 @@ BEHIND_SLOTS: Final = 64
 
 
 class Health(NamedTuple):
-    """``said``: each node's status; None if it did not reply. ``ended``: nodes that have no process. ``warm_s``: how
-    long after its start a node takes part in elections again."""
+    """A snapshot of cluster health for deployments. ``said``: each node's status, None without a reply. ``ended``:
+    nodes without a process. ``warm_s``: how long after its start a node takes part in elections again."""
 
     said: Mapping[str, Status | None]
     ended: Sequence[str] = ()
     warm_s: float = 0.0
 
     def without(self, nodes: Collection[str]) -> Health:
-        """A copy with these nodes unreachable."""
+        """A copy of this health snapshot in which the given nodes count as unreachable."""
         return self._replace(said={node: None if node in nodes else said for node, said in self.said.items()})
 
     def replicas(self) -> Iterator[tuple[str, Status]]:
@@ -29,7 +29,7 @@ class Health(NamedTuple):
             yield from ((node, replica) for replica in (said or {}).get("replicas", ()))
 
     def leaders(self) -> dict[str, tuple[str, Status]]:
-        """By group: the leader and its replica's status."""
+        """Map each replication group to its leader node and the status of the leader's replica."""
         return {replica["group"]: (node, replica) for node, replica in self.replicas() if replica["leader"]}
 
     def routers(self) -> list[str]:
@@ -37,7 +37,7 @@ class Health(NamedTuple):
 
     @property
     def format(self) -> int:
-        """The newest format that any disk has, or is about to get."""
+        """The newest storage format version that any node's disk has, or is about to get."""
         return max(int((said or {}).get(key) or OLDEST) for said in self.said.values() for key in _FORMATS)
 
     def is_warm(self, node: str) -> bool:

@@ -23,20 +23,20 @@ FOLDER: Final = "deployment"
 
 
 class Superseded(Exception):
-    """A newer plan has begun."""
+    """Raised when a deployment must stop because a newer deployment has begun."""
 
     def __init__(self, newer: Deployment) -> None:
         super().__init__(f"deployment {newer.number} of {newer.release.name} is newer")
 
 
 class Ledger:
-    """Files in a folder of ``directory``, for any number of threads and processes."""
+    """Stores the deployment record, user commands and locks in ``directory``; safe across threads and processes."""
 
     def __init__(self, directory: Path) -> None:
         self._folder = directory / FOLDER
 
     def draw_number(self) -> int:
-        """Allocate the next plan number."""
+        """Allocate the next deployment number from a counter file."""
         path = self._folder / "number"
         with self._locked("number"):
             number = int(path.read_bytes()) + 1 if path.exists() else 1
@@ -44,7 +44,7 @@ class Ledger:
         return number
 
     def read(self) -> Deployment | None:
-        """The newest deployment that has begun."""
+        """Read the record of the newest deployment that has begun; None if there is none."""
         path = self._folder / "record.json"
         try:
             return msgspec.json.decode(path.read_bytes(), type=Deployment)
@@ -55,7 +55,7 @@ class Ledger:
 
     @contextlib.contextmanager
     def turn(self, number: int) -> Iterator[None]:
-        """Lock out all other plans. Raises :class:`Superseded`."""
+        """Hold the lock that excludes other deployments. Raises :class:`Superseded` if a newer one has begun."""
         with self._locked("turn"):
             self.fence(number)
             yield
@@ -65,7 +65,7 @@ class Ledger:
             raise Superseded(newest)
 
     def write(self, deployment: Deployment) -> None:
-        """Call only within :meth:`turn`."""
+        """Save the deployment's record to disk. Call only within :meth:`turn`."""
         write_private(self._folder / "record.json", msgspec.json.encode(deployment))
 
     def order(self, number: int) -> Order:

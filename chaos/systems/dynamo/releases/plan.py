@@ -24,7 +24,7 @@ class RollbackLimits(msgspec.Struct, frozen=True):
 
 
 class Wave(msgspec.Struct, frozen=True):
-    """Nodes that get the release before it bakes. Those of a batch are stopped together."""
+    """One stage of a rollout: batches of nodes, each restarted together, then ``bake_s`` seconds of observation."""
 
     name: str
     batches: list[list[str]]
@@ -39,7 +39,7 @@ class RollbackCause(msgspec.Struct, frozen=True):
 
 
 class Deployment(msgspec.Struct, kw_only=True):
-    """One plan and its progress. ``number`` was drawn when the plan was made: the higher one is the newer."""
+    """The plan and progress of one release's rollout. A higher ``number`` means that it was planned later."""
 
     number: int
     release: Release
@@ -68,7 +68,7 @@ class Deployment(msgspec.Struct, kw_only=True):
 
     @property
     def unfinished(self) -> bool:
-        """Whether nodes may still need a rollback."""
+        """Whether the deployment is in progress or stuck, so that nodes may still need a rollback."""
         return self.under_way or self.state == "stuck"
 
     @property
@@ -76,7 +76,7 @@ class Deployment(msgspec.Struct, kw_only=True):
         return [batch for wave in self.waves for batch in wave.batches]
 
     def says(self) -> str:
-        """A one-line status."""
+        """A one-line summary of the deployment's state and progress."""
         nodes = f"on {len(self.changed)} of {len(self.previous)} nodes" if self.changed else ""
         why = f"because {self.cause.text}" if self.cause is not None else ""
         parts = [" ".join(filter(None, (self.state.replace("-", " "), why))), nodes, self.doing]

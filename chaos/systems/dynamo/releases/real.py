@@ -30,7 +30,7 @@ def running_on(cluster: Cluster) -> dict[str, str]:
 
 
 class RealFleet:
-    """Implements :class:`DeployableFleet`. ``original`` is the nodes' initial release; detected if omitted."""
+    """Restarts a real cluster's nodes with other releases. ``original``, their first one, is detected if omitted."""
 
     def __init__(self, cluster: Cluster, control: Control, original: Release | None = None) -> None:
         self.original = original

@@ -56,7 +56,7 @@ class Restarts:
         fleet.stop(nodes)
 
     def start(self, releases: Mapping[str, Release]) -> None:
-        """Raises ``NodeFailed``; clients then stay away from the nodes."""
+        """Start nodes with the given releases and route clients back to them, unless ``NodeFailed`` is raised."""
         self.fleet.start(releases)
         self._avoid(self._look().routers(), ())
         self.fleet.divert({})

@@ -21,7 +21,7 @@ SLOW_LOOKS: Final = 4
 
 
 class Signals:
-    """Accumulates the nodes' counters across polls."""
+    """Accumulates the nodes' error and latency counters during a deployment, to detect when to roll back."""
 
     def __init__(self, limits: RollbackLimits) -> None:
         self.total: Counter[str] = Counter()
@@ -35,7 +35,7 @@ class Signals:
         self._last.update({node: dict.fromkeys(self._last.get(node, ()), 0) for node in nodes})
 
     def take(self, now: float, said: Mapping[str, Status | None], *, restarting: bool = False) -> None:
-        """Add one poll. With ``restarting``, errors and latency since the last poll are not blamed on the release."""
+        """Accumulate the counters of one status poll. With ``restarting``, errors and latency cause no rollback."""
         for node, status in said.items():
             if status:
                 counts, last = self._counts(status), self._last.setdefault(node, {})
@@ -57,7 +57,7 @@ class Signals:
         return counts
 
     def breach(self) -> RollbackCause | None:
-        """A limit that was crossed within the window."""
+        """The reason to roll back if recent errors, latency or unreadable messages exceed a limit; else None."""
         sums = {node: sum((new for _, new in window), Counter[str]()) for node, window in self._window.items()}
         for node, got in sums.items():
             if got["unreadable"]:

@@ -20,7 +20,7 @@ STOPPED: Final = "canaries-stopped"
 
 
 def announce(state_dir: Path, run: Path) -> None:
-    """Let deployments find the directory of canaries."""
+    """Symlink a canary run into the cluster's state directory, so that deployments can watch its alarms."""
     with contextlib.suppress(OSError):  # already linked, or their target is not a cluster of this user
         (state_dir / FOLDER).mkdir(exist_ok=True)
         (state_dir / FOLDER / run.name).symlink_to(run.resolve())
@@ -36,7 +36,7 @@ def _is_running(run: Path) -> bool:
 
 
 class Watchers:
-    """The canaries running at construction."""
+    """Follows, for a deployment, the alarms of the canaries that were running when this object was created."""
 
     def __init__(self, state_dir: Path) -> None:
         self.runs = [RunDir.open(link.resolve()) for link in sorted(state_dir.glob(f"{FOLDER}/*")) if _is_running(link)]
@@ -44,7 +44,7 @@ class Watchers:
         self._on: dict[tuple[int, str], bool] = {}
 
     def firing(self) -> list[str]:
-        """Names of the alarms that are on."""
+        """The names of the alarms that are currently firing."""
         for at, tail in enumerate(self._tails):
             for line in tail.lines(READ_BYTES):
                 with contextlib.suppress(msgspec.DecodeError):  # torn by canaries that were killed

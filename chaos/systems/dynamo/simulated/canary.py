@@ -27,7 +27,7 @@ Spawn = Callable[[Coroutine[Any, Any, Any]], asyncio.Task[Any]]
 
 
 class SimCanaries:
-    """One canary per zone, and their alarm board. ``routers`` maps each zone to its router."""
+    """Runs one simulated canary per zone and evaluates their alarms. ``routers`` maps each zone to its router."""
 
     def __init__(
         self,
@@ -67,7 +67,7 @@ class SimCanaries:
         return current.key.judge(operation, outcome)
 
     def start(self) -> None:
-        """Let every canary begin, and judge windows from now on."""
+        """Start each zone's simulated canary, and the evaluation of alarms."""
         zones, grace_s = self._zones, self._overdue_s + RECORD_S
         self._board = open_board(self._spec, zones, zones, self._clock.boot_s(), grace_s, self._emit, self._plant)
         for index, az in enumerate(self._zones):
@@ -76,14 +76,14 @@ class SimCanaries:
         self._spawn(self._judge())
 
     def firing(self) -> list[str]:
-        """Names of the alarms that are on."""
+        """The names of the alarms that are currently firing."""
         return [] if self._board is None else self._board.firing()
 
     def died(self) -> str | None:
         return None
 
     def stop(self) -> list[str]:
-        """Begin no further round; the answers to what is still in flight are not recorded."""
+        """Stop the canaries and log their totals. Responses to probes still in flight are not recorded."""
         if self._board is not None and not self._stopping:
             self._emit("canaries", state="end")
             for az in self._zones:

@@ -25,7 +25,7 @@ _encode = msgspec.json.Encoder(enc_hook=str).encode
 
 
 class HostClock:
-    """The clock of the imaginary machine that controller and clients share: true time."""
+    """The virtual clock that the controller and the clients share in a simulation. It has no skew."""
 
     def __init__(self, sim: Simulation) -> None:
         self._loop = sim.loop
@@ -45,7 +45,7 @@ class VirtualLog:
         self._sim = sim
 
     def append(self, event: str, **fields: Any) -> dict[str, Any]:
-        """Write one event that happens now; returns it as written."""
+        """Append an event to the timeline with the current virtual time, and return the written record."""
         now = self._sim.now
         times = {"t": round(now, 6), "boot": round(START_BOOT_S + now, 6), "wall": round(self._sim.epoch_s + now, 6)}
         line = times | {"event": event} | fields
@@ -58,8 +58,7 @@ class VirtualLog:
 
 
 class VirtualTime:
-    """Implements :class:`chaos.engine.system.Clock` and :class:`~chaos.engine.system.Scheduler`: time passes
-    only during a wait."""
+    """The clock and scheduler of a simulated run. Virtual time passes only during a wait."""
 
     def __init__(self, sim: Simulation, stop: StopRequest) -> None:
         self._sim = sim
@@ -73,7 +72,7 @@ class VirtualTime:
         return self._sim.now
 
     def sleep(self, seconds: float) -> None:
-        """There is no monitoring thread, so stop conditions and continuous probes are evaluated here."""
+        """Advance virtual time, evaluating stop conditions and continuous probes, as no thread monitors them."""
         self._sleep_until(self._sim.now + seconds)
 
     def _sleep_until(self, end: float) -> None:

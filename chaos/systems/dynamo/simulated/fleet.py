@@ -25,7 +25,7 @@ POLL_S: Final = 0.05
 
 
 class SimulatedFleet:
-    """Implements :class:`DeployableFleet`. Call :meth:`equip` on each node before it starts."""
+    """Restarts simulated nodes with other releases. Call :meth:`equip` on each node before it starts."""
 
     def __init__(self, sim: Simulation, nodes: Sequence[NodeRef], warm_s: float, first: str | None = None) -> None:
         self.nodes = [node for node in nodes if node.role != CLIENT]

@@ -13,7 +13,7 @@ SCRUB_S: Final = 300.0
 
 
 class SimCalls:
-    """Implements :class:`cluster.node.storage.scrub_group.ScrubCalls` for a coroutine of the harness."""
+    """Gives a scrub its node calls and clock in the simulator, for a coroutine of the harness."""
 
     def __init__(self, sim: Simulation) -> None:
         self._sim = sim
@@ -29,7 +29,7 @@ class SimCalls:
 
 
 class SimReader:
-    """Implements :class:`ArchiveReader`: reads the disk of the store, without its network."""
+    """Reads archived objects directly from the simulated archive node's disk, bypassing the network."""
 
     def __init__(self, sim: Simulation) -> None:
         self._disk = sim.nodes[ROLE].disk

@@ -16,7 +16,7 @@ from reports.rundir import RunDir
 
 
 def calls_by(clients: Iterable[SimClient]) -> Call:
-    """Calls that go on to the next client when one fails."""
+    """Return a function that calls the API through a simulated client, switching to the next after each failure."""
     turns = deque(clients)
 
     async def call(target: str, body: Json) -> tuple[int, Json]:
@@ -30,7 +30,7 @@ def calls_by(clients: Iterable[SimClient]) -> Call:
 
 
 class SimStreamReading:
-    """Consumes the stream from construction on."""
+    """Records the change stream of a simulated load's table, starting when it is constructed."""
 
     def __init__(self, traffic: SimTraffic, call: Call, run: RunDir) -> None:
         self._sim = traffic.sim
@@ -39,6 +39,6 @@ class SimStreamReading:
         self._task = traffic.spawn(self._recording.run())
 
     def finish(self, check: Callable[[], None]) -> None:
-        """Read to the end, and keep what was read."""
+        """Read the table's stream to its end, and write the records to the run directory."""
         self._recording.finish(FINISH_S)
         self._run.write_stream(self._sim.run(self._task, 2 * FINISH_S))

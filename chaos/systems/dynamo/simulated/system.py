@@ -204,7 +204,7 @@ class SimulatedSystem(DynamoSystem):
         self.sim.close()
 
     def live_checks(self) -> list[rundir.CheckResult]:
-        """The result of the invariants, checked at every step."""
+        """Report whether the simulator's invariants held at every step, as a check result."""
         broken, looked_at = self.watch.violation, len(self.sim.events)
         if broken is not None:
             return [CheckResult(name="invariants", result="failed", looked_at=looked_at, why=str(broken))]
@@ -213,7 +213,7 @@ class SimulatedSystem(DynamoSystem):
 
 
 class SimulatedInspector:
-    """Implements :class:`Inspector`."""
+    """Inspects the replicas and disks of a simulated cluster."""
 
     def __init__(self, sim: Simulation, cluster: str, nodes: Sequence[NodeRef], watch: SimulatedWatch) -> None:
         self._sim = sim

@@ -48,7 +48,7 @@ _to_json = msgspec.json.Encoder().encode
 
 
 class ZoneLoad:
-    """One zone's clients and their record."""
+    """Sends one zone's simulated load, and records its history and statistics."""
 
     def __init__(self, traffic: SimTraffic, az: str, routers: list[str], writer: str, run: RunDir) -> None:
         self.az = az
@@ -66,7 +66,7 @@ class ZoneLoad:
         self.window = LoadSecond()
 
     async def perform(self, operation: PlannedOperation, intended_ns: int | None = None) -> RecordedOutcome:
-        """One operation, recorded before it is sent and again when it is answered."""
+        """Send one operation and return its outcome, recording both request and response in the history."""
         op, table, key, value, expect = operation
         now_ns = self._clock.boot_ns()
         intended = now_ns if intended_ns is None else intended_ns
@@ -181,7 +181,7 @@ class SimTraffic:
                 await asyncio.sleep(RETRY_S)
 
     def start(self) -> None:
-        """Let all zones' load begin now."""
+        """Start the simulated clients of every zone, and their per-second statistics."""
         self.started = True
         began = self._clock.boot_s()
         users = max(1, self.spec.users // len(self._zones))
@@ -259,7 +259,7 @@ class SimTraffic:
                 del self._waiting[waiter]
 
     def stop(self) -> list[str]:
-        """End arrivals and wait for what is in flight."""
+        """Stop sending requests, and run the simulation until those in flight have finished."""
         self._stopping = True
         for waiter in self._waiting:
             finish(waiter)
@@ -267,19 +267,19 @@ class SimTraffic:
         return []
 
     def recent(self, seconds: float) -> list[Line]:
-        """The statistics of the seconds that lie wholly within the last ``seconds``."""
+        """The load's per-second statistics that lie wholly within the last ``seconds``."""
         return within(self.lines, self._clock.boot_s(), seconds)
 
     def died(self) -> str | None:
         return None
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
-        """The closing strong read of every key."""
+        """Do a final strongly consistent read of every key. Returns ``keys``, ``answered`` and ``problems``."""
         keys, answered = self.sim.run(self._sweep(limit_s), 2 * limit_s)
         return {"keys": keys, "answered": answered, "problems": []}
 
     async def _sweep(self, limit_s: float) -> tuple[int, int]:
-        """How many keys there are, and how many of them were answered."""
+        """Read every key a final time; return the number of keys and the number that were answered."""
         az, routers = next(iter(self._routers.items()))
         zone = ZoneLoad(self, az, routers, "sweep", self._run)
         workload = profile_named(self.spec.profile).workload

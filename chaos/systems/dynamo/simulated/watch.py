@@ -16,7 +16,7 @@ from cluster.sim.simulation import ConditionNotMet, Simulation
 
 
 class SimulatedWatch:
-    """Implements :class:`chaos.engine.system.Watch`. The nodes' own events go to the corruption ledger."""
+    """Polls a simulated cluster's nodes for their status, and feeds their events to the corruption ledger."""
 
     def __init__(
         self, sim: Simulation, roles: dict[str, str], zones: int, emit: Callable[..., object], ledger: CorruptionLedger
@@ -34,7 +34,7 @@ class SimulatedWatch:
 
     @property
     def redundancy(self) -> float:
-        """The share of full groups in the newest view. Host load causes no lag here, so none is tolerated."""
+        """The share of groups with a leader and enough durable voters. No lag is tolerated: host load adds none."""
         return self.view.redundancy
 
     def include(self, node: NodeRef) -> None:
@@ -43,7 +43,7 @@ class SimulatedWatch:
         self._emit("node-added", node=node.name, role=node.role, az=node.az, rack=node.rack)
 
     def wait_for(self, what: Callable[[View], bool], limit_s: float, stop: Callable[[], bool] = lambda: False) -> bool:
-        """Let time pass until a fresh view satisfies ``what``; False on the limit."""
+        """Run the simulation until a fresh cluster view satisfies ``what``; return False on timeout."""
         asked = self._polls
         try:
             # A poll that was already in progress may return a stale view.

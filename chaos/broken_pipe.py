@@ -53,7 +53,7 @@ class WhileHeard:
             self._give_up(error)
 
     def _give_up(self, error: OSError) -> None:
-        """Redirect the descriptor to /dev/null, which also covers buffered output and other writers."""
+        """Handle a write error: re-raise it if it matters, else redirect the stream's descriptor to /dev/null."""
         if not self._progress and error.errno not in READER_GONE:
             raise error
         nowhere = os.open(os.devnull, os.O_WRONLY)

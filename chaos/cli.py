@@ -104,7 +104,7 @@ class LazyGroup(TyperGroup):
 
 
 def with_bare_switches(command: Any, ctx: Any) -> Any:
-    """Newer releases of typer show ``--json <bool>`` in help, as if a switch took a value."""
+    """Hide the value placeholder of flags in a command's help: newer releases of typer show ``--json <bool>``."""
     for option in command.get_params(ctx):
         if getattr(option, "is_flag", False):
             option.metavar = ""
@@ -168,7 +168,7 @@ def run(argv: Sequence[str] | None = None) -> int:
 
 
 def main() -> None:
-    """The console script."""
+    """Entry point of the ``blackstart`` console script: run the command line and exit with its code."""
     sys.exit(run())
 
 

@@ -22,7 +22,7 @@ NO_ROOM = (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
 
 
 def print_error(message: str) -> None:
-    """One error, on stderr, so that stdout stays one JSON object or nothing."""
+    """Print an error message to stderr, so that stdout stays one JSON object or nothing."""
     colour = sys.stderr.isatty() and "NO_COLOR" not in os.environ
     head = "\x1b[1;31merror:\x1b[0m" if colour else "error:"
     print(f"{head} {message}", file=sys.stderr, flush=True)

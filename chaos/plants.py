@@ -35,7 +35,7 @@ class Plant(NamedTuple):
     """The directory from which nodes load the module."""
 
     def to_json(self) -> dict[str, Any]:
-        """As ``blackstart plants --json`` prints it."""
+        """The seeded bug's fields, as ``blackstart plants --json`` prints them."""
         return {field: getattr(self, field) for field in FIELDS}
 
 

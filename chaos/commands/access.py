@@ -70,7 +70,7 @@ def ask(cluster: Cluster, region: str | None, request: dict[str, str]) -> dict[s
 
 
 def change(cluster: str | None, region: str | None, force: bool, as_json: bool, **request: str) -> dict[str, Any]:
-    """Make a change and print the result: the name of the user or key, and its new state."""
+    """Send a change of a user, access key or policy to the control plane, and print the new state."""
     from chaos.commands.show import console
 
     if "/" in request.get("user", ""):
@@ -169,7 +169,7 @@ def put_policy(
 
 
 def warn_of_unknown_actions(policy: str) -> None:
-    """Only warn, as IAM accepts them too. A misspelt action in a Deny forbids nothing."""
+    """Warn of a policy's unknown actions, which IAM accepts too. A misspelt action in a Deny forbids nothing."""
     from chaos.commands.show import console
     from cluster.api import OPERATIONS, STREAM_OPERATIONS
     from cluster.api.access.permissions import OTHER_ACTIONS

@@ -67,7 +67,7 @@ def python() -> Iterator[Diagnosis]:
 
 
 def elsewhere() -> Iterator[Diagnosis]:
-    """The diagnosis on systems other than Linux."""
+    """Yield the failed check that reports an operating system other than Linux as unsupported."""
     yield Diagnosis("operating system", False, f"{sys.platform}: {NEEDS_LINUX}")
 
 

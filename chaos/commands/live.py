@@ -95,7 +95,7 @@ class ScreenState:
 
 
 class Display:
-    """Shows a run. Use as a context manager; :meth:`take` may be called from any thread."""
+    """Terminal display of a running game day. A context manager; :meth:`take` may be called from any thread."""
 
     def __init__(self, prepared: Prepared, console: Console) -> None:
         self.prepared = prepared
@@ -123,7 +123,7 @@ class Display:
             self._live = None
 
     def take(self, event: dict[str, Any]) -> None:
-        """Display one event."""
+        """Apply an event of the run to the screen state, and print it if there is no live display."""
         with self._lock:
             line = self.state.take(event)
         if line is not None and self._live is None and not quiet(event):
@@ -201,13 +201,13 @@ class Display:
 
 
 def spark(values: list[int]) -> str:
-    """A row of bars, the highest value the highest bar."""
+    """Draw values as a sparkline, scaled to the highest value."""
     top = max(values, default=0)
     return "".join(BARS[round((len(BARS) - 1) * value / top)] if top else BARS[0] for value in values)
 
 
 def ask_terminal(console: Console, live: Live | None, prompt: str, timeout_s: float) -> str | None:
-    """Stop redrawing, ask, wait for a line, go on."""
+    """Suspend the live display, prompt the user, and return the line typed; None on timeout."""
     resume: Callable[[], None] = lambda: None  # noqa: E731
     if live is not None:
         live.stop()

@@ -176,8 +176,8 @@ def _drive(
 
 
 def _watch(fleet: LoadFleet, use: Use | None) -> None:
-    """One line a second on stderr, all zones added up, until the drivers have ended. Raises ``FleetFailed`` when
-    the cluster is removed: drivers on this machine would outlive it."""
+    """Print the load statistics of all zones to stderr once a second, until the drivers have ended. Raises
+    ``FleetFailed`` when the cluster is removed: drivers on this machine would outlive it."""
     console = notes()
     console.print(f"load: {fleet.load['rate']:g} operations/s from zone {', '.join(zone.az for zone in fleet.zones)}")
     pending: dict[int, list[dict[str, Any]]] = {}

@@ -45,7 +45,7 @@ class ClusterFacts(NamedTuple):
     """Without a record: details from its containers or processes."""
 
     def by_hand(self) -> bool:
-        """Whether this user started it manually."""
+        """Whether the current user started the cluster manually."""
         from cluster.runtime.claims import BY_HAND, SERVED, current_user
 
         return self.owner is not None and self.owner.what in (BY_HAND, SERVED) and self.owner.user == current_user()
@@ -78,7 +78,7 @@ class ClusterFacts(NamedTuple):
         return f"{self.owner}: {command_line(self.owner.pid)}" if program else str(self.owner)
 
     def to_json(self) -> dict[str, Any]:
-        """As ``cluster list --json`` prints it."""
+        """The cluster's runtime, owner and users, as ``cluster list --json`` prints them."""
         owner = None if self.owner is None else self.owner.to_json()
         return {
             "cluster": self.id,
@@ -90,7 +90,7 @@ class ClusterFacts(NamedTuple):
 
 
 def standing(cluster_id: str, kind: str) -> ClusterFacts:
-    """Look a cluster up in this machine's records. Its observers are part of it, not its users."""
+    """Look up a cluster's owner and users in this machine's records. Its observers do not count as users."""
     from chaos.keeper.process import keeper_of
     from cluster.runtime import claims, state
 
@@ -119,7 +119,7 @@ def trace_of(cluster_id: str, kind: str) -> str:
 
 
 def all_standing() -> list[ClusterFacts]:
-    """Every cluster of which this machine has a trace."""
+    """The owner and users of every cluster found on this machine."""
     from cluster.runtime import list_clusters
 
     return [standing(cluster_id, kind) for cluster_id, kind in list_clusters().items()]
@@ -175,7 +175,7 @@ def allow(asked: ClusterFacts, *, force: bool, alone: bool = False, stays: bool 
 
 
 def use_of(cluster: Cluster | None, what: str) -> AbstractContextManager[Use | None]:
-    """Let others see that the cluster is in use."""
+    """A context manager that registers this process as a user of the cluster, for other commands to see."""
     from cluster.runtime.claims import Use
 
     return nullcontext() if cluster is None else Use(cluster.state_dir, what)

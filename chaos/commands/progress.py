@@ -19,7 +19,7 @@ COUNT_EVERY_S = 10.0
 
 
 def redraws(out: Console) -> bool:
-    """Whether lines can be drawn again: not in a file or a pipe, and not on a terminal that calls itself dumb."""
+    """Whether the console can redraw lines: False for a file, a pipe or a dumb terminal."""
     return out.is_terminal and not out.is_dumb_terminal
 
 

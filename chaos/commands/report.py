@@ -109,7 +109,7 @@ def _draw(path: str, as_json: bool) -> None:
 
 
 def _compare(before: str, after: str, as_json: bool) -> None:
-    """Like `blackstart compare`, but for all metrics, and with exit code 0 despite regressions."""
+    """Print a comparison of all metrics of two runs. Unlike `blackstart compare`, exits with 0 despite regressions."""
     found = hold_against(before, after, beside_json=as_json, everything=True)
     if as_json:
         one, two = found.verdicts

@@ -93,7 +93,7 @@ def run(
 
 
 def audience_of(notify: str | None, prepared: Prepared, out: Console, *, silence: bool) -> Receivers | None:
-    """The ``--notify`` receivers. Raises :class:`InputError`."""
+    """Load the notification receivers of the ``--notify`` file; None without it. Raises :class:`InputError`."""
     if notify is None:
         if silence:
             raise InputError("--silence needs an Alertmanager: name a file of receivers with --notify")
@@ -121,7 +121,7 @@ def play(
 
 
 def game_on(prepared: Prepared, options: RunOptions, stop: StopRequest, display: Display, tell: Listener) -> GameDay:
-    """The game day on the runtime that was asked for, or else the first that works here, shown by ``display``."""
+    """Build the :class:`GameDay` for an external system, a running cluster, or a new cluster on the chosen runtime."""
     if isinstance(prepared.subject, ExternalTarget):
         from chaos.systems.external.system import ExternalSystem
 

@@ -24,7 +24,7 @@ app = typer.Typer(add_completion=False)
 
 
 class SchemaKind(StrEnum):
-    """The kinds of file that people write."""
+    """The types of configuration file that ``blackstart schema`` describes."""
 
     PLAYBOOKS = "playbooks"
     TOPOLOGIES = "topologies"

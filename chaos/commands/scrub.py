@@ -114,7 +114,7 @@ def damage_since_last(it: Cluster) -> list[dict[str, Any]]:
 
 
 def in_words(damage: dict[str, Any]) -> str:
-    """Node, file, place, and what was wrong there."""
+    """Describe a disk damage event in one line: node, file, offset and problem."""
     where = damage.get("file") or f"the B-tree of {damage.get('group')}"
     at = f" at byte {damage['offset']}" if damage.get("offset") is not None else ""
     return f"{damage['node']}: {where}{at}: {damage.get('detail') or damage.get('what')}"

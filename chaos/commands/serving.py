@@ -38,7 +38,7 @@ Port = Annotated[int, msgspec.Meta(ge=0, le=PORT_MAX)]
 
 
 class ServeOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The command's options, by their flags."""
+    """The options of ``blackstart serve``; each field is encoded under the name of its flag."""
 
     port: Annotated[int, msgspec.Meta(ge=0, le=PORT_MAX - 2)] = msgspec.field(default=FIRST_PORT, name="--port")
     topology: str | None = msgspec.field(default=None, name="--topology")
@@ -110,7 +110,7 @@ def serve(options: ServeOptions) -> None:
 
 
 def choose(topology: str | None, kept: Kept | None, anybody: bool) -> Topology:
-    """The topology that is named, else that of the data, else lean. One that cannot serve is refused."""
+    """Choose the topology: the one named, else the data directory's, else lean. Raises if it cannot serve requests."""
     from cluster.serving import lacking, refuse
     from cluster.topology import LEAN, load
 
@@ -165,7 +165,7 @@ def refuse_taken(address: str, port: int, hint: str) -> None:
 
 
 def described(made: EmbeddedCluster) -> dict[str, object]:
-    """What ``cluster up --json`` prints, the region's endpoint, and the fault API's URL and token."""
+    """Connection details as JSON: those of ``cluster up``, the regional endpoint, the fault API's URL and token."""
     assert made.ways is not None
     control = {"control": f"http://127.0.0.1:{made.ways.desk}", "token": made.ways.token}
     return {**reach.described(made), "endpoint": made.ways.endpoint, **control}

@@ -110,7 +110,7 @@ def lift(directory: Path) -> list[Lifted]:
 
 
 def other_homes(proc: Path = Path("/proc")) -> list[Path]:
-    """The state directories of others: in the usual places, and wherever a reaper writes its log."""
+    """Find other users' state directories: in the usual places, and wherever a reaper writes its log."""
     found = {Path(user.pw_dir, ".local/state/blackstart") for user in pwd.getpwall()}
     for process in proc.glob("[0-9]*"):
         with contextlib.suppress(OSError, IndexError):

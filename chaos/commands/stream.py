@@ -128,6 +128,6 @@ def _value(value: Json) -> str:
 
 
 def _text(content: object) -> str:
-    """As JSON, with nothing in it that a terminal would act on."""
+    """Encode a value as JSON, escaping any character that a terminal would interpret."""
     text = json.dumps(content, ensure_ascii=False)
     return text if text.isprintable() else json.dumps(content)

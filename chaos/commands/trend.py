@@ -72,7 +72,7 @@ def played(playbook: str, out: Path, last: int | None) -> list[Point]:
 
 
 def table(points: Sequence[Point]) -> Table:
-    """One row per run, within 80 columns. The longer a bar, the more of the load failed or had to wait."""
+    """Build the trend table, one row per run in 80 columns. Longer bars mean more failed load or longer waits."""
     made = Table(box=None, padding=(0, 1, 0, 0), header_style="dim")
     made.caption, made.caption_justify = "longer bars are worse: more load unanswered, a longer wait", "left"
     for title in ("began", "runtime", "commit", "verdict"):

@@ -64,7 +64,7 @@ def _by_time(named: str) -> RunDir:
 
 
 def _game_days() -> Iterator[RunDir]:
-    """All below :data:`RUNS`, the latest first."""
+    """Yield the run directories of all game days under :data:`RUNS`, newest first."""
     from reports.rundir import RunDir, RunDirError
 
     for path in sorted(RUNS.glob("*/plan.json"), reverse=True):  # their names begin with the time

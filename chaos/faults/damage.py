@@ -43,7 +43,7 @@ def fingerprint(data: bytes) -> str:
 
 
 def read_range(files: DataFiles, name: str, offset: int, length: int) -> bytes | None:
-    """None if the file is gone."""
+    """Read a byte range of a node's data file; None if the file is gone."""
     return files.read(name, offset, length) if name in files.list() else None
 
 

@@ -26,7 +26,7 @@ class Simulated(NamedTuple):
 
 
 class Kind(FaultDescription[OptionsT]):
-    """An instance serves one target: :meth:`undo`, :meth:`inject`, :meth:`verify`. A plan calls only :meth:`undo`."""
+    """Base class of single-node faults, with one instance per target. Planning calls only :meth:`undo`."""
 
     needs: ClassVar[tuple[Mechanism, ...]] = ()
 
@@ -42,7 +42,7 @@ class Kind(FaultDescription[OptionsT]):
 
     @abstractmethod
     def verify(self, victim: Victim) -> Effect:
-        """Observe the effect from the target's side."""
+        """Check from the target's side that the injected fault has taken effect."""
 
     def baseline(self, victim: Victim) -> None:
         """Record what :meth:`verify` will compare with. Called for all targets before the first injection."""

@@ -27,7 +27,7 @@ class _Target(NamedTuple):
 
 
 class PerNode(Fault[Any, Linux | SimulatedMachine]):
-    """The base of the classes that :func:`per_node` makes."""
+    """Base class of the adapters, made by :func:`per_node`, that apply a single-node fault to each target."""
 
     kind: ClassVar[type[Kind[Any]]]
     requires = (Linux,)
@@ -136,7 +136,7 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
             return _Target(kind, victim, kind.undo(victim))
 
     def _simulate(self, machine: SimulatedMachine, spec: Spec) -> Callable[[], None]:
-        """Inject into all targets or into none. Returns the undo."""
+        """Inject the fault into all simulated targets, or into none if one refuses. Returns the undo function."""
         with ExitStack() as undo:
             for node in spec.targets:
                 peers = [name for peer in _peers(spec, node) for name in endpoints(peer)]
@@ -160,7 +160,7 @@ def _peers(spec: Spec, node: str) -> list[str]:
 
 
 def per_node(kind: type[Kind[Any]]) -> type[PerNode]:
-    """The fault that injects ``kind`` into each of its targets."""
+    """Create a fault class that injects the single-node fault ``kind`` into each of its targets."""
     in_network = issubclass(kind, LinkFault) or "." in kind.name  # a plug-in may do anything
     attributes = {name: getattr(kind, name) for name in (*FaultDescription.__annotations__, "__doc__", "__module__")}
     attributes |= {

@@ -31,7 +31,7 @@ DISCARD_PORT = 9
 
 
 class Bridged(Linux):
-    """Network and power faults of nodes that share a bridge."""
+    """Base class of machines whose nodes share a Linux bridge; implements their network and power faults."""
 
     @abstractmethod
     def on_bridges(self, operation: str, /, **args: Any) -> list[Any]:
@@ -45,11 +45,11 @@ class Bridged(Linux):
         return nft.table_name(self.id, lease.id + suffix)
 
     def delete_table(self, table: str) -> None:
-        """Undo step: delete a table from the bridges."""
+        """Undo step: delete a fault's nftables table from the bridges."""
         self.on_bridges("nft", text=nft.delete_table(table))
 
     def drop_tables(self) -> list[str]:
-        """Delete all of this machine's tables from the bridges, even those that no journal lists."""
+        """Delete all of this machine's nftables tables from the bridges, even those that no journal lists."""
         listing = "".join(self.on_bridges("run", argv=["nft", "list", "tables", "bridge"]))
         names = [line.split()[-1] for line in listing.splitlines() if line.startswith(f"table bridge {self.id}_")]
         for name in (names := list(dict.fromkeys(names))):
@@ -91,7 +91,7 @@ class Bridged(Linux):
         return [(a, b) for left, right in pairs for a in self.addresses(left) for b in self.addresses(right)]
 
     def resetters(self, pairs: Collection[Pair]) -> dict[str, list[Pair]]:
-        """The pairs that each node resets: those that end at it, and those from it to a load driver."""
+        """Group cut links by the node that resets them: the destination, or the source for a link to a load driver."""
         found: dict[str, list[Pair]] = {}
         for source, target in sorted(pairs):
             if (node := target if target in self.nodes else source) in self.nodes:
@@ -114,7 +114,7 @@ class Bridged(Linux):
         return Change(apply, [step("delete_node_tables", nodes=list(shares), table=table)], apply)
 
     def delete_node_tables(self, nodes: Sequence[str], table: str) -> None:
-        """Undo step: delete a table from the nodes' own namespaces."""
+        """Undo step: delete a fault's nftables table from the nodes' network namespaces."""
         self._inside(nodes, "nft", text=nft.delete_table(table, "ip"))
 
     def probe(self, links: Sequence[Link]) -> list[str]:
@@ -195,7 +195,7 @@ class Bridged(Linux):
                     raise PlatformError(f"{node} still runs {DEATH_TIMEOUT_S:g} s after SIGKILL")
 
     def power_on(self, nodes: Sequence[str], stagger_s: float, marked: bool) -> Effect | None:
-        """Undo step: start the nodes, and check that the unsynced marks are gone."""
+        """Undo step: start the nodes, and check that the unsynced marker files did not survive the power-off."""
         nodes = [node for node in nodes if node in self.nodes]
         for wave in [[node] for node in nodes] if stagger_s else [nodes]:
             self.start(wave)
@@ -212,7 +212,7 @@ class Bridged(Linux):
         self._on_marks([node for node in nodes if self.nodes[node].device], script)
 
     def _on_marks(self, nodes: Sequence[str], script: str) -> list[str]:
-        """Run a script with the paths of the nodes' marks. Returns the nodes whose paths it prints."""
+        """Run a shell script on the nodes' unsynced marker files. Returns the nodes whose paths it prints."""
         printed = []
         for host, there in self.by_host(nodes).items():
             paths = {f"{self.data_path(node)}/{MARK}": node for node in there}

@@ -25,8 +25,8 @@ PROBES_MAX = 3
 
 
 class ClusterMachine(Database, Bridged):
-    """A zone that loses all power takes its canaries' network with it. Its load drivers keep theirs: they stand for
-    customers, whom a regional endpoint sends to another zone."""
+    """The machine that injects faults into a cluster of the built-in database. A zone without power cuts off its
+    canaries, but not its load drivers: they stand for customers, whom a regional endpoint sends to another zone."""
 
     name = "cluster"
     meshed = True
@@ -71,7 +71,7 @@ class ClusterMachine(Database, Bridged):
         return self.cluster.nodes[node].cgroup()
 
     def addresses(self, node: str) -> Sequence[str]:
-        """``client-a`` stands for every address that is reserved for the clients of zone a."""
+        """A node's IP addresses; for a name such as ``client-a``, all those reserved for that zone's clients."""
         if node in self.nodes:
             return super().addresses(node)
         return self.cluster.client_addresses(node.removeprefix("client-"))

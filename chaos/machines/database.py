@@ -18,7 +18,7 @@ Call = Callable[[str, str, Any, float], Any]
 
 
 class Database(Machine):
-    """Its nodes answer the database's control protocol, and their files have a known format."""
+    """Base class of machines that run the built-in database, whose control protocol and file formats are known."""
 
     external = False
 
@@ -30,5 +30,5 @@ class Database(Machine):
     def region_of(self, node: str) -> str: ...
 
     def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
-        """Only a fault's own undo starts these nodes: any other exit is a bug that must stay visible."""
+        """Return an empty change: only a fault's undo restarts these nodes, so that a crash by a bug stays visible."""
         return Change()

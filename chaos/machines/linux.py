@@ -81,7 +81,7 @@ class Linux(Kill, Power, Network, Disk):
 
     @abstractmethod
     def remove_filler(self, nodes: Sequence[str], file: str) -> list[Step]:
-        """The undo of :meth:`fill`."""
+        """The undo steps that delete the file with which :meth:`fill` filled the nodes' disks."""
 
     def addresses(self, node: str) -> Sequence[str]:
         """All of the node's addresses: a cut must list each."""
@@ -107,7 +107,7 @@ class Linux(Kill, Power, Network, Disk):
         return True
 
     def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
-        """The node for a single-node fault that affects its links to ``peers``, or to ``everybody``."""
+        """Describe a node as the target of a single-node fault on its links to ``peers``, or to ``everybody``."""
         process = self.identity(node)
         running = (peer for peer in peers if peer in self.nodes and self.process(peer) is not None)
         return Victim(

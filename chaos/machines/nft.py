@@ -37,7 +37,7 @@ NEW_ONLY = "tcp flags & (syn | ack) == syn "
 
 
 def cut_pairs(table: str, pairs: Iterable[AddressPair], timeout_s: float, *, new_only: bool = False) -> str:
-    """Drop packets from the first to the second address of each pair; with ``new_only``, only initial SYNs."""
+    """An nft script that drops packets from each pair's first address to its second; with ``new_only``, only SYNs."""
     return (
         replace_table(table)
         + f"""table bridge {table} {{
@@ -79,7 +79,7 @@ def reset_inside(table: str, arriving: Iterable[AddressPair], leaving: Iterable[
 
 
 def silence(table: str, addresses: Iterable[str], timeout_s: float) -> str:
-    """Drop everything from and to the addresses, ARP included, as a machine without power does: peers see silence.
+    """An nft script that drops all traffic from and to the addresses, ARP included, as if they had lost power.
 
     The input and output hooks are for the host itself, whose published ports and controller would else see a reset.
     """
@@ -101,12 +101,12 @@ def silence(table: str, addresses: Iterable[str], timeout_s: float) -> str:
 
 
 def renew_pairs(table: str, pairs: Iterable[AddressPair], timeout_s: float) -> str:
-    """Restart the pairs' timeout. Atomic: no packet passes in between, and expired elements are restored."""
+    """An nft script that restarts the timeout of cut links atomically, and restores those that have expired."""
     return f"flush set bridge {table} cut\nadd element bridge {table} cut {{ {pair_elements(pairs, timeout_s)} }}\n"
 
 
 def renew_silence(table: str, addresses: Iterable[str], timeout_s: float) -> str:
-    """Restart the addresses' timeout atomically."""
+    """An nft script that restarts the timeout of blocked addresses atomically."""
     elements = address_elements(addresses, timeout_s)
     return f"flush set bridge {table} dark\nadd element bridge {table} dark {{ {elements} }}\n"
 
@@ -117,7 +117,7 @@ def replace_table(table: str, family: str = "bridge") -> str:
 
 
 def delete_table(table: str, family: str = "bridge") -> str:
-    """Undo. Idempotent."""
+    """An idempotent nft script that deletes a table."""
     return replace_table(table, family)
 
 

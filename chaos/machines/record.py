@@ -44,18 +44,18 @@ class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
         return node.container or node.ssh or f"{self.machine} {node.name} {node.address}"
 
     def save(self) -> None:
-        """Write it durably."""
+        """Write the record durably to its state directory."""
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         state.write_private(self.directory / RECORD, msgspec.json.encode(self))
 
 
 def home() -> Path:
-    """The records' directory, separate from clusters so that cluster teardown never finds them."""
+    """The directory of target files' records, separate from clusters so that cluster teardown never finds them."""
     return state.home() / KIND
 
 
 def known_ids() -> list[str]:
-    """The ids of this user's records."""
+    """The ids of this user's stored records of target files."""
     try:
         return sorted(name for name in os.listdir(home()) if state.is_id(name) and (home() / name / RECORD).exists())
     except OSError:
@@ -63,7 +63,7 @@ def known_ids() -> list[str]:
 
 
 def load(record_id: str) -> TargetRecord | None:
-    """The record, or None if absent. Raises :class:`~cluster.runtime.state.StateError` if unreadable."""
+    """Read a target file's record; None if absent. Raises :class:`~cluster.runtime.state.StateError` if unreadable."""
     if record_id not in known_ids():
         return None
     path = home() / record_id / RECORD
@@ -76,5 +76,5 @@ def load(record_id: str) -> TargetRecord | None:
 
 
 def remove(record_id: str) -> None:
-    """Delete a record and its journal."""
+    """Delete a target file's stored record and its fault journal."""
     shutil.rmtree(home() / record_id, ignore_errors=True)

@@ -38,7 +38,7 @@ def machine_of(cluster: runtime.Cluster) -> ClusterMachine:
 
 
 def connect(record: records.TargetRecord) -> Machine:
-    """The machine with the nodes of a target file."""
+    """Create the machine that controls a target file's nodes: a plug-in, SSH hosts or Docker containers."""
     made: Machine
     if record.machine:
         made = choose("machine", record.machine, installed())(record.id, record.members, record.directory)

@@ -27,7 +27,7 @@ Undo = Callable[[], object]
 
 class Program(Protocol):
     async def stop(self) -> None:
-        """What the node's program does on SIGTERM."""
+        """Shut the node's program down gracefully, as on SIGTERM."""
 
 
 def canary_of(az: str) -> str:
@@ -42,7 +42,7 @@ def endpoints(name: str) -> tuple[str, ...]:
 
 
 class SimulatedMachine(Database, Kill, Power, Network, Disk):
-    """``canaries`` says whether the canaries are inside the simulated network."""
+    """The machine that injects faults into simulated nodes. With ``canaries``, these are in its network too."""
 
     name = "simulator"
 
@@ -59,7 +59,7 @@ class SimulatedMachine(Database, Kill, Power, Network, Disk):
         self.include(nodes)
 
     def include(self, added: Iterable[NodeRef]) -> None:
-        """Add nodes."""
+        """Register new nodes, except clients, as possible targets of faults."""
         for node in added:
             if node.role != CLIENT:
                 self._nodes[node.name] = MachineNode(name=node.name, role=node.role, az=node.az, rack=node.rack)
@@ -76,7 +76,7 @@ class SimulatedMachine(Database, Kill, Power, Network, Disk):
         return Change(applied, [step("reverse", number=number)])
 
     def reverse(self, number: int) -> object:
-        """Undo step of :meth:`reversible`."""
+        """Undo step: call the undo function that :meth:`reversible` stored under ``number``, at most once."""
         return self._undos.pop(number, lambda: None)()
 
     def process(self, node: str) -> int | None:
@@ -84,7 +84,7 @@ class SimulatedMachine(Database, Kill, Power, Network, Disk):
         return None if simulated.state in ("off", "exited") else simulated.lives
 
     def running(self, nodes: Iterable[str], wait_s: float = 0.0) -> list[str]:
-        """Simulated nodes end at once."""
+        """The given nodes that are running. Never waits, because simulated nodes exit at once."""
         return super().running(nodes)
 
     def sleep(self, seconds: float) -> None:
@@ -228,7 +228,7 @@ class SimFiles:
         return bytes(self._contents[name].durable[offset : offset + length])
 
     def damage(self, one: Damage) -> None:
-        """Change what is on the disk, and what readers see."""
+        """Overwrite or truncate part of a simulated file, in both its durable and its cached content."""
         content, new = self._contents[one.file], base64.b64decode(one.data)
         for data in (content.data, content.durable):
             if not new:

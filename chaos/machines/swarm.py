@@ -33,7 +33,7 @@ class SwarmMachine(ClusterMachine):
         return list(for_each(self.cluster.outposts.values(), lambda host: host.call(operation, **args)).values())
 
     def _extend(self, lease: Lease, seconds: float) -> bool:
-        """Whether the fault is still active on every engine."""
+        """Extend a fault's lease on every Docker engine; return whether the fault is still active on all."""
         return all(self._everywhere("extend", tag=lease.id, lease_s=seconds))
 
     @contextmanager
@@ -64,7 +64,7 @@ class SwarmMachine(ClusterMachine):
         return effect if held else Effect("not-confirmed", EXPIRED)
 
     def _undo_on(self, host: Host, undo: Sequence[Step]) -> Iterator[Step]:
-        """One agent's part of an undo. Rules inside nodes and API faults need none: they have timeouts."""
+        """Yield the undo steps for one host's agent. Rules inside nodes and API faults need none: they time out."""
         for operation, args in undo:
             if operation == "delete_table":
                 yield step("on_bridge", call="nft", args={"text": nft.delete_table(args["table"])})

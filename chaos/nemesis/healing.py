@@ -45,7 +45,7 @@ def heal_all(machine: Machine, journal: Journal, *, expired_only: bool = False) 
 
 
 def holders(journal: Journal, occupied: str, but: str = "") -> dict[str, str]:
-    """The nodes on which an active fault occupies something, each with the name of that fault."""
+    """Map each node whose resource ``occupied``, such as its process, is held by an active fault to that fault."""
     return {
         node: entry.name
         for entry in journal.entries(skip_unreadable=True)
@@ -55,5 +55,5 @@ def holders(journal: Journal, occupied: str, but: str = "") -> dict[str, str]:
 
 
 def occupied_by(kind: str) -> str:
-    """Empty for a fault that may overlap with any other, and for other actions."""
+    """The node resource that a fault holds exclusively, such as "process"; empty for none, and for other actions."""
     return faults()[kind].occupies if kind in faults() else ""

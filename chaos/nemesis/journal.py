@@ -51,7 +51,7 @@ def host_boot_id() -> str:
 
 
 class Journal:
-    """The entries of one cluster. Safe for several processes: changes are made under a lock."""
+    """The on-disk record of a cluster's active faults and their undo steps. Processes change it under a lock."""
 
     def __init__(self, state_dir: Path) -> None:
         self.directory = state_dir / DIRECTORY
@@ -62,7 +62,7 @@ class Journal:
 
     @contextmanager
     def lock(self, entry_id: str) -> Iterator[None]:
-        """Held while a fault is healed or renewed: controller and reaper never undo the same one at once."""
+        """Lock a fault's entry while it is reverted or renewed, so that controller and reaper never do so at once."""
         self.directory.mkdir(mode=0o700, exist_ok=True)
         descriptor = os.open(self.directory / f".{entry_id}.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
@@ -96,7 +96,7 @@ class Journal:
         return sorted(found, key=lambda entry: (entry.created_wall_s, entry.id))
 
     def free_id(self, also: Iterable[str] = ()) -> str:
-        """An id that no entry has and none of ``also``, for a fault that is injected ad hoc."""
+        """Choose an id for an ad hoc fault that is neither in the journal nor in ``also``."""
         taken = {*also, *(entry.id for entry in self.entries())}
         return next(name for n in range(len(taken) + 1) if (name := f"h{n}") not in taken)
 
@@ -112,7 +112,7 @@ class Journal:
 
 
 def read_entry(path: Path) -> JournalEntry | None:
-    """The entry in a file; None if the file has just been removed."""
+    """Read a fault's journal entry from its file; None if the file has just been removed."""
     try:
         value = json.loads(path.read_bytes())
         if value.pop("schema") != 1:

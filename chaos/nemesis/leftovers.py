@@ -155,7 +155,7 @@ def namespaces(marks: OwnerMarks) -> Iterable[str]:
 
 
 def cgroups(marks: OwnerMarks) -> Iterable[str]:
-    """Control groups whose path bears a mark. A hierarchy is walked three levels deep: deeper ones are inside those."""
+    """Yield the cgroups whose path identifies the cluster. Walks three levels deep: deeper ones are inside those."""
     root = Path("/sys/fs/cgroup")
     for path, directories, _ in os.walk(root):
         if marks.ours(path):
@@ -165,7 +165,7 @@ def cgroups(marks: OwnerMarks) -> Iterable[str]:
 
 
 def processes(marks: OwnerMarks) -> Iterable[str]:
-    """Processes whose command line or cgroup bears a mark, except this one and its ancestors."""
+    """List processes whose command line or cgroup identifies the cluster, except this one and its ancestors."""
     mine = ancestors(os.getpid())
     return (text for pid, text in process_texts() if pid not in mine and marks.ours(text))
 

@@ -18,7 +18,7 @@ EVERYONE = Path("/run/blackstart.stopped")
 
 
 class LockedOut(InputError):
-    """``blackstart stop`` has disabled faults."""
+    """Raised on an injection while ``blackstart stop`` has disabled faults."""
 
 
 def lock_file(*, everyone: bool) -> Path:

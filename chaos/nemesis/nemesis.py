@@ -48,7 +48,7 @@ class FaultListener(Protocol):
 
 
 class Nemesis:
-    """The faults that one controller injects into one machine."""
+    """A controller's fault injector for one machine: checks, prepares and tracks faults, and renews their leases."""
 
     def __init__(self, machine: Machine, lease_s: float = DAY_S, listener: FaultListener | None = None) -> None:
         self.machine = machine
@@ -67,7 +67,7 @@ class Nemesis:
             raise FaultRefused(f"'{spec.name}' is refused: {error.message}", hint=error.hint) from None
 
     def prepare(self, kind: str, fault_id: str, spec: Spec) -> PreparedFault:
-        """Decide everything about a fault without changing anything."""
+        """Check a fault and plan its injection and undo, after waiting for conflicting faults. Changes nothing."""
         self._await_room(self._type(kind), spec)
         return PreparedFault(self, self._guarded(kind, spec), spec, Lease(fault_id, self.lease_s))
 
@@ -77,7 +77,7 @@ class Nemesis:
         return faults()[kind]
 
     def supported(self, kind: str, spec: Spec) -> AnyFault:
-        """The fault, if this type of machine can have it whatever its nodes' state. Raises :class:`FaultRefused`."""
+        """Instantiate a fault; raise :class:`FaultRefused` if this type of machine does not support it."""
         machine, fault = self.machine, self._type(kind)(spec.options)
         simulated = isinstance(machine, SimulatedMachine)
         if why := fault.refusal(simulated=simulated):
@@ -94,7 +94,7 @@ class Nemesis:
         return fault
 
     def _guarded(self, kind: str, spec: Spec) -> AnyFault:
-        """These checks are repeated at the injection: containers and mounts come and go during a game day."""
+        """Instantiate a fault and check that it would hit only its targets. Repeated at injection, as mounts change."""
         machine, fault = self.machine, self.supported(kind, spec)
         if fault.needs_disk and isinstance(machine, Disk):
             machine.require_own_disks(kind, spec.targets)
@@ -127,7 +127,7 @@ class Nemesis:
 
     @contextmanager
     def ad_hoc(self, used: Iterable[str]) -> Iterator[str]:
-        """Yields the id for a fault that is to outlast this process. Other such injections wait meanwhile."""
+        """Start the reaper and yield an id for a fault that outlasts this process. Other ad hoc injections wait."""
         if self.journal is None:
             yield f"f{next(self._numbers)}"
             return
@@ -154,7 +154,7 @@ class Nemesis:
 
 
 class PreparedFault:
-    """One fault on certain targets. Implements :class:`chaos.engine.system.Injection`."""
+    """A fault bound to its targets, ready to inject, verify and revert: a :class:`chaos.engine.system.Injection`."""
 
     def __init__(self, nemesis: Nemesis, fault: AnyFault, spec: Spec, lease: Lease) -> None:
         self.spec = spec
@@ -170,7 +170,7 @@ class PreparedFault:
         self.damage, self.no_path = fault.damage, fault.isolated_canaries
 
     def entry(self) -> JournalEntry:
-        """Its journal entry, with a lease that begins now."""
+        """Build the fault's journal entry, with a lease that begins now."""
         # These are not fields of the entry, because the reaper of an older release would refuse the whole journal.
         undo = {"steps": self._change.undo, "occupies": self._fault.occupies, "harm": self.spec.harm}
         return JournalEntry(
@@ -188,7 +188,7 @@ class PreparedFault:
         )
 
     def inject(self) -> str:
-        """Make the undo durable, then apply the change. Returns a description of it."""
+        """Write the fault's undo to the journal, then inject the fault. Returns a description of the change."""
         if (journal := self._journal) is None:
             return self._apply()
         refuse_if_locked()
@@ -219,7 +219,7 @@ class PreparedFault:
         return done if isinstance(done, str) and done else f"{self._fault.name} on {', '.join(self.spec.targets)}"
 
     def verify(self) -> Effect:
-        """Observe the effect."""
+        """Check that the injected fault has taken effect on its targets."""
         if self._fault.needs_process and all(process is None for process in self._processes.values()):
             return Effect("not-confirmed", "none of its targets was running when it was injected")
         return self._fault.verify(self._machine, self.spec, self._lease)

@@ -57,7 +57,7 @@ def one_action_playbook(
 
 
 def options_in(text: str, kind: str) -> dict[str, Any]:
-    """The options of a kind of fault, written as YAML. Raises :class:`InputError`."""
+    """Parse the YAML of ``--with`` into a fault's options. Raises :class:`InputError`."""
 
     if text.strip() in ("", "{}"):
         return {}
@@ -84,7 +84,7 @@ def as_options(text: str, known: Sequence[str]) -> str:
 
 
 def places(value: Any, at: tuple[str | int, ...] = ()) -> Iterator[tuple[str | int, ...]]:
-    """The path of everything in a value."""
+    """Yield the path, as keys and indexes, of every element of nested dicts and lists."""
     yield at
     inside = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
     for key, part in inside:

@@ -16,7 +16,7 @@ KIND = "grow"
 
 
 def added_by(action: GrowAction, name: str, nodes: Sequence[NodeRef]) -> list[Added]:
-    """The nodes to add. Raises :class:`InputError` if a zone or rack is unknown or full."""
+    """The storage nodes that a ``grow`` action adds. Raises :class:`InputError` for an unknown or full zone or rack."""
     places = action.with_.in_ or sorted({node.az for node in nodes if node.role == "storage"})
     try:
         return plan_growth(nodes, places * action.with_.storage)
@@ -25,7 +25,7 @@ def added_by(action: GrowAction, name: str, nodes: Sequence[NodeRef]) -> list[Ad
 
 
 def with_added(nodes: Sequence[NodeRef], actions: Iterable[Planned]) -> list[NodeRef]:
-    """The nodes after these actions."""
+    """The given nodes, and the storage nodes that the ``grow`` actions among ``actions`` add."""
     found = {node.name: node for node in nodes}
     neighbours = {node.rack: node for node in nodes}
     for action in actions:

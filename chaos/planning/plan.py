@@ -42,7 +42,7 @@ class RunPlan(NamedTuple):
     after_s: float
 
     def to_json(self) -> dict[str, Any]:
-        """``plan.json``."""
+        """The plan as the JSON object that is stored in ``plan.json``."""
         return {
             "schema": 1,
             "title": self.title,
@@ -136,7 +136,7 @@ def plan_action(index: int, playbook: Playbook, nodes: Sequence[NodeRef], seed: 
 
 
 def refuse_double_power_off(actions: Sequence[Planned]) -> None:
-    """A node that is off cannot be turned off again."""
+    """Raise :class:`InputError` if an action powers off or restarts a node that an earlier one still keeps off."""
     offs = [action for action in actions if action.kind in ("power-off", "restart")]
     for i, first in enumerate(offs):
         for second in offs[i + 1 :]:
@@ -177,7 +177,7 @@ def are_ours(nodes: Sequence[NodeRef]) -> bool:
 
 
 def disturbance(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> Disturbance:
-    """What an action does to the cluster while it lasts, for the guard."""
+    """The nodes, links and zones that an action disrupts while it lasts, for the blast-radius check."""
     action = playbook.method[planned.number]
     if not isinstance(action, FaultAction):
         return NOTHING  # a deployment protects quorums itself, and no fault is injected while it has a node stopped
@@ -192,7 +192,7 @@ def disturbance(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], 
 
 
 def at_once(plan: RunPlan, playbook: Playbook, nodes: Sequence[NodeRef]) -> list[tuple[Planned, Disturbance]]:
-    """For each action, everything that is disturbed at the moment it starts, itself included."""
+    """Pair each action with the combined disturbance of all actions that are active at its start, itself included."""
     result, nodes = [], growth.with_added(nodes, plan.actions)
     for action in plan.actions:
         total = NOTHING

@@ -4,7 +4,7 @@ from typing import Any, NamedTuple
 
 
 class Planned(NamedTuple):
-    """One action of the method with everything decided that can be. Times are seconds from the start of the method."""
+    """A playbook action with its times and, if known yet, its targets. Times are seconds from the method's start."""
 
     number: int
     """Its place in the playbook's method, from 0."""

@@ -44,7 +44,7 @@ class ExternalTarget:
 
 @dataclass(frozen=True, slots=True)
 class Prepared:
-    """A game day that is ready to be played."""
+    """A validated playbook with its system under test, seed and plan, ready to run."""
 
     playbook: Playbook
     path: Path
@@ -63,7 +63,7 @@ class Prepared:
 
     @property
     def topology(self) -> Topology:
-        """Only for a built-in cluster."""
+        """The cluster's topology. Must not be used if the system under test is external."""
         assert not isinstance(self.subject, ExternalTarget)
         return self.subject
 
@@ -116,7 +116,7 @@ def planned(
     seed: int | None,
     variables: Variables,
 ) -> Prepared:
-    """Decide the seed, and with it the schedule."""
+    """Choose the seed and build the playbook's plan, with its warnings and problems."""
     for name in playbook.verify.checks:
         choose("checker plug-in", name, installed())
     given = seed if seed is not None else playbook.seed

@@ -12,7 +12,7 @@ OF_ONE_REGION = ("drain", "grow", "deploy", "restore")
 
 
 def check_regions(playbook: Playbook, topology: Topology) -> None:
-    """Raises :class:`InputError`."""
+    """Raise :class:`InputError` if the topology has several regions and the playbook uses a single-region feature."""
     if not topology.regions:
         return
     load, profile = playbook.load, profile_named(playbook.load.profile)

@@ -105,7 +105,7 @@ def unroll(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> Playbook:
 
 
 def members_of(name: str, playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> list[NodeRef]:
-    """The nodes of a series. Raises :class:`InputError` for a set that only a running cluster could decide."""
+    """Resolve the targets of a series of faults. Raises :class:`InputError` if that needs a running cluster."""
     spec = playbook.targets[name]
     if needs_live_cluster(spec):
         raise InputError(
@@ -137,7 +137,7 @@ def rolling(action: RollingRestartAction, members: Sequence[NodeRef], number: in
 def random_power(
     action: RandomPowerOffAction, members: Sequence[NodeRef], zones_max: int, number: int, seed: int
 ) -> list[Action]:
-    """The power-offs of one job."""
+    """Expand a ``random-power-off`` action into single power-off actions, drawn from the seed."""
     name = action.name or f"random power-off {number + 1}"
     rng = random.Random(f"{seed}/random-power-off/{number}")
     outages = random_outages(members, action.with_, action.for_ or 0.0, zones_max, rng)
@@ -161,7 +161,7 @@ def random_power(
 
 
 def crashes(action: RestartLoopAction, number: int) -> list[Action]:
-    """The crashes of a restart loop."""
+    """Expand a ``restart-loop`` action into single crash actions."""
     options, name = action.with_, action.name or f"restart loop {number + 1}"
     count = int((action.for_ - options.down) // options.every) + 1
     if not 2 <= count <= ACTIONS_MAX:

@@ -53,7 +53,7 @@ def resolve(
 def narrow(
     chosen: list[NodeRef], kind: str, argument: str, rng: random.Random, groups: Sequence[GroupView]
 ) -> list[NodeRef]:
-    """Apply a mode to a selection."""
+    """Pick targets from the selected nodes according to a mode, such as ``one``, ``count`` or ``leader-of``."""
     if kind == "all":
         return chosen
     if kind == "one":

@@ -11,7 +11,7 @@ from loadgen.translate import API
 
 
 def unmet(action: Planned, playbook: Playbook) -> list[str]:
-    """A warning for an action whose tables or operations are none of the load's."""
+    """Warn of an API fault that can hit no request, because the load uses none of its tables or operations."""
     fault = playbook.method[action.number]
     if not isinstance(fault, FaultAction) or action.kind != "api-fault":
         return []

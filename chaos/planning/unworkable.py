@@ -23,7 +23,7 @@ OPEN_ENDED = ("human", "deploy", "drain", "grow", "restore")
 
 
 def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, checks_durability: bool) -> Iterator[str]:
-    """Yield a message for each problem, with its remedy. ``alarms`` are those that the playbook names."""
+    """Yield a message for each check of the playbook that can never work. ``alarms`` are those that it names."""
     duration_s = _longest_s(playbook, plan)
     yield from _stop_conditions(playbook, duration_s)
     yield from _alarms(playbook, plan, alarms, duration_s)

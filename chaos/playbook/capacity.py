@@ -32,7 +32,7 @@ class TableSpec(Strict):
 
     @property
     def units(self) -> tuple[int, int] | None:
-        """Its reads and writes; None on demand."""
+        """The table's provisioned read and write units; None for an on-demand table."""
         return None if self.provisioned is None else (self.provisioned.reads, self.provisioned.writes)
 
 

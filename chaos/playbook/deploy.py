@@ -49,7 +49,7 @@ class DeployOptions(RolloutPace):
 
 
 def mistakes(deployments: Mapping[int, tuple[str, DeployOptions]]) -> Iterator[tuple[int, str]]:
-    """Yield index and message for each duplicate name, unknown ``after`` or cycle."""
+    """Yield index and error message for each deployment with a duplicate name, an unknown ``after`` or a cycle."""
     after = {name: options.after for name, options in deployments.values()}
     names = [name for name, _ in deployments.values()]
     for place, (name, options) in deployments.items():

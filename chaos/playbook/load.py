@@ -115,7 +115,7 @@ def unknown_targets(document: Document) -> list[str]:
 
 
 def cross_checks(playbook: Playbook, document: Document) -> list[str]:
-    """Errors that involve several fields."""
+    """Validate the rules that involve several fields of a playbook; return the error messages."""
     problems: list[str] = []
     end = playbook.safety.max_duration
     for index, action in enumerate(playbook.method):

@@ -135,7 +135,7 @@ class TargetSpec(Strict):
 
 
 def as_allowed(value: Any) -> Any:
-    """``none``, ``any`` or a number of groups."""
+    """Validate a blast-radius limit: ``none``, ``any`` or a number of groups. Raises ValueError."""
     if isinstance(value, str) and value.strip().isdecimal():
         value = int(value)
     if value in ("none", "any") or (isinstance(value, int) and not isinstance(value, bool) and value >= 0):
@@ -277,7 +277,7 @@ def method_end(method: list[Action]) -> float:
 
 
 def parse_mode(mode: str) -> tuple[str, str]:
-    """``count(2)`` as ``("count", "2")``; ``all`` as ``("all", "")``."""
+    """Split a target mode into name and argument: ``count(2)`` is ``("count", "2")``, ``all`` is ``("all", "")``."""
     match = re.fullmatch(r"([a-z-]+)(?:\(([^)]*)\))?", mode)
     if match is None:
         raise ValueError(f"not a mode: {mode}")

@@ -29,7 +29,7 @@ Query = Literal["availability", "operations-per-second", "redundancy", "latency"
 
 
 class Tolerance(NamedTuple):
-    """``>= 0.999``, or ``p99 <= 200ms``, whose ``limit`` is in milliseconds and whose ``quantile`` is 0.99."""
+    """A probe's parsed threshold, such as ``>= 0.999`` or ``p99 <= 200ms`` (``limit`` 200, ``quantile`` 0.99)."""
 
     compare: Callable[[float, float], bool]
     limit: float
@@ -47,7 +47,7 @@ class Tolerance(NamedTuple):
 
 
 def holds(value: float | None, tolerance: str) -> bool:
-    """Whether a value satisfies ``>= 0.999``. False without data."""
+    """Whether a value satisfies a tolerance such as ``>= 0.999``. False without data."""
     wanted = Tolerance.of(tolerance)
     return value is not None and wanted.compare(value, wanted.limit)
 
@@ -96,7 +96,7 @@ class SteadyStateProbe(Question):
 
     @property
     def outside(self) -> bool:
-        """Whether it queries something outside the controller, which takes real time."""
+        """Whether the probe queries something outside the controller, which takes real time."""
         return self.query is None and self.alarm is None
 
     def asks(self) -> str:

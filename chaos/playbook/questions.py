@@ -55,7 +55,7 @@ class Question(Strict):
     authorization_file: str | None = Field(default=None, description="a file with the Authorization header's value")
 
     def ways(self) -> dict[str, object]:
-        """The fields of which exactly one is given."""
+        """The probe's mutually exclusive fields by name; exactly one must be set."""
         return {"http": self.http, "tcp": self.tcp, "command": self.command}
 
     @field_validator("body")
@@ -87,7 +87,7 @@ class Question(Strict):
         return f"GET {self.http}" if self.http else shlex.join(self.command) if self.command else f"port {self.tcp}"
 
     def port(self) -> int:
-        """The node's port that it connects to; 0 for none."""
+        """The port of the node that the probe connects to; 0 for none."""
         if self.http and (parts := urlsplit(self.http)).hostname == ADDRESS:
             return parts.port or (443 if parts.scheme == "https" else 80)
         return self.tcp or 0

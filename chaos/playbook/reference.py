@@ -56,7 +56,7 @@ def table_of(schema: Schema) -> list[str]:
 
 
 def tables() -> dict[str, list[str]]:
-    """The lines of each table of a playbook: the fields outside ``method``, and those of its actions."""
+    """Build the Markdown tables of the playbook reference: the fields outside ``method``, and those of actions."""
     schema = KIND.schema
     root = schema.root
     actions = schema.alternatives([root["properties"]["method"]["items"]])
@@ -72,7 +72,7 @@ def tables() -> dict[str, list[str]]:
 
 
 def _rows(schema: Schema, shape: Shape, above: str, without: set[str]) -> Iterator[str]:
-    """A row for each value below ``shape``: blocks in blocks have their names joined by dots."""
+    """Yield a Markdown table row for each field of the JSON Schema ``shape``; nested fields get dotted names."""
     for name, field in shape["properties"].items():
         if name in without:
             continue

@@ -84,7 +84,7 @@ def get(
 
 
 def _read(inside: str, account: str) -> tuple[str, Path]:
-    """The bucket's name, and the folder in it."""
+    """Split ``s3://bucket/folder`` into bucket name and folder, and validate the account id."""
     name, _, folder = _checked(inside.removeprefix("s3://")).partition("/")
     if not name:
         raise InputError(f"{inside!r} names no bucket")

@@ -84,7 +84,7 @@ class ApiClient:
         return dict(shown)
 
     def backups(self, table: str | None) -> list[Json]:
-        """Summaries, the oldest first."""
+        """List the summaries of a table's backups, oldest first."""
         found: list[Json] = []
         start = None
         while True:

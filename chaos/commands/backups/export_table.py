@@ -80,7 +80,7 @@ def _begin(api: ApiClient, table: str, body: Json) -> str:
 
 
 def _move(shown: Json, bucket: ClusterBucket, place: UserFiles) -> None:
-    """Copy the files to ``place``, manifests last: the summary marks a complete export."""
+    """Copy an export's files from the bucket to ``place``, manifests last: the summary marks a complete export."""
     files = [
         json.loads(line) for line in bucket.get(f"{transfers.export_folder(shown)}/manifest-files.json").splitlines()
     ]

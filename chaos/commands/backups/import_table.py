@@ -93,7 +93,7 @@ def _format(name: str | None, delimiter: str, header: str, encoding: str) -> Fil
 
 
 def _data_files(place: UserFiles, source: str) -> list[str]:
-    """The files listed in an export's manifest; without one, all except hidden and temporary files."""
+    """List the files to import: those in an export's manifest, or else all but hidden and temporary files."""
     names = place.names()
     exports = [name for name in names if name.endswith("manifest-files.json")]
     if len(exports) > 1:
@@ -112,7 +112,7 @@ def _data_files(place: UserFiles, source: str) -> list[str]:
 
 
 def _lines(place: UserFiles, names: list[str], written: FileFormat, table: Json, skip: bool) -> Iterator[bytes]:
-    """The items as DynamoDB JSON."""
+    """Read and validate the items of the files to import, and yield each as a line of DynamoDB JSON."""
     problems: list[str] = []
     seen: set[int] = set()
     count = invalid = 0

@@ -25,7 +25,7 @@ OBJECT_S = 20.0
 
 
 class LocalFiles:
-    """A directory, or one file."""
+    """A local directory or file as the source of an import or the destination of an export."""
 
     def __init__(self, path: str) -> None:
         self._path = Path(path).expanduser()
@@ -50,7 +50,7 @@ class LocalFiles:
 
 
 class BucketFiles:
-    """``s3://bucket/prefix``, with the keys and the endpoint that AWS's tools would take."""
+    """Import or export files under ``s3://bucket/prefix``, accessed with the keys and endpoint of AWS's tools."""
 
     def __init__(self, url: str) -> None:
         bucket, _, prefix = url.removeprefix("s3://").partition("/")
@@ -143,7 +143,7 @@ def cluster_bucket(api: ApiClient, name: str, account: str) -> Iterator[ClusterB
 
 @contextmanager
 def staging(api: ApiClient) -> Iterator[ClusterBucket]:
-    """The staging bucket; its ``keys`` are removed on exit."""
+    """Open the cluster's staging bucket for imports and exports; delete the objects in its ``keys`` on exit."""
     with cluster_bucket(api, BUCKET, ACCOUNT) as made:
         try:
             yield made

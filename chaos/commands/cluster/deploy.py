@@ -118,7 +118,7 @@ def give(made: Cluster, order: Order) -> Deployment:
 
 
 def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
-    """Run the deployment. Raises :class:`Interrupted`, with no node left stopped."""
+    """Run a deployment and print its progress. Raises :class:`Interrupted` on a signal, with no node left stopped."""
     from chaos.systems.dynamo.releases.deployer import Deployer, Surroundings
     from chaos.systems.dynamo.releases.ledger import Ledger
     from chaos.systems.dynamo.releases.watchers import Watchers
@@ -210,7 +210,7 @@ def in_status(made: Cluster) -> tuple[dict[str, Any], list[str]]:
 
 
 def refuse_while_unfinished(made: Cluster) -> None:
-    """Guard for changes that would prevent a rollback."""
+    """Raise :class:`InputError` while a deployment is unfinished, for changes that would prevent its rollback."""
     from chaos.systems.dynamo.releases.ledger import Ledger
 
     if (it := Ledger(made.state_dir).read()) is not None and it.unfinished:

@@ -53,7 +53,7 @@ def drain(
 
 
 def show(cluster: str, what: str, nodes: list[str], said: str, now: DrainProgress) -> None:
-    """Print the result, and whether the nodes can be stopped now."""
+    """Print the result of a drain, and whether the nodes can be stopped now."""
     from chaos.commands.show import results
 
     out = results()

@@ -23,7 +23,7 @@ RETRY_S = 0.5
 
 
 class Activated(NamedTuple):
-    """The result of an activation. ``pending`` nodes are upgraded as soon as they are reachable."""
+    """The result of upgrading a cluster's data format. ``pending`` nodes are upgraded once they are reachable."""
 
     before: int
     format: int
@@ -31,7 +31,7 @@ class Activated(NamedTuple):
 
 
 def format_of(rows: Sequence[dict[str, Any]]) -> int | None:
-    """The format reported by the control plane's leader; None without a leader."""
+    """The cluster's data format version, as the control plane's leader reports it; None without a leader."""
     # The first release does not report it.
     return next((row.get("cluster_format") or OLDEST for row in rows if row.get("acting")), None)
 

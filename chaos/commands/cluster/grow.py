@@ -70,7 +70,7 @@ def grow(
 
 
 def parse(text: str) -> tuple[int, str]:
-    """How many nodes, and their rack or zone; empty: every zone. Raises :class:`InputError`."""
+    """Parse ``--add`` into a node count and a rack or zone (empty for every zone). Raises :class:`InputError`."""
     from cluster.topology import RACK_NODES_MAX, ROLES
 
     terms = [term.partition("=") for term in text.replace(" ", "").split(",")]

@@ -33,7 +33,7 @@ def show_reach(made: Cluster) -> None:
 
 
 def described(made: Cluster) -> dict[str, Any]:
-    """What ``cluster up --json`` prints."""
+    """A cluster's id, endpoints and credentials, as ``cluster up --json`` prints them."""
     by_region: dict[str, list[str]] = {}
     for az, url in sorted(made.endpoints.items()):
         by_region.setdefault(made.topology.region_of(az), []).append(url)

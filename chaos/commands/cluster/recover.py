@@ -51,7 +51,7 @@ Answers = Mapping[str, Mapping[str, Any]]
 
 
 class Survivors(NamedTuple):
-    """The surviving and the lost groups, by table."""
+    """The replication groups that survived a disaster and those that were lost, by table."""
 
     control: bool
     """Whether the control plane has a majority."""
@@ -62,16 +62,16 @@ class Survivors(NamedTuple):
 
     @property
     def roles(self) -> tuple[str, ...]:
-        """The roles that get new disks: only the control plane if no partition is lost."""
+        """The node roles whose disks the recovery replaces: only the control plane if no partition is lost."""
         return (STORAGE, CONTROL) if self.lost else (CONTROL,)
 
     @property
     def may_go_on(self) -> bool:
-        """Whether a recovery that was begun may still be under way."""
+        """Whether the control plane and some partitions are alive, so that an earlier recovery may be under way."""
         return self.control and bool(self.living)
 
     def given_up(self) -> Survivors:
-        """A copy in which everything counts as lost."""
+        """Return a copy in which the control plane and all replication groups count as lost."""
         tables = {**self.living, **self.lost}
         return Survivors(False, {}, {t: [*self.living.get(t, []), *self.lost.get(t, [])] for t in tables})
 
@@ -169,7 +169,7 @@ def lost_writes(found: Inventory, standing: Survivors, *, past_gaps: bool) -> li
 
 
 def in_words(lost: Mapping[str, Any]) -> str:
-    """Format one entry of :func:`lost_writes`."""
+    """Describe one range of lost writes: its table, group, log positions, times and cause."""
     upto = f"to {lost['last']}" if lost["last"] else "on"
     when = " and ".join(f"{side} {lost[side]}" for side in ("after", "before") if lost[side])
     positions = f"{lost['table'] or 'the catalog'} {lost['group']} from position {lost['first']} {upto}"
@@ -251,7 +251,7 @@ def statuses(made: Cluster, control: Control) -> tuple[Answers, dict[str, str]]:
 
 
 def look(made: Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
-    """Read the archive. Raises :class:`InputError` if it has no catalog, and :class:`PlatformError`."""
+    """List what can be recovered from the archive. Raises :class:`InputError` (no catalog), :class:`PlatformError`."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.node.inventory import NothingArchived, take_inventory
 
@@ -303,7 +303,7 @@ def is_under_way(made: Cluster, control: Control) -> bool:
 
 
 def ask(control: Control, admins: Sequence[str], method: str, params: Any = None) -> Any:
-    """Ask whichever control-plane node leads. Raises :class:`PlatformError`."""
+    """Call a method on the control plane's leader, with retries. Raises :class:`PlatformError` on a timeout."""
     from cluster.runtime.control import RemoteError, Unreachable
 
     deadline = time.monotonic() + BEGIN_TIMEOUT_S

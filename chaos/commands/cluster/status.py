@@ -96,7 +96,7 @@ def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as
 
 
 def node_rows(made: Cluster, control: Control) -> Iterator[dict[str, Any]]:
-    """One record for each node, in zone and rack order; those that do not answer say why."""
+    """Query each node and yield its status row, in zone and rack order; an unresponsive node's row has the reason."""
     from cluster.runtime import RuntimeFailed
     from cluster.runtime.control import ControlError
     from cluster.runtime.host import HostError
@@ -130,7 +130,7 @@ def node_rows(made: Cluster, control: Control) -> Iterator[dict[str, Any]]:
 
 
 def ask_archive(made: Cluster, name: str) -> dict[str, Any] | str:
-    """The archive has no status call: probe it with a listing, and read its resource usage from the kernel."""
+    """Probe the archive node, which has no status call, with a listing; return its resource usage or an error."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.world import ObjectFailed
 

@@ -134,7 +134,7 @@ def kept_in(data: Path, topology: Topology, how: dict[str, Any]) -> Cluster:
 
 
 def show_observers(cluster_id: str) -> None:
-    """Print where a cluster's observers are, if it has any."""
+    """Print the URLs of a cluster's Prometheus, Alertmanager and canaries, if it has them."""
     from chaos.commands.show import results
     from chaos.keeper.process import directory_of, keeper_of
 

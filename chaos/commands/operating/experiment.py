@@ -21,7 +21,7 @@ app = typer.Typer(add_completion=False)
 
 
 class RollbackStrategy(StrEnum):
-    """Chaos Toolkit's strategies."""
+    """When an experiment's rollbacks run, as Chaos Toolkit names the choices."""
 
     DEFAULT = "default"
     ALWAYS = "always"
@@ -80,7 +80,7 @@ def run(file: Path, values: dict[str, str], rollbacks: str | None, *, dry: bool)
 
 @contextmanager
 def logged() -> Iterator[None]:
-    """The library's progress goes to stderr."""
+    """Send Chaos Toolkit's log messages to stderr while the context is open."""
     logger, handler = logging.getLogger("chaostoolkit"), logging.StreamHandler()
     logger.setLevel(logging.INFO)
     logger.addHandler(handler)

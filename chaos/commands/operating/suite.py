@@ -109,7 +109,7 @@ def listed(names: Sequence[str]) -> list[Path]:
 
 
 def may_be_playbook(path: Path) -> bool:
-    """Tell playbooks from target, topology and Compose files. Invalid YAML counts, so that it is reported."""
+    """Whether a file looks like a playbook, not another YAML file. Invalid YAML counts, so that it is reported."""
     try:
         root = yaml.compose(read_text(path), yaml.SafeLoader)
     except yaml.YAMLError:
@@ -119,7 +119,7 @@ def may_be_playbook(path: Path) -> bool:
 
 @dataclass(frozen=True)
 class Suite:
-    """The playbooks and options of a round."""
+    """A list of playbooks that run one after another in one environment, with their shared options."""
 
     paths: Sequence[Path]
     environment: Environment

@@ -71,7 +71,7 @@ def play_tests(
 
 
 def played(file: str, watch: WatchRequest | None = None) -> tuple[list[CaseOutcome], bool]:
-    """The outcomes of a file's tests, and whether they ask about single moments, as promtool's do.
+    """Run a file's alarm tests; return their outcomes, and whether they check single moments, as promtool's do.
 
     Rules that can never fire with the canaries of ``watch`` are refused.
     """
@@ -97,7 +97,7 @@ def refuse_never_firing(rules: LocatedRules, watch: WatchRequest) -> None:
 
 
 def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
-    """Reasons why these rules might still not fire."""
+    """Yield warnings about why alarm rules that passed their tests might still not fire."""
     if watch is None:
         try:
             refuse_never_firing(rules, wanted_by(None, (), None, {}))

@@ -25,7 +25,7 @@ READS_ONLY = "reads only"
 
 
 def shown(share: float | None) -> str:
-    """A share in percent; no data is not zero."""
+    """Format a fraction as a percentage, or None as "no data"."""
     return "no data" if share is None else percent(share)
 
 
@@ -36,7 +36,7 @@ def coloured(share: float | None) -> str:
 
 
 def line(window: Window, board: AlarmBoard, read_only: Collection[str] = ()) -> str:
-    """One window in one line. At the endpoints in ``read_only``, the canaries are not allowed to write."""
+    """Format a time window's availability as one line. ``read_only`` lists endpoints where canaries may not write."""
     parts = [
         f"{board.each} {name} {READS_ONLY + ': ' if name in read_only else ''}{_of_zone(window, name)}"
         for name in board.zones
@@ -94,7 +94,7 @@ def phases_table(medians: Mapping[str, Mapping[str, Mapping[str, float]]]) -> Ta
 
 
 def picture(board: AlarmBoard, operations: Sequence[OpName], now_s: float) -> Table:
-    """The newest window as a table."""
+    """Build a table of the availability in the newest time window, with the firing alarms as its caption."""
     window, title = board.last, f"availability, {board.windows.length_s:g} s windows"
     if board.windows.length_s > LONG_S and (filling := board.windows.unfinished(now_s)):
         window = filling[0]
@@ -110,7 +110,7 @@ def picture(board: AlarmBoard, operations: Sequence[OpName], now_s: float) -> Ta
 
 
 def _by_router(table: Table, board: AlarmBoard, window: Window | None) -> None:
-    """Add availability by canary and router."""
+    """Fill the table with a window's availability: a row for each canary, a column for each zone's router."""
     for zone in board.zones:
         table.add_column(f"router {zone}", justify="right")
     table.add_column("all", justify="right")
@@ -125,7 +125,7 @@ def _by_router(table: Table, board: AlarmBoard, window: Window | None) -> None:
 
 
 def _by_operation(table: Table, board: AlarmBoard, window: Window | None, operations: Sequence[OpName]) -> None:
-    """Add availability and latency by endpoint."""
+    """Fill the table with a row for each endpoint: its availability by operation, and its median latency."""
     table.box, table.padding, table.pad_edge = None, (0, 0, 0, 1), False  # seven operations in 80 columns
     for name in (*(ALL_OPERATIONS[op] for op in operations), "all", "median"):
         table.add_column(name.replace(" ", "\n"), justify="right")

@@ -74,7 +74,7 @@ OF = 3
 
 
 class WatchRequest(NamedTuple):
-    """The merged options and watch file. Without endpoints, the target is a cluster."""
+    """The canaries' settings, merged from the options and the watch file. Without endpoints, they probe a cluster."""
 
     spec: CanarySpec
     table: str
@@ -217,7 +217,7 @@ def describe(error: Mapping[str, Any]) -> str:
 
 
 def at_endpoints(wanted: WatchRequest, keep_table: bool, agreed: bool) -> MonitorTarget:
-    """The endpoints that were named; nothing has been sent to them. Raises :class:`InputError`."""
+    """Confirm any AWS cost and build the canaries' target from endpoints; sends nothing. Raises :class:`InputError`."""
 
     endpoints, operations = wanted.endpoints, wanted.probing.operations
     agree_to_cost(wanted, agreed=agreed)
@@ -252,7 +252,7 @@ def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
 
 
 def fleet_on(watched: MonitorTarget, endpoints: Sequence[Endpoint], run: RunDir, wanted: WatchRequest) -> CanaryFleet:
-    """The canaries' processes, which are not started yet."""
+    """Configure the fleet of canary processes without starting it."""
     return CanaryFleet(
         run.canaries,
         run.path,

@@ -56,7 +56,7 @@ def dashboard(
 
 
 def existing(path: Path) -> Path:
-    """The run directory that was named. Raises :class:`InputError`."""
+    """Return ``path`` if it is a run directory; otherwise raise :class:`InputError`."""
     if not path.is_dir():
         raise InputError(f"{path} is not a directory", hint="Give a run directory, as `blackstart run` prints it.")
     if not (path / "events.jsonl").exists() and not (path / "plan.json").exists():
@@ -75,7 +75,7 @@ def bound(port: int, address: str = LOOPBACK, option: str = "--port") -> socket.
 
 
 def kept_token() -> str:
-    """This user's persistent token, so that open pages keep working after the dashboard restarts."""
+    """Read or create this user's dashboard token, stored so that open pages keep working after a restart."""
     path = home() / "dashboard-token"
     try:
         if (token := path.read_text().strip()) and not os.stat(path).st_mode & 0o077:
@@ -92,7 +92,7 @@ def kept_token() -> str:
 
 
 def announce(url: str, abort_token: str | None, what: Path, as_json: bool) -> None:
-    """Print where the page is; the URL carries the token."""
+    """Print the dashboard's URL, which includes the access token."""
     console().print(f"live page over {what}, read-only, until Ctrl-C:")
     more = {} if abort_token is None else {"abort_url": f"{url}#abort={abort_token}"}
     print(json.dumps({"schema": 1, "url": url, "watching": str(what), **more}) if as_json else url, flush=True)

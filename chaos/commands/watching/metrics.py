@@ -30,7 +30,7 @@ ListenOption = Annotated[
 
 
 def listening(port: int | None, address: str | None) -> socket.socket | None:
-    """The socket of ``--metrics``; None without it. Raises :class:`InputError`."""
+    """Open the listening socket for ``--metrics``; None without that option. Raises :class:`InputError`."""
     if port is None:
         if address is not None:
             raise InputError("--listen is the address of --metrics: give its port, too")

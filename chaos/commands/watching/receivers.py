@@ -23,7 +23,7 @@ AROUND_S: Final = 360.0
 
 
 class Receivers:
-    """The receivers of a notify file, during one game day. Nothing is sent before the context is entered."""
+    """Context manager that sends a game day's notifications to the receivers of a notify file, once it is entered."""
 
     def __init__(self, name: str, prepared: Prepared, out: Console, *, silenced: bool) -> None:
         file, _ = load(name)
@@ -56,7 +56,7 @@ class Receivers:
         self._end_silences()
 
     def hear(self, event: Mapping[str, Any]) -> None:
-        """Forward an event of the run. An embedded cluster's clock may lag, so the time is the machine's."""
+        """Pass an event of the run to the notifier, with this machine's time: an embedded cluster's clock may lag."""
         self._notifier.hear({**event, "wall": time.time()})
 
     def _silence(self) -> None:

@@ -32,7 +32,7 @@ class LocatedRules(NamedTuple):
     document: Document
 
     def for_canaries(self, zones: Sequence[str], window_s: float) -> tuple[tuple[Rule, ...], list[str]]:
-        """The rules for these zones or endpoints, and warnings: a zone that is gone must not prevent a restart."""
+        """Expand the alarm rules for these zones or endpoints. An unknown zone only warns, to allow a restart."""
         warnings = [f"in {self.document.name}, {text}" for text in unknown_zones(self.file, self.document, zones)]
         return applied(self.file, self.document, zones, window_s, strict=False), warnings
 
@@ -47,7 +47,7 @@ class LocatedRules(NamedTuple):
             raise DocumentError(self.document.name, problems)
 
     def _zones_of_cluster(self) -> list[str]:
-        """Assume, without querying the cluster, every zone that the file names, and at least three."""
+        """Guess the cluster's zones without querying it: every zone that the rules file names, and at least three."""
         named = {place.partition("/")[0] for case in self.file.tests for place in case.availability}
         named.update(*(rule.az for rule in self.file.rules), *(objective.az for objective in self.file.objectives))
         return [*dict.fromkeys([*sorted(named), *USUAL_ZONES])][: max(len(named), len(USUAL_ZONES))]

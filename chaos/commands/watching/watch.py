@@ -52,7 +52,7 @@ CHANGES_MAX = 1000
 
 
 class CanaryWatch:
-    """Reads what the canaries record, judges it, stores it and shows it."""
+    """The canaries' monitor: reads probe results, evaluates alarms, and stores and displays availability."""
 
     def __init__(
         self,
@@ -265,7 +265,7 @@ class CanaryWatch:
 
 
 def clock() -> str:
-    """The wall clock, for a person who compares it with another display."""
+    """The local time as HH:MM:SS, for log lines."""
     return time.strftime("%H:%M:%S")
 
 

@@ -17,7 +17,7 @@ Direction = Literal["both", "inbound", "outbound"]
 
 
 def between(targets: Sequence[NodeRef], others: Sequence[NodeRef], direction: Direction = "both") -> frozenset[Pair]:
-    """Cut ``targets`` from ``others``. A node in both sets is cut from neither itself nor the other targets."""
+    """The links to drop to cut ``targets`` off from ``others``. Links among the targets stay up."""
     inside = {node.name for node in targets}
     pairs: set[Pair] = set()
     for target, other in product(targets, others):
@@ -31,7 +31,7 @@ def between(targets: Sequence[NodeRef], others: Sequence[NodeRef], direction: Di
 
 
 def each_alone(targets: Sequence[NodeRef], others: Sequence[NodeRef], direction: Direction = "both") -> frozenset[Pair]:
-    """Cut every target from everyone in ``others``, the other targets included."""
+    """The links to drop to isolate each target from every node in ``others``, the other targets included."""
     pairs: set[Pair] = set()
     for target in targets:
         pairs |= between([target], [node for node in others if node.name != target.name], direction)
@@ -39,7 +39,7 @@ def each_alone(targets: Sequence[NodeRef], others: Sequence[NodeRef], direction:
 
 
 def components(parts: Sequence[Sequence[NodeRef]]) -> frozenset[Pair]:
-    """Cut every part from every other."""
+    """The links to drop so that no set of nodes in ``parts`` can reach another."""
     pairs: set[Pair] = set()
     for left, right in combinations(parts, 2):
         pairs |= between(left, right)
@@ -47,31 +47,31 @@ def components(parts: Sequence[Sequence[NodeRef]]) -> frozenset[Pair]:
 
 
 def zones(nodes: Sequence[NodeRef]) -> frozenset[Pair]:
-    """Cut the zones from one another."""
+    """The links to drop so that no zone can reach another."""
     return components([[n for n in nodes if n.az == az] for az in sorted({n.az for n in nodes if n.az})])
 
 
 def halves(nodes: Sequence[NodeRef], rng: random.Random) -> frozenset[Pair]:
-    """Two random parts of equal size, the smaller one first where the number is odd."""
+    """The links to drop to partition the nodes into two random halves."""
     order = shuffled(nodes, rng)
     return components([order[: len(order) // 2], order[len(order) // 2 :]])
 
 
 def majority_minority(nodes: Sequence[NodeRef], rng: random.Random) -> frozenset[Pair]:
-    """A random minority, as large as a minority can be, cut from the rest."""
+    """The links to drop to cut a random minority of the largest possible size off from the other nodes."""
     order = shuffled(nodes, rng)
     smaller = (len(order) - 1) // 2
     return components([order[:smaller], order[smaller:]])
 
 
 def bridge(nodes: Sequence[NodeRef], rng: random.Random) -> frozenset[Pair]:
-    """Two halves that cannot reach each other, and one node that reaches both."""
+    """The links to drop to partition the nodes into two random halves and one node that reaches both."""
     order = shuffled(nodes, rng)[1:]
     return components([order[: len(order) // 2], order[len(order) // 2 :]])
 
 
 def majorities_ring(nodes: Sequence[NodeRef], rng: random.Random) -> frozenset[Pair]:
-    """Every node reaches a majority, and no two nodes reach the same one: neighbours on a ring see each other."""
+    """The links to drop so that each node reaches only its neighbours on a ring, a different majority for each."""
     order = shuffled(nodes, rng)
     count = len(order)
     reach = count // 2  # with itself: a majority
@@ -96,7 +96,7 @@ def cut(
     direction: Direction,
     rng: random.Random,
 ) -> frozenset[Pair]:
-    """The pairs of a named cut. ``others`` matters to ``isolate`` and ``isolate-each`` only."""
+    """The links that the named type of partition drops. Only ``isolate`` and ``isolate-each`` use ``others``."""
     if kind == "isolate":
         return between(targets, others, direction)
     if kind == "isolate-each":

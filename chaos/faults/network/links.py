@@ -28,7 +28,7 @@ class Between(Strict):
 
 
 class LinkFault(Kind[OptionsT]):
-    """A fault between the target and its peers."""
+    """Base class of network faults on the links between a target and its peers."""
 
     witness: tuple[str, int] | None = None
     """An address and a port that answered just before the fault."""
@@ -48,13 +48,13 @@ class LinkFault(Kind[OptionsT]):
         self.witness = None
 
     def reach(self, victim: Victim, **how: Any) -> Any:
-        """Connect from the target to :attr:`witness`; return the result."""
+        """Try a connection from the target to the probe address :attr:`witness`; return the result."""
         assert self.witness is not None
         return victim.host.call("reach", network=victim.network, address=self.witness[0], port=self.witness[1], **how)
 
 
 def worsen(sim: Simulation, links: Sequence[tuple[str, str]], **by: float) -> Callable[[], None]:
-    """Add to the profiles of simulated links and return the undo. Several faults add up."""
+    """Degrade simulated links, as with more delay or loss, and return the undo function. Several faults add up."""
 
     def add(sign: int) -> None:
         for link in links:
@@ -67,7 +67,7 @@ def worsen(sim: Simulation, links: Sequence[tuple[str, str]], **by: float) -> Ca
 
 
 def plausible(hits: int, packets: int, percent: float, what: str) -> Effect:
-    """Confirmed if ``hits`` is nonzero and within five standard deviations of the mean."""
+    """Verify that a fault hit about ``percent`` of the packets: at least one, and within five standard deviations."""
     expected, told = packets * percent / 100, f"{hits} of {packets} packets were {what}"
     if abs(hits - expected) > 5 * expected**0.5 + 3:
         return Effect("mismatch", told)
@@ -75,5 +75,5 @@ def plausible(hits: int, packets: int, percent: float, what: str) -> Effect:
 
 
 def sample_size(percent: float) -> int:
-    """The packet count that gives forty hits on average."""
+    """How many packets to send so that a fault that affects ``percent`` of them hits forty on average."""
     return round(4000 / percent)

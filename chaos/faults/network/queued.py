@@ -19,7 +19,7 @@ NFQUEUE = Mechanism(
 
 
 class Queued(LinkFault[OptionsT]):
-    """Subclasses implement :meth:`link` and ``verify``."""
+    """Base class of faults that delay packets in an NFQUEUE. Subclasses implement :meth:`link` and ``verify``."""
 
     undone = "delete its iptables chain and end the program that holds packets (without which they pass, too)"
     needs = (NFQUEUE,)
@@ -28,7 +28,7 @@ class Queued(LinkFault[OptionsT]):
 
     @abstractmethod
     def link(self) -> dict[str, float]:
-        """The arguments of ``hold_packets``."""
+        """The delay or bandwidth to impose on the link, as arguments of the agent's ``hold_packets``."""
 
     def undo(self, victim: Victim) -> list[Step]:
         where = {"network": victim.network, "table": self.place[0], "hook": self.place[1]}

@@ -22,8 +22,8 @@ def by_chance(percent: float) -> str:
 
 
 class Filter(LinkFault[OptionsT]):
-    """Subclasses implement :meth:`rules` and ``verify``. Rules see only traffic with the target's peers, never the
-    controller's SSH connection. They may use the counters ``seen`` and ``hit``."""
+    """Base class of network faults made of nftables :meth:`rules`, which may use the counters ``seen`` and ``hit``. The
+    rules see only traffic with the target's peers, never the controller's SSH connection."""
 
     undone = "delete its nft table in the targets' networks (the rules lapse by themselves, too)"
     needs: ClassVar[tuple[Mechanism, ...]] = (REJECT,)
@@ -33,7 +33,7 @@ class Filter(LinkFault[OptionsT]):
 
     @abstractmethod
     def rules(self) -> Mapping[str, Sequence[str]]:
-        """Rules by hook: input, output or postrouting."""
+        """The fault's nftables rules, by hook: input, output or postrouting."""
 
     def harm(self) -> Harm:
         return "cut"
@@ -60,7 +60,7 @@ class Filter(LinkFault[OptionsT]):
         )
 
     def counters(self, victim: Victim) -> Mapping[str, int]:
-        """The counters, after waiting briefly for the first hit."""
+        """Read the fault's nftables packet counters on the target, waiting briefly for the first hit."""
         deadline = time.monotonic() + TRAFFIC_WAIT_S
         while True:
             found: Mapping[str, int] = victim.host.call("counters", network=victim.network, table=self.table(victim))

@@ -74,7 +74,7 @@ class BitRot(Fault[BitRotOptions, Disk]):
     permanent = True
 
     def harm(self) -> Harm:
-        """A log belongs to all replicas of a node. Which B-tree is damaged is known only after :meth:`prepare`."""
+        """The blast radius: log damage hits all replicas of a node; a B-tree is chosen only in :meth:`prepare`."""
         return "log-damaged" if self.options.place == "log" else "none"
 
     def check(self, machine: Disk, spec: Spec) -> None:
@@ -122,7 +122,7 @@ class BitRot(Fault[BitRotOptions, Disk]):
         return Effect.of(bool(self.damage), f"read back: {len(self.damage)} of {len(self.damage)} ranges differ")
 
     def verify_end(self, machine: Disk, spec: Spec, lease: Lease, restarted: Sequence[str]) -> None:
-        """Damage outlasts a restart."""
+        """Skip the check that the fault lasted until its end: disk damage outlasts a restart."""
 
 
 def written_sectors(files: DataFiles, pattern: str, rng: random.Random) -> list[Sector]:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class BrokenDisk(Kind[OptionsT]):
-    """Subclasses implement :meth:`breakage` and :meth:`switch`."""
+    """Base class of faults that make disk operations fail. Subclasses implement :meth:`breakage` and :meth:`switch`."""
 
     undone = "let the disks work as before; real nodes are killed and started, to mount them again"
     needs_disk = True
@@ -35,7 +35,7 @@ class BrokenDisk(Kind[OptionsT]):
 
     @abstractmethod
     def switch(self) -> str:
-        """The attribute of a simulated disk that does the same."""
+        """The name of the attribute that turns this failure on in a simulated disk."""
 
     def undo(self, victim: Victim) -> list[Step]:
         return [step("kill_family", process=victim.process)]

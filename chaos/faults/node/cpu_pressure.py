@@ -52,8 +52,8 @@ class CpuPressure(Limited[CpuPressureOptions]):
         return Effect("confirmed" if got["throttled"] else "not-confirmed", told)
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        """Simulated code takes no time, so this is a node that always uses its quota up: it runs for its share of each
-        period, and stands still for the rest. That gives the delays of throttling, but no limit on throughput."""
+        """Throttle a simulated node: run it for its share of each period, and pause it for the rest. Simulated code
+        takes no time, so this gives the delays of throttling, but no limit on throughput."""
         life, loop, left = life_of(sim, node), sim.loop, self.options.left_percent
         percent_s = PERIOD_US / 1e6 / 100
         timers: list[SimHandle] = []

@@ -12,7 +12,7 @@ from chaos.machines.linux import Victim
 
 
 class Limited(Kind[OptionsT]):
-    """Subclasses implement :meth:`limits` and ``verify``."""
+    """Base class of faults that set cgroup resource limits. Subclasses implement :meth:`limits` and ``verify``."""
 
     undone = "take the limit off the targets' control groups"
     controller: ClassVar[str]

@@ -13,7 +13,7 @@ DEATH_TIMEOUT_S = 10.0
 
 
 class Outage(Fault[OptionsT, MachineT]):
-    """Confirmed if no target runs."""
+    """Base class of faults that keep their targets down; verifies that no target runs."""
 
     undone = "start the nodes again"
     ends_process = True

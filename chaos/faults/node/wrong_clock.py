@@ -19,7 +19,7 @@ UNTOLD = Effect("not-confirmed", "its clock could not be read (external nodes ne
 
 
 class WrongClock(Kind[OptionsT]):
-    """Subclasses implement ``inject`` and ``verify``."""
+    """Base class of faults that change a target's wall clock. Subclasses implement ``inject`` and ``verify``."""
 
     undone = "set the clocks right again"
     occupies = "clock"

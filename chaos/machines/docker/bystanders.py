@@ -22,7 +22,7 @@ FAKETIME_FILE = "FAKETIME_TIMESTAMP_FILE"
 def refuse_bystanders(
     containers: Containers, kind: str, targets: Sequence[str], disturbs: Collection[Resource]
 ) -> None:
-    """Raises :class:`FaultRefused`. Asks the engine each time: containers come and go during a game day."""
+    """Raise :class:`FaultRefused` if a fault would also hit a running container that shares a target's resources."""
     running = containers.all_running()
     for name in containers.nodes if "peers" in disturbs else targets:
         member = containers.nodes[name]

@@ -34,13 +34,13 @@ MOUNTED = Path("/sys/fs/ext4")
 
 
 def networks_of(container: Inspected) -> dict[str, str]:
-    """Its address in each of its networks, in the order of their names."""
+    """A container's IP address in each of its networks, sorted by network name."""
     networks = container["NetworkSettings"]["Networks"] or {}
     return {name: it["IPAddress"] for name, it in sorted(networks.items()) if it.get("IPAddress")}
 
 
 def health_of(container: Inspected) -> HealthCheck | None:
-    """Its ``HEALTHCHECK`` result; None if it has none."""
+    """A container's latest ``HEALTHCHECK`` result; None if it has no health check."""
     config = container["Config"].get("Healthcheck") or {}
     if (config.get("Test") or ["NONE"])[0] == "NONE":
         return None
@@ -92,7 +92,7 @@ def _holder_of(device: str) -> str:
 
 
 class Containers(Machine):
-    """The containers of a record. One that its owner has removed counts as permanently down."""
+    """A machine whose nodes are a target file's Docker containers. A removed one counts as permanently down."""
 
     name = "containers"
 
@@ -106,13 +106,13 @@ class Containers(Machine):
         self._executing: dict[tuple[str, ...], Future[tuple[int, str]]] = {}
 
     def inspect(self, node: str) -> Inspected | None:
-        """None if the container is gone."""
+        """Docker's description of a node's container; None if the container is gone."""
         with self._container(node, "inspected") as container:
             return dict(self.api.inspect_container(container))
         return None  # type: ignore[unreachable]
 
     def all_running(self) -> list[Inspected]:
-        """Every container that runs, target or not, as it was first seen: what it shares cannot change."""
+        """Inspect every running container, target or not. Results are cached: what one shares cannot change."""
         ids = [it["Id"] for it in self.api.containers(quiet=True)]
         for new in ids - self._seen.keys():
             with contextlib.suppress(docker.errors.NotFound):
@@ -142,11 +142,11 @@ class Containers(Machine):
         return self._known[node]
 
     def networks(self, node: str) -> dict[str, str]:
-        """Its address in each network. A stopped container has none: they may have been reassigned."""
+        """A node's address in each Docker network. A stopped container has none: they may have been reassigned."""
         return self._networks[node] if self.process(node) is not None else {}
 
     def unbridged(self, node: str) -> str:
-        """Why some of its packets would bypass an IPv4 rule on the host's bridges; empty if none would."""
+        """Why some of a node's packets would bypass an IPv4 rule on the host's bridges; empty if none would."""
         found = self.inspect(node)
         for network, it in found["NetworkSettings"]["Networks"].items() if found else ():
             if (driver := self.api.inspect_network(network)["Driver"]) != "bridge":
@@ -156,7 +156,7 @@ class Containers(Machine):
         return ""
 
     def shared_disk(self, node: str) -> str:
-        """Not cached: the device may have been mounted elsewhere since planning."""
+        """Why the node has no dedicated disk; empty if it has one. Not cached: mounts may change after planning."""
         found = self.inspect(node)
         if found is None:
             return "its container is gone"
@@ -176,7 +176,7 @@ class Containers(Machine):
         return {} if found is None else dict(found["HostConfig"]["RestartPolicy"])
 
     def set_restart_policy(self, node: str, policy: Mapping[str, Any]) -> None:
-        """Retries, because the engine refuses until it notices that a process has exited, as after a failed start."""
+        """Set a container's restart policy, with retries: the engine refuses until it notices a process's exit."""
         deadline = time.monotonic() + STOPPED_TIMEOUT_S
         with self._container(node, "given another restart policy") as container:
             while True:
@@ -200,7 +200,7 @@ class Containers(Machine):
                 self.api.start(container)
 
     def mark_disk_broken(self, node: str) -> None:
-        """Call before shutting down the node's file system. Its next start then waits for the unmount."""
+        """Record that the node's file system is about to be shut down, so that its next start awaits the unmount."""
         self._broken_mark(node).touch()
 
     def _broken_mark(self, node: str) -> Path:
@@ -227,7 +227,7 @@ class Containers(Machine):
         return f"{device} is still mounted" if device and (MOUNTED / Path(device).resolve().name).exists() else ""
 
     def stop(self, nodes: Sequence[str]) -> None:
-        """As ``docker stop`` does it: with each container's own signal and grace period."""
+        """Stop the nodes' containers as ``docker stop`` does, each with its own signal and grace period."""
 
         def stop(node: str) -> None:
             with self._container(node, "stopped") as container:
@@ -236,7 +236,7 @@ class Containers(Machine):
         engine.at_once(stop, nodes)
 
     def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
-        """The engine cannot kill an exec. A hung command is awaited again, not rerun, so that none pile up."""
+        """Run a command in a node's container. A hung one is awaited again, not rerun: Docker cannot kill it."""
         key = (node, *argv)
         result = self._executing.get(key)
         if result is None or result.done():

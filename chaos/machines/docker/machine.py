@@ -31,7 +31,7 @@ def _building(what: str, done: int, total: int) -> None:
 
 
 class DockerMachine(Containers, Bridged):
-    """Without root, the agent runs in a helper container."""
+    """The machine that injects faults into Docker containers. Without root, its agent runs in its own container."""
 
     def __init__(self, record: TargetRecord, api: Any, host: Host) -> None:
         super().__init__(record, api)
@@ -118,7 +118,7 @@ class DockerMachine(Containers, Bridged):
         return super().cut(lease, pairs, how)
 
     def power_off(self, lease: Lease, nodes: Sequence[str], *, lose_unsynced: bool, stagger_s: float) -> Change:
-        """The addresses stay silenced only until the engine releases them: it may give them to other containers."""
+        """The change that powers containers off. It unblocks their addresses once the engine may reassign them."""
         change = super().power_off(lease, nodes, lose_unsynced=lose_unsynced, stagger_s=stagger_s)
 
         def apply() -> object:
@@ -138,16 +138,16 @@ class DockerMachine(Containers, Bridged):
         return own_disk.definition(node, self.nodes[node].data)
 
     def remove_filler(self, nodes: Sequence[str], file: str) -> list[Step]:
-        """A program that died of a full disk cannot start before there is space, so the file is first emptied."""
+        """Undo steps for a full disk: empty the filler file so that dead nodes can start, start them, delete it."""
         finish = step("finish_removal", nodes=nodes, file=file)
         return [*super().remove_filler(nodes, file), step("revive", nodes=nodes), finish]
 
     def finish_removal(self, nodes: Sequence[str], file: str) -> None:
-        """Undo step: fails while a container is down, so that the emptied file is not forgotten."""
+        """Undo step: delete the emptied filler file. Fails while a container is down, so that it is retried."""
         super().remove_file(list(filter(self.inspect, nodes)), file)
 
     def remove_file(self, nodes: Sequence[str], file: str) -> None:
-        """In a container that is down, the file can only be emptied."""
+        """Undo step: delete a file from the data directories, or only empty it in a container that is down."""
         for node in filter(self.inspect, nodes):
             with suppress(FaultRefused):
                 super().remove_file([node], file)

@@ -33,7 +33,7 @@ class Volume(NamedTuple):
 
 
 def mounts_in(mountinfo: str) -> list[Mount]:
-    """All mounts, in the order in which they were made."""
+    """Parse the text of ``/proc/PID/mountinfo`` into mounts, in the order in which they were made."""
     found = []
     for line in mountinfo.splitlines():
         before, _, after = line.partition(" - ")

@@ -32,7 +32,7 @@ def joined(target: Inspected, others: list[Inspected], namespace: str) -> list[I
 
 
 def _joins(mode: str, owner: Inspected) -> bool:
-    """Older engines keep what the user typed: a name, or the beginning of an id."""
+    """Whether a namespace mode ``container:X`` refers to ``owner``. Older engines keep X as a name or an id prefix."""
     how, _, whom = mode.partition(":")
     return how == "container" and (whom.lstrip("/") == name_of(owner) or owner["Id"].startswith(whom))
 

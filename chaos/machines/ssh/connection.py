@@ -81,7 +81,7 @@ def dial(settings: SshSettings) -> socket.socket:
 
 
 class KeyAgent(AgentSSH):
-    """The agent behind a socket; paramiko's own class knows only that of ``$SSH_AUTH_SOCK``."""
+    """A client of the SSH agent at a given socket; paramiko's own class knows only ``$SSH_AUTH_SOCK``."""
 
     def __init__(self, connection: socket.socket) -> None:
         super().__init__()
@@ -89,7 +89,7 @@ class KeyAgent(AgentSSH):
 
 
 def identities(settings: SshSettings) -> Iterator[paramiko.PKey]:
-    """The agent's keys, then those in files without a passphrase."""
+    """Yield the keys to log in with: the SSH agent's, then those in identity files without a passphrase."""
     files = [settings.expand(file) for file in settings.all("identityfile")]
     public = [Path(f"{file.removesuffix('.pub')}.pub") for file in files]
     named = "".join(path.read_text() for path in public if path.exists())
@@ -104,7 +104,7 @@ def identities(settings: SshSettings) -> Iterator[paramiko.PKey]:
 
 
 def connect(settings: SshSettings) -> paramiko.Transport:
-    """Verify the host, and log in. Raises :class:`RuntimeUnusable` that says what to do."""
+    """Open an SSH connection, verify the host key, and log in. Raises :class:`RuntimeUnusable` with the remedy."""
     try_it = " ".join([*settings.ssh, settings.host])
     if not (known := known_keys(settings)):
         raise RuntimeUnusable(

@@ -72,7 +72,7 @@ class SshMachine(Linux):
         self.on_nodes({node: self._kill(node, process) for node in nodes if (process := self.identity(node))})
 
     def _kill(self, node: str, process: Sequence[int]) -> list[Step]:
-        """The unit is stopped too, or systemd would start it at once."""
+        """The steps that kill a node's processes and stop its unit, which systemd would otherwise restart at once."""
         return [step("kill_family", process=process), step("stop_service", service=self.service(node))]
 
     def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
@@ -103,7 +103,7 @@ class SshMachine(Linux):
         return Change(undo=[step("revive", nodes=list(nodes), disks=disks)])
 
     def _by_node(self, undo: Sequence[Step]) -> dict[str, list[Step]]:
-        """An undo as the operations of each host's agent."""
+        """Translate a fault's undo steps into the operations that each node's agent runs."""
         found: dict[str, list[Step]] = {}
         for operation, args in undo:
             if operation == "on_nodes":
@@ -191,7 +191,7 @@ class SshMachine(Linux):
         return self._filter(lease, CUT_RULES[how], self._sides(pairs, how))
 
     def links(self, source: str, target: str) -> Sequence[Link]:
-        """A host has its network even while its service is down."""
+        """The network link between two hosts, which exists even while their services are down."""
         return [Link(source, target, self.address(target))]
 
     def probe(self, links: Sequence[Link]) -> list[str]:
@@ -214,7 +214,7 @@ class SshMachine(Linux):
         return f"{self.nodes[node].data}/{MARK}-{self.tag(lease, node)}"
 
     def power_off(self, lease: Lease, nodes: Sequence[str], *, lose_unsynced: bool, stagger_s: float) -> Change:
-        """The host falls silent; its service is frozen, loses its unsynced writes, and is killed."""
+        """The change that mimics a power loss: block the host's traffic, drop unsynced writes, kill the service."""
         cut, finish, start = {}, {}, {}
         for node in nodes:
             process, data, mark = self.identity(node), self.nodes[node].data, self._mark(lease, node)
@@ -264,7 +264,7 @@ class SshMachine(Linux):
         return [step("on_nodes", steps={it: [step("take_file", path=f"{self.data_path(it)}/{file}")] for it in nodes})]
 
     def corrupt(self, damage: Sequence[Damage]) -> Change:
-        """Damage is done in all its places or in none, which only a single host can guarantee."""
+        """The change that corrupts files on one host. Refuses several hosts: the damage must be all or nothing."""
         if (hosts := len({one.node for one in damage})) > 1:
             raise FaultRefused(f"bit-rot damages one host at a time, not {hosts}", hint="Say 'mode: one'.")
         return super().corrupt(damage)

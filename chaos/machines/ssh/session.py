@@ -26,7 +26,7 @@ LOST = (OSError, EOFError, paramiko.SSHException)
 
 
 class SshSession:
-    """One connection with its agent. Any number of threads may wait for answers at once."""
+    """An SSH connection to the agent on a remote host. Any number of threads may wait for answers at once."""
 
     def __init__(self, settings: SshSettings) -> None:
         self.ended = False
@@ -91,7 +91,7 @@ class SshSession:
 
 
 class SshHost:
-    """Implements :class:`cluster.runtime.host.Host`. Connects when it is first needed, and again after a loss."""
+    """Runs privileged operations on a remote host over SSH. Connects on first use, and again after a disconnect."""
 
     def __init__(self, name: str, config: str = "") -> None:
         self.name = name
@@ -102,7 +102,7 @@ class SshHost:
 
     @contextlib.contextmanager
     def pinned(self) -> Iterator[None]:
-        """Do not reconnect meanwhile."""
+        """Keep to the current SSH session while the context is open: a lost connection is not reopened."""
         self.session()
         self._pinned = True
         try:
@@ -111,7 +111,7 @@ class SshHost:
             self._pinned = False
 
     def session(self) -> SshSession:
-        """Raises :class:`RuntimeUnusable`."""
+        """Return the SSH session, connecting or reconnecting if needed. Raises :class:`RuntimeUnusable`."""
         with self._connecting:
             if self._session is None or (self._session.ended and not self._pinned):
                 self._session = SshSession(SshSettings(self.name, self._config))

@@ -47,7 +47,7 @@ DOCKER_DNS = "127.0.0.11"
 
 
 class SelftestOutcome(NamedTuple):
-    """The result for one fault or for the host: ``passed``, ``failed``, or ``unavailable`` on this machine."""
+    """The self-test's result for one fault or for the host: ``passed``, ``failed``, or ``unavailable`` here."""
 
     kind: str
     result: str
@@ -55,7 +55,7 @@ class SelftestOutcome(NamedTuple):
 
 
 def testable() -> list[str]:
-    """The faults that change a machine and are undone. Bit rot stays; the others are requests to the database."""
+    """The names of the faults that the self-test covers: all but permanent ones and requests to the database."""
     return [
         name
         for name, fault in sorted(all_faults().items(), key=lambda it: not issubclass(it[1], PerNode))
@@ -64,7 +64,7 @@ def testable() -> list[str]:
 
 
 def selftest(runtime: Runtime, wanted: Sequence[str], progress: Callable[[str], object]) -> Iterator[SelftestOutcome]:
-    """Yield each fault's outcome, and finally the host's."""
+    """Test faults on a temporary cluster; yield each one's outcome, and finally whether the host was left unchanged."""
     refuse_if_locked()
     marks = OwnerMarks(f"bs{secrets.token_hex(3)}")
     before, _ = collect(marks)
@@ -123,7 +123,7 @@ def made_by_faults(cluster: Cluster) -> Snapshot:
 
 
 def condition(cluster: Cluster, name: str) -> Snapshot:
-    """Everything about a node that a fault can change, and that a restart does not."""
+    """Take a snapshot of the node state that a fault can change and a restart does not, to detect leftovers."""
     node, call = cluster.nodes[name], cluster.host.call
     if (running := node.process()) is None:
         return {"process": []}

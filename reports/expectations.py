@@ -78,7 +78,7 @@ def _recoveries(what: str, limit: Any, plan: Plan, measured: Measurements) -> It
 
 
 def _overdue(what: str, limit: float, recovery: Recovery, fault: FaultRecord, gaps: Sequence[Period]) -> list[Period]:
-    """The periods in which a recovery exceeded its time limit. Writes may stop repeatedly, at any time in the fault."""
+    """The periods to blame for a late recovery: each write gap beyond ``limit``, or else injection to recovery."""
     injected_s, took_s = fault.injected_s or 0.0, getattr(recovery, _RECOVERY[what][0])
     if what != "writes":
         return [(injected_s, math.inf if took_s is None else injected_s + took_s)]

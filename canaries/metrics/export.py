@@ -203,7 +203,7 @@ class _Translation(NamedTuple):
 
 
 def _watching(window_s: float) -> Iterator[Mapping[str, Any]]:
-    """Yield Prometheus alerts that monitor the canaries themselves, so that missing data do not look healthy."""
+    """Yield Prometheus alerts on the monitoring itself: silence, a wrong window, rare scrapes, and a heartbeat."""
     newest, length = "blackstart_newest_probe_timestamp_seconds", "blackstart_window_duration_seconds"
     silent_s = max(SILENT_S, 3 * window_s)
     yield {

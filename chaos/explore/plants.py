@@ -66,5 +66,5 @@ def planted(name: str) -> Planted:
     if name not in names:
         near = difflib.get_close_matches(name, names, n=1)
         hint = f"Did you mean '{near[0]}'?" if near else f"There are {', '.join(names)}."
-        raise InputError(f"there is no planted bug '{name}'", hint=hint)
+        raise InputError(f"there is no seeded bug '{name}'", hint=hint)
     return load_plant(name, plants.DIRECTORY)

@@ -53,7 +53,7 @@ def programs() -> dict[str, str]:
 
 
 def start(cluster: Cluster) -> None:
-    """Start the supervisor and observers, and wait until all respond. Raises :class:`PlatformError`."""
+    """Start a cluster's supervisor, canaries, Prometheus and Alertmanager, and wait until all respond."""
     directory = directory_of(cluster.id)
     directory.mkdir()
     at = Addresses(*_free_addresses(len(READY)))

@@ -78,7 +78,7 @@ def make_plan(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> RunPla
 
 
 def plan_action(index: int, playbook: Playbook, nodes: Sequence[NodeRef], seed: int, end_s: float) -> Planned:
-    """Resolve one action's times, targets and undo."""
+    """Build an action's plan entry: its times, its targets unless they are late, and a description of its undo."""
     action = playbook.method[index]
     name = action.name or f"{action.action} {index + 1}"
     if isinstance(action, HumanAction):

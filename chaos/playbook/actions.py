@@ -107,7 +107,7 @@ class RestartLoopAction(LastingAction):
 
 
 class RollingOptions(Strict):
-    """A node's turn comes when the one before it is back and every group has its voters again."""
+    """Timing of a rolling restart. A node stops only once the previous one is back and all groups have their voters."""
 
     every: Duration = Field(default=4.0, description="from one node's stop to the next, at the earliest")
     down: Duration = Field(default=0.5, description="how long each stays down")

@@ -45,7 +45,7 @@ def install_plant(config: NodeConfig, node: Node) -> None:
     path = min(directory.glob(f"*/{file}"), default=directory / file)
     spec = importlib.util.spec_from_file_location(f"plant_{path.stem}", path)
     if spec is None or spec.loader is None or not path.exists():
-        raise ValueError(f"no planted bug {config.plant!r} in {path.parent}")
+        raise ValueError(f"no seeded bug {config.plant!r} in {path.parent}")
     sys.path.insert(0, str(directory))
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)

@@ -14,7 +14,7 @@ from blackstart.errors import InputError
 from blackstart.fault import Spec
 from blackstart.nodes import NodeRef
 from chaos.explore.cluster import ExploredCluster
-from chaos.explore.scenario import LEADER, Action, Skipped
+from chaos.explore.scenario import ANY_FAULT, LEADER, Action, Skipped
 from chaos.machines.simulated import SimulatedMachine
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
 
@@ -91,14 +91,15 @@ class ExploredFaults:
 
     def apply(self, number: int, action: Action) -> None:
         """Inject one action now, and schedule its undo."""
+        kind = action.with_["name"] if action.action == ANY_FAULT else action.action
         try:
             targets = self.resolve(action)
             undo = self._injections[action.action](self, action, targets)
         except Skipped:
-            self.skipped[action.action] += 1
+            self.skipped[kind] += 1
             return
-        self.applied[action.action] += 1
-        self.sim.note("fault", kind=action.action, targets=targets)
+        self.applied[kind] += 1
+        self.sim.note("fault", kind=kind, targets=targets)
         self.done.append((number, self.sim.now, self.sim.now + action.for_, targets))
         if undo is not None:
             self.at(self.sim.now + action.for_, undo)

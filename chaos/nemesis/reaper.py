@@ -83,10 +83,8 @@ def watch(cluster_id: str, controller: tuple[int, int]) -> None:
             with closing(again):
                 done = heal_all(again, journal, expired_only=True)
             for healed in done:
-                say(
-                    f"reverted {healed.entry.kind} '{healed.entry.name}'"
-                    + (f": {healed.error}" if healed.error else "")
-                )
+                fault = f"{healed.entry.kind} '{healed.entry.name}'"
+                say(f"could not revert {fault}: {healed.error}" if healed.error else f"reverted {fault}")
                 if healed.error:
                     not_before = boot_s() + RETRY_S
         time.sleep(POLL_S)

@@ -6,4 +6,4 @@ method:
   - {action: acme.cascade, targets: b, for: 4s, with: {gap-ms: 100}}
 canaries: {enabled: false}
 verify: {checks: [acme.prompt]}
-report: {before: 2s, after: 3s}
+report: {before: 5s, after: 5s}

@@ -6,7 +6,7 @@ import inspect
 from collections.abc import Mapping
 from functools import cache
 
-from blackstart.checker import Checker, Evidence, Operation
+from blackstart.checker import Checker, Evidence, Operation, Result
 from blackstart.plugins import plug_ins
 from reports.checkers.evidence import History, conclude, seconds
 from reports.phrases import counted
@@ -28,6 +28,8 @@ def run_checker(checker: type[Checker], run: RunDir, history: History) -> CheckR
         for it in history.operations
     ]  # fmt: skip
     result = checker().check(Evidence(operations, read_events(run.events)[0], run.path))
+    if not isinstance(result, Result):
+        raise TypeError(f"check() must return a blackstart.Result, not {type(result).__name__}")
     findings = [{"what": str(violation)} for violation in result.violations]
     claim = inspect.cleandoc(checker.__doc__ or "").partition("\n")[0].removesuffix(".")
     return conclude(

@@ -94,7 +94,7 @@ CHECK_TITLES = {
     ),
     "recovered": (
         "The system recovered",
-        "Every node runs and passes its health check, if it has one, and every group has a leader.",
+        "Every node runs and passes its health check, if it has one, and each role with a leader probe has a leader.",
     ),
     "leftovers": (
         "Nothing was left on the host",
@@ -377,7 +377,8 @@ def _worst(label: str, note: str, values: Sequence[float | None]) -> Tile:
 
 
 def _check(check: CheckResult) -> dict[str, Any]:
-    title, meaning = CHECK_TITLES.get(check.name, (check.name.replace("_", " ").capitalize(), ""))
+    plain = check.name if "." in check.name else check.name.replace("_", " ").capitalize()  # a plug-in has a dot
+    title, meaning = CHECK_TITLES.get(check.name, (plain, ""))
     return {"it": check, "title": title, "meaning": meaning, "findings": [_finding(f) for f in check.findings]}
 
 

@@ -28,7 +28,7 @@ def refuse_taken(wanted: TargetRecord) -> None:
             if users := claims.uses(other.directory):
                 raise InputError(f"{users[0]} is working on {both}", hint="Wait until it has ended.")
             if other.id != wanted.id and Journal(other.directory).entries():
-                hint = f"Wait for its lease to end, or: blackstart fault heal --targets {other.source}"
+                hint = f"To revert it now, or to see why that fails: blackstart fault heal --targets {other.source}"
                 raise InputError(f"an earlier fault is still active among {both}", hint=hint)
 
 

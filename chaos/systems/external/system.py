@@ -5,8 +5,9 @@ from __future__ import annotations
 import contextlib
 import subprocess
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from typing import Any
 
 from blackstart.errors import Deviation
 from blackstart.system import System
@@ -24,11 +25,12 @@ from chaos.planning.prepare import Prepared
 from chaos.systems.external.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.external.load import CustomLoad
 from chaos.systems.external.locks import occupied, refuse_taken
+from chaos.systems.external.plug_in import call
 from chaos.systems.external.resolve import ResolvedTargets, system_on
 from cluster.runtime import engine
 from cluster.runtime.claims import GAME_DAY
 from reports.phrases import every
-from reports.rundir import CHECKS, CheckResult, Leftovers
+from reports.rundir import CHECKS, CheckResult, Leftovers, RunDir, read_events, read_history
 
 FIRST_ANSWERS_S = 3.0
 HEALTHY_S = 30.0
@@ -53,6 +55,15 @@ def recovered(health: TargetHealth) -> CheckResult:
         return result(result="skipped", why=f"{nodes} running at the end{but}, and none has a health check")
     known = f"nothing more is known of {', '.join(unchecked)} (no health check), and the others are healthy"
     return result(result="ok", why=f"{nodes} running at the end{but}; {known}")
+
+
+def still_failing(run: RunDir) -> str | None:
+    """A message if no request succeeded after the last fault. A health check can pass while the service hangs."""
+    ended = [it["boot"] for it in read_events(run.events)[0] if it["event"] == "fault" and it["state"] == "healing"]
+    since = [it.outcome for it in read_history(run.history)[0] if it.ended_ns > ended[-1] * 1e9] if ended else []
+    if not since or "ok" in since:
+        return None
+    return "no request succeeded after the last fault; if the system only recovers slowly, raise report.after"
 
 
 class ExternalSystem(InstrumentedSystem):
@@ -83,18 +94,21 @@ class ExternalSystem(InstrumentedSystem):
         self.machine = self._closing.enter_context(occupied(self.record, GAME_DAY, self.records.run.path.name))
         self._plug_in = system_on(self.machine, self.targets)
         if self._plug_in is not None:
-            self._closing.callback(self._plug_in.tear_down)
+            self._closing.callback(self._call, "tear_down", self.stop.hurry.is_set)
         self._closing.callback(self._keep_output, time.time())
         if self._plug_in is not None:
             self.records.emit("note", text=f"setting up {self._plug_in.name} on {', '.join(self.nodes)}")
-            self._plug_in.set_up()
+            self._call("set_up", lambda: self.stop.requested)
+
+    def _call(self, method: str, interrupted: Callable[[], bool]) -> Any:
+        return self._plug_in and call(self._plug_in, method, self.prepared.playbook.safety.max_duration, interrupted)
 
     def health(self, node: str) -> str:
         """Why a node is unhealthy, or an empty string. Cached, so that a hung check cannot block the caller."""
         return UNASKED if self._health is None else self._health.trouble[node]
 
     def report(self) -> Mapping[str, Sequence[str]]:
-        return {} if self._plug_in is None else self._plug_in.report()
+        return self._call("report", lambda: self.stop.requested) or {}
 
     def warm_up(self) -> Parts:
         machine, emit = self.machine, self.records.emit
@@ -154,6 +168,8 @@ class ExternalSystem(InstrumentedSystem):
         if self._health is None or self._load is None or self.stop.hurry.is_set():
             return []
         in_vain = self._load.in_vain()
+        if not in_vain and not self._health.damaged and not self.stop.requested:
+            in_vain = still_failing(self.records.run)
         return [
             recovered(self._health),
             *([CheckResult(name="load", result="unknown", why=in_vain)] if in_vain else []),

@@ -15,7 +15,7 @@ class StoreSystem(System):
 
     def health(self, node):
         client = Store()
-        client.open(self.nodes[node])
+        client.address = self.machine.address(node)
         client.invoke(Invocation("read", "health"))  # raises if the server does not answer
         return ""
 

@@ -1,10 +1,13 @@
 """Every implementation of ``System``, and plug-ins that misbehave."""
 
 import pkgutil
+import threading
 
 import pytest
 
 from chaos.commands.operating.environment import Environment
+from chaos.systems.external.system import still_failing
+from reports.rundir import HistoryWriter, RunDir
 from tests.helpers.places import DOCS
 from tests.helpers.platform.systems import keeps_the_contract, play
 
@@ -64,7 +67,8 @@ def test_a_plug_in_keeps_the_contract_and_adds_its_checker_and_its_section(tmp_p
 def test_a_plug_in_whose_set_up_fails_is_torn_down(tmp_path, example, monkeypatch):
     monkeypatch.setattr("acme.system.StoreSystem.set_up", lambda self: [self.machine.start(["one"]), 1 / 0])
     game, verdict = play(example, tmp_path, "two")
-    assert (verdict.verdict, type(game.failure), running(game)) == ("invalid", ZeroDivisionError, [])
+    assert (verdict.verdict, running(game)) == ("invalid", [])
+    assert f"set_up() of acme.store raised ZeroDivisionError: division by zero ({__file__}:" in verdict.why[0]
 
 
 @pytest.mark.parametrize(("result", "why"), [("it is read-only", "it is read-only"), (False, "returned False")])
@@ -74,3 +78,31 @@ def test_no_fault_is_injected_into_a_plug_in_that_is_not_healthy(tmp_path, examp
     game, verdict = play(example, tmp_path, "two")
     assert (verdict.verdict, game.method, running(game)) == ("aborted", None, [])
     assert why in game.stop.reason
+
+
+def test_a_set_up_that_hangs_can_be_interrupted(tmp_path, example, monkeypatch):
+    games, over = [], threading.Event()
+
+    def hang(self):
+        self.machine.start(["one"])
+        games[0].stop.request("interrupted", "Ctrl-C")
+        over.wait()
+
+    monkeypatch.setattr("acme.system.StoreSystem.set_up", hang)
+    monkeypatch.setattr("chaos.systems.external.plug_in.GRACE_S", 0.0)
+    game, verdict = play(example, tmp_path, "two", lambda game, _: games.append(game))
+    over.set()
+    assert (verdict.verdict, running(game)) == ("interrupted", [])
+
+
+@pytest.mark.parametrize("outcome", ["ok", "fail", None])
+def test_a_load_must_succeed_again_after_the_last_fault(tmp_path, outcome):
+    run = RunDir.create(tmp_path, "day", 1)
+    run.events.write_text('{"t": 5, "boot": 5, "wall": 5, "event": "fault", "state": "healing"}\n')
+    history = HistoryWriter(run.history / "load.log", "load")
+    for second, result in ((1, "ok"), (6, outcome)):
+        number = history.invoke("get", "load", "k", None, az="a", t_ns=second * 10**9)
+        if result:
+            history.complete(number, result, t_ns=second * 10**9 + 1)
+    history.close()
+    assert bool(still_failing(run)) == (outcome != "ok")

@@ -18,7 +18,7 @@ def only(fault):
 @pytest.mark.parametrize("fault", extra_faults())
 def test_a_fault_is_injected_and_ends_with_the_safety_phase(fault):
     outcome = play(from_yaml(to_yaml(only(fault)), "saved.yaml"))
-    assert (outcome.finding, outcome.seen["faults"]) == (None, {ANY_FAULT: 1})
+    assert (outcome.finding, outcome.seen["faults"]) == (None, {fault: 1})
 
 
 def test_a_saved_scenario_names_the_plug_in_that_it_lacks():

@@ -112,7 +112,7 @@ def test_an_archive_that_would_stay_empty_is_refused(
     assert run([*command, "--topology", str(mine)]) == 2
     said = capsys.readouterr().err
     assert f"an embedded cluster cannot write to the archive file://{tmp_path}/archive" in said
-    assert "Leave archive.url out" in said
+    assert "Omit archive.url" in said
     assert not (tmp_path / "blackstart" / "clusters").exists() or not any((tmp_path / "blackstart/clusters").iterdir())
 
 

@@ -78,7 +78,7 @@ def test_who_felt_it() -> None:
 
 def test_each_alarm_gets_its_word() -> None:
     fired = {"early": 1.0, "late": 50.0, "false": 7.0, "on-time": 7.0, "unexpected": 7.0}
-    expected, quiet = ["early", "late", "missed", "on-time"], ["false", "rightly-quiet"]
+    expected, quiet = ["early", "late", "missed", "on-time"], ["false", "correctly-quiet"]
     alarms = [AlarmRecord(name=f"cfa-zone-{name}", fired_s=at) for name, at in fired.items()]
     probes = [
         Probe(boot=1, az="a", endpoint="u", endpoint_az=name, op="get", key="k", outcome="ok", ms=1)

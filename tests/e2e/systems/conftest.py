@@ -52,6 +52,9 @@ class Project:
         with engine.connect() as api:
             return dict(api.inspect_container(api.containers(all=True, filters={"label": labels})[0]))
 
+    def address(self, service: str) -> str:
+        return next(iter(self.inspect(service)["NetworkSettings"]["Networks"].values()))["IPAddress"]
+
     def call(self, *words: str) -> tuple[int, dict[str, Any]]:
         return self.blackstart.call(*words, "--targets", "targets.yaml", "--json")
 

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from tests.helpers.places import DOCS
+from tests.helpers.platform.clients import keeps_the_contract
 from tests.helpers.programs import needs, three_times
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.root, needs("etcd"), needs("docker-compose")]
@@ -48,3 +49,9 @@ def test_serializable_reads_of_a_deposed_leader_are_found_stale(project: Any) ->
     code, verdict = project.call("run", "cut.yaml")
     assert code == 1, project.blackstart.said()
     assert "linearizability" in [check["name"] for check in verdict["checks"] if check["result"] == "failed"]
+
+
+def test_the_client_keeps_the_contract(project):
+    start(project, FILES)
+    client = f"{project.folder}/etcd_client.py:Etcd"
+    keeps_the_contract(client, project.address("etcd1"), lambda: project.compose("stop", "--timeout", "0"))

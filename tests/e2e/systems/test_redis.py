@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.systems.redis_project import DURABLE, start
+from tests.helpers.platform.clients import keeps_the_contract
 from tests.helpers.programs import needs, three_times
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.root, needs("redis-server"), needs("docker-compose")]
@@ -43,3 +44,9 @@ def test_a_jump_of_the_clock_ends_a_lock_early(project: Any, turn: int) -> None:
     code, verdict = project.call("run", "clock-jump.yaml")
     assert (code, [it["effect"] for it in verdict.get("faults", ())]) == (1, ["confirmed"]), project.blackstart.said()
     assert [name for name, it in results(verdict).items() if it == "failed"] == ["steady state: lock-is-held (after)"]
+
+
+def test_the_client_keeps_the_contract(project):
+    start(project)
+    client = f"{project.folder}/redis_client.py:Redis"
+    keeps_the_contract(client, project.address("redis"), lambda: project.compose("stop", "--timeout", "0"))

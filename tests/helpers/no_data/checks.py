@@ -1,5 +1,6 @@
-"""Every check that a run requires, without its evidence."""
+"""The contract of checkers, built-in or plug-in: none passes without its evidence."""
 
+import runpy
 from functools import partial
 from pathlib import Path
 from unittest import mock
@@ -7,11 +8,14 @@ from unittest import mock
 from reports.checkers import CHECKERS, History, run_checks
 from reports.judge import gather
 from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
+from tests.helpers.places import DOCS
 from tests.helpers.report_synth import operation, write_history
+
+PLUG_INS = {"acme.prompt": runpy.run_path(str(DOCS / "example-plug-in/acme/checker.py"))["Prompt"]}
 
 
 def registered() -> set[str]:
-    return {*CHECKERS, *CHECKS}
+    return {*CHECKERS, *CHECKS, *PLUG_INS}
 
 
 def requiring_everything(tmp_path: Path) -> RunDir:
@@ -29,8 +33,13 @@ def requiring_everything(tmp_path: Path) -> RunDir:
     return run
 
 
-def result_of(name: str, run: RunDir) -> str:
-    return run_checks(run, gather(run).history, [name])[0].result
+def result_of(name: str, run: RunDir, history: History | None = None) -> str:
+    with mock.patch("reports.checkers.installed", PLUG_INS.copy):
+        found = run_checks(run, gather(run).history if history is None else history, [name])[0]
+    assert found.name == name
+    assert found.why
+    assert "there is no check" not in found.why
+    return found.result
 
 
 def empty(name: str, tmp_path: Path) -> str:
@@ -51,7 +60,7 @@ def truncated(name: str, tmp_path: Path) -> str:
 def unanswered(name: str, tmp_path: Path) -> str:
     kinds = {"put": "x", "get": None, "eget": None, "final": None, "twrite": '[["append", "x", "1"]]'}
     history = History([operation(op, n, n, None, value=value) for n, (op, value) in enumerate(kinds.items())])
-    return run_checks(requiring_everything(tmp_path), history, [name])[0].result
+    return result_of(name, requiring_everything(tmp_path), history)
 
 
 def crash(name: str, tmp_path: Path) -> str:
@@ -61,5 +70,5 @@ def crash(name: str, tmp_path: Path) -> str:
 
 CASES = {
     name: {situation.__name__: partial(situation, name) for situation in (empty, truncated, unanswered, crash)}
-    for name in CHECKERS
+    for name in (*CHECKERS, *PLUG_INS)
 }

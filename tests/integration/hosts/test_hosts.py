@@ -28,7 +28,7 @@ from chaos.systems.external.resolve import find
 from cluster.documents.variables import Variables
 from cluster.runtime.base import RuntimeUnusable
 from cluster.runtime.victimops.inside import in_network, wait_until
-from tests.helpers.platform import machines
+from tests.helpers.platform import clients, machines
 from tests.helpers.programs import slow_except, three_times
 
 pytestmark = [pytest.mark.root, pytest.mark.long]
@@ -277,3 +277,11 @@ def test_the_game_day_passes(lab, tmp_path, turn):
     assert [fault["effect"] for fault in verdict["faults"]] == ["confirmed"] * 5
     assert {"durability", "linearizability"} <= {it["name"] for it in verdict["checks"] if it["result"] == "ok"}
     assert [lab.condition(name) for name in lab.nodes] == before
+
+
+def test_the_client_keeps_the_contract(lab, hosts):
+    try:
+        client = f"{DAY.with_name('store_client.py')}:Store"
+        clients.keeps_the_contract(client, lab.nodes["a"].address, lambda: hosts.kill(["a"]))
+    finally:
+        hosts.start(["a"])

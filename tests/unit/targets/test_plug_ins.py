@@ -11,7 +11,7 @@ from chaos import cli
 from loadgen.custom.plugin import PluginCall, has, perform
 from reports.conclude import unrepeatable
 from tests.helpers.places import DOCS
-from tests.helpers.platform.machines import keeps_the_contract
+from tests.helpers.platform import clients, machines
 from tests.helpers.platform.smallest_system import PLAYBOOK, game_day
 
 EXAMPLE = DOCS / "example-plug-in"
@@ -26,7 +26,7 @@ def test_each_example_has_fewer_than_60_lines():
 
 
 @pytest.mark.long
-def test_the_example_machine_keeps_the_contract(tmp_path, monkeypatch):
+def test_the_example_machine_and_client_keep_their_contracts(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(EXAMPLE)
     monkeypatch.setenv("PYTHONPATH", str(EXAMPLE))
     settings = {"directory": str(tmp_path)}
@@ -35,7 +35,8 @@ def test_the_example_machine_keeps_the_contract(tmp_path, monkeypatch):
     try:
         machine.start("ab")
         for kind in ("restart", "crash"):
-            keeps_the_contract(machine, kind, "a", "b")
+            machines.keeps_the_contract(machine, kind, "a", "b")
+        clients.keeps_the_contract(f"{EXAMPLE}/acme/client.py:Store", nodes[0].address, lambda: machine.kill("a"))
     finally:
         machine.kill("ab")
 

@@ -108,7 +108,7 @@ def note(what: str, done: int, total: int) -> None:
 
 
 def tools() -> Iterator[Diagnosis]:
-    """Check the programs that root needs. For the docker group, the agent's image supplies them, if available."""
+    """Check for the system programs needed when running as root. Docker group users get them in the agent's image."""
     needed = os.geteuid() == 0
     for tool, package in TOOLS.items():
         path = which(tool)

@@ -212,7 +212,7 @@ def inject(
 
 
 def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, Any]:
-    """Resolve, guard, journal, inject and verify one fault whose lease is its full duration."""
+    """Inject and verify one ad hoc fault, after a blast-radius check. Its journaled lease lasts its full duration."""
     if isinstance(it, Path):
         from chaos.systems.external.ad_hoc import inject_on_targets
 

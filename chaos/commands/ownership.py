@@ -51,8 +51,8 @@ class ClusterFacts(NamedTuple):
         return self.owner is not None and self.owner.what in (BY_HAND, SERVED) and self.owner.user == current_user()
 
     def objections(self, *, alone: bool, stays: bool = False) -> list[str]:
-        """The reasons why a change needs confirmation. With ``alone``, this user's own programs count too. This user's
-        ``serve`` does not count if the cluster ``stays``."""
+        """List the owner and users because of whom changing a cluster needs confirmation. With ``alone``, this user's
+        own programs count too. This user's ``serve`` does not count if the cluster ``stays``."""
         from cluster.runtime.claims import SERVED, current_user
 
         if self.owner is None:
@@ -64,11 +64,11 @@ class ClusterFacts(NamedTuple):
         return owner + [f"{claim} uses it" for claim in self.users if alone or claim.user != me]
 
     def says(self) -> str:
-        """Describe the owner and the users."""
+        """Describe in one line who owns the cluster and who is using it."""
         return "; ".join([self.owned(), *(f"used by {claim}" for claim in self.users)])
 
     def owned(self) -> str:
-        """Describe the owner, with its command line if it is a running program."""
+        """Describe the cluster's owner, with its command line if it is a running program."""
         from cluster.runtime.claims import BY_HAND, GAME_DAY, SERVED
         from cluster.runtime.processes import command_line
 

@@ -58,7 +58,7 @@ def only_explored() -> list[ExploredPlant]:
 
 
 def for_game_days(name: str) -> Plant:
-    """The seeded bug of that name. Raises :class:`InputError`, also for one that only exploring finds."""
+    """Look up a seeded bug for a game day. Raises :class:`InputError` if unknown or only ``explore`` detects it."""
     try:
         return find_plant(name)
     except InputError:
@@ -69,7 +69,7 @@ def for_game_days(name: str) -> Plant:
 
 
 def for_exploring(name: str) -> Planted:
-    """The seeded bug of that name, loaded. Raises :class:`InputError`, also for one that only a game day shows."""
+    """Load a seeded bug for ``explore``. Raises :class:`InputError` if unknown or only a game day detects it."""
     from chaos.explore.plants import planted
 
     try:

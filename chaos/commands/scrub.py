@@ -121,7 +121,7 @@ def in_words(damage: dict[str, Any]) -> str:
 
 
 def state_of(group: ScrubGroup, damaged: Sequence[str]) -> str:
-    """Describe a partition's result. Disk damage is reported even if the rows are equal."""
+    """Describe a partition's scrub result. Disk damage is reported even if the replicas' rows are equal."""
     if group.error:
         return group.error
     said = {replica.digest for replica in group.replicas if replica.digest is not None}
@@ -137,7 +137,7 @@ def state_of(group: ScrubGroup, damaged: Sequence[str]) -> str:
 
 
 def damaged_below(group: ScrubGroup, done: Scrub, found: Sequence[dict[str, Any]]) -> list[str]:
-    """The group's nodes with disk damage that may affect it."""
+    """List the nodes of a replication group that have disk damage which may affect the group's data."""
     elsewhere = {one["node"] for one in found if one.get("group", group.group) != group.group}
     here = {one["node"] for one in found if one.get("group", group.group) == group.group}
     bad = {disk.node for disk in done.disks if disk.bad} - (elsewhere - here)

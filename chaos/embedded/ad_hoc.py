@@ -90,7 +90,7 @@ class FaultsByHand:
         """Whether a fault ended since the last injection."""
 
     def include(self, added: Sequence[Peer]) -> None:
-        """Make added nodes available as targets."""
+        """Register nodes that were added to the cluster as possible targets of faults."""
         regions = {node.rack: node.region for node in self._nodes}
         nodes = [NodeRef(peer.name, peer.role, peer.az, peer.rack, peer.address, regions[peer.rack]) for peer in added]
         self._nodes += nodes

@@ -87,21 +87,21 @@ class BadRequests:
         return {"id": fault["id"]}
 
     def renew(self) -> None:
-        """Resend the active rules for routers that restarted. The others keep their counts."""
+        """Resend the active API fault rules, which a restarted router has lost. Other routers keep their counts."""
         for _, fault, until in self._standing.values():
             for router in self._running() if until > self._sim.now else ():
                 with suppress(PlatformError):  # it is still starting
                     self._call(router, "api-fault", {"fault": fault, "for_s": until - self._sim.now})
 
     def end(self, fault_id: str) -> dict[str, Any]:
-        """Remove a rule and return its request counts. Raises :class:`UnknownAnswer`."""
+        """Remove an API fault rule and return its request counts. Raises :class:`UnknownAnswer`."""
         if self._standing.pop(fault_id, None) is None:
             hint = f"Active: {', '.join(self._standing) or 'none'}."
             raise UnknownAnswer(f"there is no API fault {fault_id}", hint=hint)
         return {"id": fault_id, **self._counts("api-fault-lift", [fault_id])[fault_id]}
 
     def end_all(self) -> list[dict[str, Any]]:
-        """Remove all rules, newest first, and return their counts."""
+        """Remove all API fault rules, newest first, and return their request counts."""
         return [self.end(fault_id) for fault_id in reversed(list(self._standing))]
 
     def in_force(self) -> list[ActiveAnswers]:
@@ -117,7 +117,7 @@ class BadRequests:
         ]  # fmt: skip
 
     def _counts(self, method: str, params: Any) -> defaultdict[str, dict[str, int]]:
-        """Each rule's counts, summed over the routers. A router loses its counts when it restarts."""
+        """Sum each API fault rule's request counts over the routers. A router loses its counts when it restarts."""
         found: defaultdict[str, dict[str, int]] = defaultdict(lambda: dict.fromkeys(COUNTS, 0))
         for router in self._running():
             for told in self._call(router, method, params):

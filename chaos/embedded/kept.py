@@ -62,7 +62,7 @@ class Kept:
             raise InputError(f"--data {path} is in use by another cluster") from None
 
     def close(self) -> None:
-        """Release the lock."""
+        """Release the lock on the cluster's data directory."""
         assert self._lock is not None
         self._lock.close()
 

@@ -164,7 +164,7 @@ class Service:
         state.write_private(embedded.ways_of(record), msgspec.json.encode(ways))
 
     def start_added(self) -> list[str]:
-        """Start the nodes added to the record; return their names."""
+        """Reload the cluster's stored record and start the nodes that are new in it; return their names."""
         self.record = state.load(self.record.id) or self.record
         added = [Peer(**it.as_added_peer()) for it in self.record.nodes.values() if it.name not in self.sim.nodes]
         if self._wishes.keep is not None:
@@ -208,7 +208,7 @@ class Service:
             self._let_run(0.0)  # send the last response
 
     def _let_run(self, seconds: float, until: Callable[[], bool] | None = None) -> None:
-        """Simulate up to ``seconds``, or until ``until()`` (by default, a control request)."""
+        """Run the simulation for ``seconds``, or until ``until()`` holds (default: a control request arrives)."""
         try:
             with contextlib.suppress(ConditionNotMet):
                 self.sim.run_until(until or self.desk.__bool__, seconds)

@@ -58,7 +58,7 @@ CONDITION_FAILED: Final = (b"ConditionalCheckFailed", b"DuplicateItem")
 
 
 class Origin(NamedTuple):
-    """The client call behind a command. Empty for internal commands."""
+    """Identifies the client's API call that caused a storage command. Empty for internal commands."""
 
     call: str = ""
     """The id that an SDK sends with all attempts of a call; without one, the number of the request."""
@@ -150,7 +150,7 @@ class Witness:
         return Origin(headers.get("amz-sdk-invocation-id") or number, number, operation)
 
     def _mark(self, request: Request, command: Command) -> Command:
-        """Tag a command with its client call."""
+        """Tag a storage command with the client's API call that caused it."""
         origin = self._origin(request)
         if command.kind != "get":
             self._unanswered.add(origin.call)
@@ -289,7 +289,7 @@ def origin_of(command: Command) -> Origin:
 
 
 def writes_by_item(decisions: list[WitnessedDecision]) -> Iterator[list[WitnessedDecision]]:
-    """For each item, in order, the writes of clients that were carried out, whether or not they changed it.
+    """Yield, for each item, the executed client writes in order, including those that left the item unchanged.
 
     A decision without an outcome, such as a step of a transaction, counts unless the next one started from another
     state. Consecutive writes of one request, as in a batch of statements, are merged.

@@ -57,7 +57,7 @@ class CorruptionLedger:
             return list(self._entries.values())
 
     def planned(self, fault: str, kind: str, found: Iterable[Damage]) -> None:
-        """Durably record damage before it is done. A second attempt of the same fault replaces the first."""
+        """Durably record disk corruption before it is injected. A retry of the same fault replaces the entries."""
         with self._lock:
             found = list(found)
             self._targets[fault] = (kind, sorted({one.node for one in found}))
@@ -71,7 +71,7 @@ class CorruptionLedger:
                 )  # fmt: skip
 
     def abandoned(self, found: Iterable[Damage]) -> None:
-        """Record that the damage was skipped because its bytes had been rewritten."""
+        """Record that planned disk corruption was skipped because the target bytes had been rewritten."""
         with self._lock:
             for entry in [self._entries[one.id] for one in found]:
                 self._put(msgspec.structs.replace(entry, live=False, what="nothing: the place had been rewritten"))
@@ -115,7 +115,7 @@ class CorruptionLedger:
         self._close_faults()
 
     def settle(self, read_back: ReadBack) -> None:
-        """Read undetected damage back, and mark it as gone if it was rewritten."""
+        """Reread the corrupted bytes that no node has detected, and mark the damage as gone if overwritten."""
         with self._lock:
             for entry in [e for e in self._entries.values() if e.found_s is None and e.live]:
                 now = read_back(entry)
@@ -227,7 +227,7 @@ def found(entry: DamageEntry, event: Mapping[str, Any], at_s: float, how: str) -
 
 
 def covers(entry: DamageEntry, name: str, event: Mapping[str, Any]) -> bool:
-    """Whether the page that an event names is the damaged one."""
+    """Whether the file offset in a node's event lies in the page that a corruption ledger entry damaged."""
     begin, length = entry.extent or (entry.offset, entry.length)
     offset = event.get("offset")
     return event.get("file") == name and isinstance(offset, int) and begin <= offset < begin + length

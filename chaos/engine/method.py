@@ -238,7 +238,7 @@ class Method:
         return Spec(action.name, action.targets, action.options, pairs, seed, groups, avoid, harm)
 
     def _guard(self, action: Planned, total: Disturbance) -> None:
-        """Check the total impact against the blast radius, using live membership."""
+        """Check the combined impact of faults against the allowed blast radius, using live group membership."""
         view, safety = self.watch.view, self.playbook.safety
         by_name: Mapping[str, NodeRef] = {node.name: node for node in self.nodes}
         silent = frozenset(self.watch.roles) - view.answering

@@ -81,7 +81,7 @@ class Clock(Protocol):
 
 
 class Scheduler(Protocol):
-    """Runs tasks on schedule."""
+    """The interface for running a game day's actions concurrently, in real or virtual time."""
 
     def carry_out(self, works: Sequence[Work]) -> None:
         """Run the tasks concurrently. Returns early if a stop is requested."""
@@ -104,7 +104,7 @@ class Load(Protocol):
     def start(self) -> None: ...
 
     def stop(self) -> list[str]:
-        """Stop sending and wait for requests in flight. Returns any error messages."""
+        """Stop the load and wait for requests in flight. Returns any error messages."""
         ...
 
     def recent(self, seconds: float) -> list[Line]:
@@ -159,7 +159,7 @@ class Watch(Protocol):
         ...
 
     def wait_for(self, what: Callable[[View], bool], limit_s: float, stop: Callable[[], bool]) -> bool:
-        """Return True once a fresh view satisfies ``what``; False at the limit or when ``stop()`` is true."""
+        """Wait until a fresh cluster view satisfies ``what``; return False on timeout or when ``stop()`` is true."""
         ...
 
 
@@ -186,7 +186,7 @@ class Injection(Protocol):
         ...
 
     def heal(self) -> Effect | None:
-        """Revert the fault; idempotent. Returns an effect if only reverting can show it."""
+        """Revert the fault; idempotent. Returns its verification result if that is known only after reverting."""
         ...
 
 
@@ -222,7 +222,7 @@ class Procedure(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class About:
-    """A system's description in the run's plan."""
+    """The description of the system under test that is stored in a run's plan."""
 
     kind: str
     cluster: str
@@ -243,7 +243,7 @@ class RunRecords(NamedTuple):
 
 
 class Targets(NamedTuple):
-    """The nodes, their observer, and the available faults and procedures."""
+    """What a playbook's actions operate on: a system's nodes, their observer, and its faults and procedures."""
 
     nodes: Sequence[NodeRef]
     watch: Watch
@@ -255,7 +255,7 @@ class Targets(NamedTuple):
 
 
 class Parts(NamedTuple):
-    """The components of a run, available after warm-up."""
+    """The components of a game day, such as its targets, load and canaries; available after warm-up."""
 
     targets: Targets
     load: Load

@@ -38,7 +38,7 @@ class DamageRequest:
 
 
 def fingerprint(data: bytes) -> str:
-    """Hash for comparing ranges. Duplicated in ``hostops.damage``, which is standalone."""
+    """Hash a file's byte range to detect changes. Duplicated in ``hostops.damage``, which is standalone."""
     return hashlib.blake2b(data, digest_size=HASH_BYTES).hexdigest()
 
 
@@ -56,7 +56,7 @@ def make(
     others: Iterable[Any],
     rng: random.Random,
 ) -> Damage:
-    """Plan one corruption within an extent."""
+    """Choose the bytes to corrupt within a file extent, and compute their new content without writing it."""
     if wanted.mode == "truncate":
         end = files.list()[extent.file]
         offset, length = extent.offset + extent.length // 2, end - extent.offset - extent.length // 2

@@ -1,4 +1,4 @@
-"""A shorter way to write a fault that affects each target separately, with the operations of the Linux agent.
+"""The base class for faults that affect each target separately, through operations of the Linux agent.
 
 :func:`chaos.faults.per_node.per_node` turns such a class into a :class:`blackstart.fault.Fault`.
 """
@@ -45,7 +45,7 @@ class Kind(FaultDescription[OptionsT]):
         """Check from the target's side that the injected fault has taken effect."""
 
     def baseline(self, victim: Victim) -> None:
-        """Record what :meth:`verify` will compare with. Called for all targets before the first injection."""
+        """Record a target's pre-fault state for :meth:`verify`. Called for all targets before any injection."""
 
     def renewal(self, victim: Victim) -> list[Step]:
         """Operations that restart the fault's own timeout, if it has one. Each is also given ``lease_s``."""

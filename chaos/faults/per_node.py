@@ -119,7 +119,7 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
         return [node for node, target in self._targets.items() if self._has_escaped(target.victim)]
 
     def _has_escaped(self, victim: Victim) -> bool:
-        """Whether the fault has ended with the target's process. A host's network outlasts its service."""
+        """Whether the fault ended because its target's process exited. Faults on a host's network outlast that."""
         outlasts = self.ends_process or (victim.network is None and issubclass(self.kind, LinkFault))
         return not outlasts and not victim.host.call("alive", process=victim.process)
 

@@ -35,7 +35,7 @@ class Bridged(Linux):
 
     @abstractmethod
     def on_bridges(self, operation: str, /, **args: Any) -> list[Any]:
-        """Run an operation of the agent wherever a bridge carries the nodes' packets."""
+        """Run a privileged agent operation on every host whose network bridge carries the nodes' packets."""
 
     @abstractmethod
     def cgroup(self, node: str) -> str | None:

@@ -30,5 +30,5 @@ class Database(Machine):
     def region_of(self, node: str) -> str: ...
 
     def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
-        """Return an empty change: only a fault's undo restarts these nodes, so that a crash by a bug stays visible."""
+        """Do nothing to keep killed nodes down: only a fault's undo restarts them, so real crashes stay visible."""
         return Change()

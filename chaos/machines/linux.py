@@ -77,14 +77,14 @@ class Linux(Kill, Power, Network, Disk):
 
     @abstractmethod
     def host_of(self, node: str) -> Host:
-        """The agent on the node's host."""
+        """The agent that runs privileged operations on the node's host."""
 
     @abstractmethod
     def remove_filler(self, nodes: Sequence[str], file: str) -> list[Step]:
         """The undo steps that delete the file with which :meth:`fill` filled the nodes' disks."""
 
     def addresses(self, node: str) -> Sequence[str]:
-        """All of the node's addresses: a cut must list each."""
+        """All IP addresses of a node; a network partition must block each of them."""
         return [self.address(node)]
 
     def by_host(self, nodes: Iterable[str]) -> dict[Host, list[str]]:
@@ -103,7 +103,7 @@ class Linux(Kill, Power, Network, Disk):
         return f"{self.id}_{lease.id}_{list(self.nodes).index(node)}"
 
     def extend(self, lease: Lease, node: str) -> bool:
-        """Extend the node's own lease, if it has one. False if its host has already reverted the fault."""
+        """Extend a fault's lease on the node's host, if it keeps one. False if the host has reverted the fault."""
         return True
 
     def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:

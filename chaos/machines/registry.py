@@ -50,7 +50,7 @@ def connect(record: records.TargetRecord) -> Machine:
 
 
 def attach(machine_id: str) -> Machine:
-    """The machine of a cluster or target file that another process has recorded."""
+    """Connect to the nodes of a cluster or target file that another process recorded; return their ``Machine``."""
     record = records.load(machine_id)
     return machine_of(runtime.attach(machine_id)) if record is None else connect(record)
 

@@ -36,7 +36,7 @@ def canary_of(az: str) -> str:
 
 
 def endpoints(name: str) -> tuple[str, ...]:
-    """The names in the simulated network behind a target: a zone's clients are its load and its canary."""
+    """Map a fault target to simulated network endpoints; a zone's clients map to its load driver and its canary."""
     az = name.removeprefix("client-")
     return (name,) if az == name else (name, canary_of(az))
 
@@ -66,7 +66,7 @@ class SimulatedMachine(Database, Kill, Power, Network, Disk):
                 self._regions.setdefault(node.az, node.region)
 
     def reversible(self, apply: Callable[[], Undo], detail: str | None = None) -> Change:
-        """A change whose undo is the function that ``apply`` returns: no other process has to run it."""
+        """Wrap ``apply``, which injects a fault and returns its undo function, as a change undone in this process."""
         number = next(self._numbers)
 
         def applied() -> str | None:
@@ -207,7 +207,7 @@ class SimulatedMachine(Database, Kill, Power, Network, Disk):
 
 
 class SimFiles:
-    """A simulated node's disk, as :class:`blackstart.capabilities.DataFiles`; what the archive keeps are objects."""
+    """A simulated node's files (the archive node's objects), as :class:`blackstart.capabilities.DataFiles`."""
 
     def __init__(self, sim: Simulation, node: str) -> None:
         memory = sim.nodes[node].disk.memory

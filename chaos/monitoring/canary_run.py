@@ -47,7 +47,7 @@ EVENTS_BYTES = REMEMBERED_BYTES // 2
 
 
 class Companion(Protocol):
-    """Target-specific work that runs alongside the canaries."""
+    """The interface for setting up, observing and cleaning up the cluster or endpoints that canaries monitor."""
 
     def prepare(self, table: str) -> Sequence[Endpoint]:
         """Set up the canaries' table and return the endpoints to probe. Raises user-facing errors."""
@@ -136,7 +136,7 @@ class CanaryRun:
             self.listener.alive()
 
     def remembered(self, *kinds: str) -> list[dict[str, Any]]:
-        """The reloaded events of these kinds from earlier canaries in this directory."""
+        """Return the events of the given kinds that earlier canary runs logged in this run directory."""
         return [event for event in self._events if event["event"] in kinds]
 
     def close(self, ended: str) -> None:
@@ -154,7 +154,7 @@ class CanaryRun:
             shutil.rmtree(self.run.path, ignore_errors=True)
 
     def _directory(self, out: Path) -> RunDir:
-        """The directory used for this target since boot, or a new one."""
+        """Open the run directory that this target's canaries have used since the host booted, or create one."""
         suffix = f"-canaries-{self.watched.id}"
         for path in sorted(out.glob(f"*{suffix}"), reverse=True):
             try:
@@ -253,7 +253,7 @@ def unfinished(events: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 
 
 def standing(events: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """The events that describe the current state, in time order: the latest for each subject that has not ended."""
+    """Reduce an event log to the current state: the latest event of each subject that has not ended, by time."""
     last: dict[tuple[Any, ...], dict[str, Any]] = {}
     for event in events:
         kind = event.get("event")

@@ -49,7 +49,7 @@ def freezer() -> str | None:
 
 
 def listed() -> dict[str, tuple[str, type[AnyFault]]]:
-    """Every action that injects faults: a description, and the fault."""
+    """Map the name of each playbook action that injects faults to its description and its fault class."""
     single = {name: (as_phrase(fault.about()), fault) for name, fault in faults().items()}
     series = {name: (as_phrase(action.__doc__ or ""), faults()[fault]) for name, (action, fault) in SERIES.items()}
     return dict(sorted((single | series).items()))

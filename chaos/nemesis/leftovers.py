@@ -30,7 +30,7 @@ class OwnerMarks(NamedTuple):
     """Marks besides the cluster id: the address range and container ids."""
 
     def ours(self, line: str) -> bool:
-        """Whether a line describes one of our resources."""
+        """Whether a line in a listing of host resources describes one that belongs to this cluster."""
         return self.cluster in line or any(mark in line for mark in self.others)
 
     def foreign(self, line: str) -> bool:
@@ -85,8 +85,8 @@ NETWORK_KINDS = ("links", "networks", "nft", "qdiscs")
 
 
 def set_apart(after: Snapshot, marks: OwnerMarks) -> tuple[Snapshot, Snapshot]:
-    """Split leftovers into our own leaks and the resources of a network that the engine retains. That network's bridge
-    and rules can go only after the engine restarts and recounts its endpoints."""
+    """Split leftover host resources into our own leaks and those of a network that Docker retains. That network's
+    bridge and rules can be removed only after Docker restarts and recounts its endpoints."""
     of_fault = f"{marks.cluster}_"
     kept = {kind: [it for it in after.get(kind, ()) if marks.ours(it) and of_fault not in it] for kind in NETWORK_KINDS}
     left = {kind: [thing for thing in things if thing not in kept.get(kind, ())] for kind, things in after.items()}
@@ -94,7 +94,7 @@ def set_apart(after: Snapshot, marks: OwnerMarks) -> tuple[Snapshot, Snapshot]:
 
 
 def ruleset(run: Run) -> Iterable[str]:
-    """The nftables ruleset. Each line begins with its table, so that all lines of a table of ours bear the mark.
+    """Yield the nftables ruleset's lines, each prefixed with its table's name, which identifies its owner.
 
     Counters and remaining times are left out: they change by themselves.
     """

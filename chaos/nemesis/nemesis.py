@@ -113,7 +113,7 @@ class Nemesis:
             time.sleep(0.1)
 
     def active_harm(self) -> list[Disturbance]:
-        """The disturbance of each active fault, from any process. The corruption ledger accounts for damage."""
+        """List what each active fault of any process disrupts. Omits disk corruption, which has its own ledger."""
         if self.journal is None:
             return [it.spec.harm or NOTHING for it in self.active.values() if not it.damage]
         return [self._harm_of(entry) for entry in self.journal.entries() if not entry.undo.get("damage")]

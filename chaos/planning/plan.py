@@ -78,7 +78,7 @@ def make_plan(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> RunPla
 
 
 def plan_action(index: int, playbook: Playbook, nodes: Sequence[NodeRef], seed: int, end_s: float) -> Planned:
-    """Build an action's plan entry: its times, its targets unless they are late, and a description of its undo."""
+    """Build an action's plan entry: its times, its targets if known before the run, and a description of its undo."""
     action = playbook.method[index]
     name = action.name or f"{action.action} {index + 1}"
     if isinstance(action, HumanAction):
@@ -152,7 +152,7 @@ def refuse_double_power_off(actions: Sequence[Planned]) -> None:
 def resolve_late(
     planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], seed: int, groups: Sequence[GroupView]
 ) -> Planned:
-    """Resolve an action's late targets from the current leaders."""
+    """Choose an action's targets at injection time, if they depend on which nodes are currently leaders."""
     if not planned.late:
         return planned
     chosen = resolve(planned.target_set, playbook.targets[planned.target_set], nodes, seed, groups)
@@ -160,7 +160,7 @@ def resolve_late(
 
 
 def pairs_of(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> frozenset[Pair]:
-    """The links that an action disturbs. Raises :class:`InputError` if it needs some and has none."""
+    """The network links that a fault action disrupts. Raises :class:`InputError` if it needs some and has none."""
     action, by_name = playbook.method[planned.number], {node.name: node for node in nodes}
     if not isinstance(action, FaultAction):
         return frozenset()
@@ -209,8 +209,8 @@ def patience_of(action: Planned, playbook: Playbook) -> float:
 
 
 def to_guard(plan: RunPlan, playbook: Playbook, nodes: Sequence[NodeRef]) -> list[tuple[Planned, Disturbance]]:
-    """The disturbances to check before the run. Like :func:`at_once`, but an action with patience counts alone, because
-    it waits for the others to end."""
+    """Pair each action with the disturbance to check against the blast radius before the run. Unlike in
+    :func:`at_once`, an action that may wait for the others to end (``patience``) is counted alone."""
     nodes = growth.with_added(nodes, plan.actions)
     return [
         (action, disturbance(action, playbook, nodes, plan.seed) if patience_of(action, playbook) else total)

@@ -16,7 +16,7 @@ ONE_PROCESS = ("embedded", "simulated")
 
 
 def check_runtime(name: str | None) -> None:
-    """Raise :class:`InputError` unless there is such a runtime; None is for the first that works."""
+    """Raise :class:`InputError` for an unknown runtime name. None is valid: it selects the first usable runtime."""
     if name not in (None, *RUNTIMES):
         raise InputError(f"there is no runtime '{name}'", hint=f"The runtimes are {', '.join(RUNTIMES)}.")
 
@@ -47,7 +47,7 @@ def refuse_on_engines(playbook: Playbook, actions: Iterable[Planned]) -> None:
 
 
 def refuse_unplayable(actions: Iterable[Planned], runtime: str | None) -> None:
-    """Raise :class:`InputError` that names each action which a runtime without a kernel cannot play."""
+    """If the runtime is simulated or embedded, raise :class:`InputError` listing any actions that it cannot run."""
     if runtime not in ONE_PROCESS:
         return
     why = {action.name: lacking(action.kind, action.options) for action in actions}

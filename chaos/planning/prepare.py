@@ -172,7 +172,7 @@ def topology_nodes(topology: Topology) -> list[NodeRef]:
 
 
 def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> list[str]:
-    """Check the limit on zones, which needs no cluster. Groups are checked later, against live membership.
+    """Check a plan against the limit on disrupted zones; return warnings. Groups are checked on the live cluster.
 
     Raises :class:`blackstart.errors.InputError` when the plan is beyond the playbook's budget of zones.
     """
@@ -190,7 +190,7 @@ def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> 
 
 
 def waiting(action: Planned, plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> list[str]:
-    """Warn if an action with patience will be delayed or skipped, according to the plan.
+    """Warn if the plan shows that an action will be delayed or skipped to stay within the blast radius.
 
     Raises :class:`blackstart.errors.InputError` if the wait would time out and abort the run.
     """

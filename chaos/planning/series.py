@@ -70,7 +70,7 @@ def random_outages(
 def staggered(
     found: Iterable[PlannedOutage], at: float, options: RandomPowerOffOptions, length_s: float, rng: random.Random
 ) -> float | None:
-    """A random duration for an outage at ``at`` that ends apart from all others; None if none is found."""
+    """Draw a duration for an outage starting at ``at`` so that its end is not close to another's; None on failure."""
     returns = [outage.end_s for outage in found]
     for _ in range(TRIES_MAX):
         lasting = round(rng.uniform(options.shortest, min(options.longest, length_s - at)), 3)
@@ -80,7 +80,7 @@ def staggered(
 
 
 def unroll(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> Playbook:
-    """The playbook with every series replaced by its actions; unchanged if there is none."""
+    """Return the playbook with any series, such as a rolling restart, expanded into single actions."""
     if not any(isinstance(action, SeriesAction) for action in playbook.method):
         return playbook
     targets = dict(playbook.targets)

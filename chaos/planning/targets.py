@@ -23,7 +23,7 @@ def in_regions(nodes: Iterable[NodeRef], topology: Topology) -> list[NodeRef]:
 
 
 def needs_live_cluster(spec: TargetSpec) -> bool:
-    """Whether the set can be resolved only at the moment of injection (leaders move)."""
+    """Whether a target set selects a leader, and so can be resolved only when the fault is injected."""
     return parse_mode(spec.mode)[0] == "leader-of"
 
 
@@ -77,7 +77,7 @@ def leading(chosen: Sequence[NodeRef], what: str, groups: Sequence[GroupView]) -
 
 
 def known(nodes: Iterable[NodeRef], attribute: str) -> str:
-    """The values of an attribute that exist, for an error message."""
+    """List the distinct values of a node attribute, separated by commas, for an error message."""
     return ", ".join(sorted({str(getattr(node, attribute)) for node in nodes if getattr(node, attribute)})) or "none"
 
 

@@ -64,7 +64,7 @@ class FaultAction(_Targeted):
 
 
 def action_of(fault: type[AnyFault]) -> type[FaultAction]:
-    """The model of a fault's action. ``with`` is optional if all options are."""
+    """Create the pydantic model of a fault's playbook action. ``with`` is optional if all options are."""
     try:
         default: Any = fault.takes()
     except ValidationError:

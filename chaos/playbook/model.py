@@ -55,7 +55,7 @@ class LoadSpec(Strict):
 
     @property
     def tables(self) -> dict[str, TableSpec]:
-        """The load's own table and its neighbours."""
+        """The settings of the load's main table and of the additional tables for surges, by name."""
         return {TABLE: TableSpec(partitions=self.partitions, provisioned=self.provisioned), **self.neighbours}
 
     @model_validator(mode="after")
@@ -197,7 +197,7 @@ class AlarmPromise(Strict):
     @model_validator(mode="before")
     @classmethod
     def by_name(cls, value: Any) -> Any:
-        """Accept a bare alarm name."""
+        """Accept a bare alarm name as shorthand for an alarm expectation with default settings."""
         return {"name": value} if isinstance(value, str) else value
 
 

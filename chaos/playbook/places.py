@@ -40,7 +40,7 @@ def misplaced(document: Document, beside: Path, variables: Variables | None) -> 
 
 
 def _selections(raw: dict[str, Any]) -> Iterator[tuple[Place, Any]]:
-    """The path and value of each selection that must match a node."""
+    """Yield the path and value of each node selector in a raw playbook that must match at least one node."""
     targets, method = raw.get("targets"), raw.get("method")
     for name, spec in targets.items() if isinstance(targets, dict) else ():
         if isinstance(spec, dict) and spec.get("on-empty") != "skip":

@@ -53,7 +53,7 @@ def holds(value: float | None, tolerance: str) -> bool:
 
 
 def outcomes(query: str, comparison: str) -> set[bool]:
-    """The possible results of a comparison over its query's range. Raises ValueError for the wrong form."""
+    """The truth values that a probe's comparison can take over its metric's range. Raises ValueError if malformed."""
     wanted = Tolerance.of(comparison)
     if query == "latency" and not (wanted.quantile and wanted.unit):
         raise ValueError("latency is compared like 'p99 <= 200ms'")
@@ -65,7 +65,7 @@ def outcomes(query: str, comparison: str) -> set[bool]:
 
 
 def in_shares(query: str, comparison: str) -> str:
-    """Explain why a comparison is constant, and suggest a correction."""
+    """Explain why a probe's comparison is always true or always false, and suggest a correction."""
     if query == "operations-per-second":
         return "operations a second are never below 0"
     if query == "latency":
@@ -104,7 +104,7 @@ class SteadyStateProbe(Question):
         return f"{asked} on {self.node}" if self.node else asked
 
     def wants(self) -> str:
-        """The expected result, for display."""
+        """The probe's expected result, as text for display."""
         return self.tolerance or ("off" if self.alarm else "ok")
 
     @field_validator("tolerance")

@@ -13,7 +13,7 @@ from loadgen.surges import EVERYWHERE, Surge, is_within
 
 
 def surges_of(playbook: Playbook) -> list[Surge]:
-    """The surge schedule for the drivers, which start ``report.before`` ahead of the method."""
+    """Build the schedule of traffic surges for the load drivers, which start ``report.before`` ahead of actions."""
     found, before_s = [], playbook.report.before
     for number, action in enumerate(playbook.method, 1):
         if isinstance(action, SurgeAction):

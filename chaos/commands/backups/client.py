@@ -71,7 +71,7 @@ class ApiClient:
             time.sleep(LOOK_S)
 
     def wait(self, what: str, operation: str, under_way: Callable[[Json], bool], **body: Any) -> Json:
-        """Poll ``operation`` while ``under_way``, showing progress; return the last description."""
+        """Poll an API operation, showing progress, while ``under_way`` holds for its result; return the last one."""
         try:
             with working(escape(f"{what} on cluster {self.cluster.id}")) as line:
                 while under_way(shown := next(iter(self.call(operation, **body).values()))):
@@ -122,7 +122,7 @@ def moment(text: str | None) -> float | None:
 
 
 def when(seconds: float, precision: str = "seconds") -> str:
-    """Format as a local time that :func:`moment` can parse."""
+    """Format Unix seconds as a local ISO 8601 time that :func:`moment` can parse."""
     return datetime.fromtimestamp(seconds).astimezone().isoformat(timespec=precision)
 
 

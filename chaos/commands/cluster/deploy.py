@@ -89,7 +89,7 @@ def deploy(
 
 
 def checked(asked: dict[str, Any]) -> DeployOptions:
-    """Validate the options with the playbook's field names and bounds."""
+    """Validate the command line's deployment options with the field names and bounds used in playbooks."""
     from pydantic import ValidationError
 
     from chaos.commands.watching.canaries import describe
@@ -102,7 +102,7 @@ def checked(asked: dict[str, Any]) -> DeployOptions:
 
 
 def give(made: Cluster, order: Order) -> Deployment:
-    """Send an order to the unfinished deployment; a stuck one retries its rollback."""
+    """Tell a cluster's unfinished deployment to pause, resume or abort; a stuck one retries its rollback."""
     from chaos.systems.dynamo.releases.ledger import Ledger
 
     ledger = Ledger(made.state_dir)

@@ -37,7 +37,7 @@ def format_of(rows: Sequence[dict[str, Any]]) -> int | None:
 
 
 def describe_format(cluster_id: str, rows: Sequence[dict[str, Any]]) -> str:
-    """A status line with the format, and the next step if this release has a newer one."""
+    """A status line with the cluster's data format version, and the next step if this release has a newer one."""
     found = format_of(rows)
     if found is None:
         return "format unknown: the control plane has no leader"

@@ -22,8 +22,8 @@ print(table.get_item(Key={{"pk": "black"}}, ConsistentRead=True)["Item"])
 
 
 def show_reach(made: Cluster) -> None:
-    """Print how a cluster is reached, and a snippet that works when pasted. Without rich, for which
-    ``blackstart serve`` has no other use."""
+    """Print a cluster's endpoints and a boto3 snippet that connects to it. Avoids the ``rich`` library, which
+    ``blackstart serve`` does not otherwise need."""
     for az, url in sorted(made.endpoints.items()):
         print(f"  zone {az}  {url}" + (f"  {made.topology.region_of(az)}" if made.topology.regions else ""))
     print("\nPaste into Python (pip install boto3):")

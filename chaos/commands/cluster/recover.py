@@ -141,7 +141,7 @@ def moment(wall_ms: int) -> str | None:
 
 
 def ends(found: Inventory, *, past_gaps: bool) -> list[dict[str, Any]]:
-    """The recovery point of each partition."""
+    """List the log position and time up to which each partition can be recovered from the archive."""
     rows = []
     for one in found.found:
         taken = one.taken(past_gaps=past_gaps)
@@ -237,7 +237,7 @@ def start_all(made: Cluster, tell: Tell) -> list[str]:
 
 
 def statuses(made: Cluster, control: Control) -> tuple[Answers, dict[str, str]]:
-    """The statuses of nodes with replicas, and the roles of unresponsive ones."""
+    """Query the running storage and control plane nodes; return their statuses, and the unresponsive ones' roles."""
     from cluster.runtime.control import ControlError
 
     found, silent = {}, {}

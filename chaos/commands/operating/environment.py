@@ -47,7 +47,7 @@ class Environment(NamedTuple):
             raise InputError(f"{given[0]} uses a running system, so {given[1]} cannot go with it")
 
     def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
-        """Plan a playbook, and refuse what cannot be played here. Nothing is touched."""
+        """Plan a playbook without changing anything; reject actions and probes that this environment cannot run."""
         if self.targets is not None:
             from chaos.systems.external.resolve import prepare_external
 

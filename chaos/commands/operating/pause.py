@@ -35,7 +35,7 @@ def resume(run: Where = RUNS) -> None:
 
 
 def being_played(below: Path) -> Path:
-    """The only active run in ``below`` that has not reached rollback. Raises :class:`InputError`."""
+    """Find the one running game day under ``below`` that has not reached rollback. Raises :class:`InputError`."""
     from reports.rundir.playing import ABORT, is_abortable
 
     marks = [mark for depth in ("", "*/", "*/*/") for mark in sorted(below.glob(depth + ABORT))]

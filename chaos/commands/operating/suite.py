@@ -171,7 +171,7 @@ class Suite:
         return directory, played
 
     def ends_with(self, played: Played) -> bool:
-        """Whether to stop: after an interrupt, or a run that did not pass without ``--keep-going``."""
+        """Whether a run ends the suite: it was interrupted, or it did not pass and ``--keep-going`` is off."""
         return played.interrupted or (played.exit_code != ExitCode.PASSED and not self.keep_going)
 
     def _play(self, path: Path, environment: Environment, directory: Path) -> Played:

@@ -203,7 +203,7 @@ def prepared(watched: MonitorTarget, canary_run: CanaryRun, table: str) -> tuple
 
 
 def checked(asked: dict[str, Any], *, at_endpoints: bool = False) -> CanarySpec:
-    """Validate the options with the playbook's field names and bounds. Raises :class:`InputError`."""
+    """Validate canary options with the field names and bounds used in playbooks. Raises :class:`InputError`."""
     try:
         return (EndpointCanarySpec if at_endpoints else CanarySpec).model_validate(asked)
     except ValidationError as error:

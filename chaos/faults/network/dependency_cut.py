@@ -68,7 +68,7 @@ class DependencyCut(Filter[DependencyCutOptions]):
         return self._resolved or victim.peers
 
     def baseline(self, victim: Victim) -> None:
-        """Choose the probe address without contacting it. Our own rule stops the later probe."""
+        """Choose the dependency's address to probe, without contacting it. The fault blocks the later probe."""
         self.witness = ((self.addresses(victim) or ())[0], self.options.port or CLOSED_PORT)
 
     def rules(self) -> Mapping[str, Sequence[str]]:

@@ -37,7 +37,7 @@ class LinkFault(Kind[OptionsT]):
         return self.options.peers if isinstance(self.options, Between) else None
 
     def candidates(self, victim: Victim) -> list[tuple[str, int]]:
-        """Addresses and ports to probe, best first."""
+        """The peer addresses and ports that can be probed to verify the network fault, best first."""
         return [(address, port or CLOSED_PORT) for address, port in victim.others]
 
     def baseline(self, victim: Victim) -> None:

@@ -103,7 +103,7 @@ class Partition(Fault[PartitionOptions, Network]):
 
 
 def _sample(machine: Network, pairs: frozenset[Pair]) -> list[Link]:
-    """The cut links to probe. External nodes may each have their own rules, so each is a source and a target."""
+    """Pick cut links to probe to verify a partition. External nodes may have separate rules: test each both ways."""
     links = (link for pair in sorted(pairs) for link in machine.links(*pair))
     chosen = list(islice(links, PROBES_MAX))
     for link in links if machine.external else ():

@@ -1,4 +1,4 @@
-"""Faults that are nftables rules: a table of their own, which the kernel disarms when its lease is not renewed."""
+"""Network faults made of nftables rules. Each has its own table, which the kernel disables if the lease expires."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ class Filter(LinkFault[OptionsT]):
         return Effect("confirmed" if hits else "not-confirmed", f"{told}packets stopped so far: {hits}")
 
     def sampled(self, victim: Victim, percent: float, what: str) -> Effect:
-        """Send traffic, and verify that about ``percent`` of ``seen`` packets are ``hit``."""
+        """Send test packets, and verify from the nftables counters that the fault hit about ``percent`` of them."""
         if self.witness is not None:
             victim.host.call("knock", network=victim.network, address=self.witness[0], times=sample_size(percent))
         counted = self.counters(victim)

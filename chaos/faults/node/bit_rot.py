@@ -25,7 +25,7 @@ from cluster.runtime.host import HostError
 
 
 class Sector(NamedTuple):
-    """A range of a file of unknown format, with the fields that :func:`make` reads."""
+    """A byte range to corrupt in a file of unknown format, with the fields that :func:`make` reads."""
 
     file: str
     offset: int

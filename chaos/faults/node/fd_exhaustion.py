@@ -58,7 +58,7 @@ class FdExhaustion(Kind[FdExhaustionOptions]):
         return "it does not count descriptors: leave out 'left'" if simulated and self.options.left else None
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        """Block new files and connections. Existing files can still be opened."""
+        """Stop a simulated node from creating files and connections. Existing files can still be opened."""
         life_of(sim, node)
         disk = sim.nodes[node].disk.memory
         if disk.no_descriptors:

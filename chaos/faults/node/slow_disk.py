@@ -1,4 +1,4 @@
-"""A slow disk. A real one is throttled to one write per lag, for the target's control group alone."""
+"""The slow-disk fault. On real nodes it throttles only the target's cgroup, to one write per ``lag`` seconds."""
 
 from __future__ import annotations
 

@@ -112,7 +112,7 @@ class Containers(Machine):
         return None  # type: ignore[unreachable]
 
     def all_running(self) -> list[Inspected]:
-        """Inspect every running container, target or not. Results are cached: what one shares cannot change."""
+        """Inspect every running container, target or not. Cached: a container's shared resources cannot change."""
         ids = [it["Id"] for it in self.api.containers(quiet=True)]
         for new in ids - self._seen.keys():
             with contextlib.suppress(docker.errors.NotFound):

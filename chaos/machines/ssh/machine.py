@@ -1,4 +1,4 @@
-"""Services on hosts, one on each. A host stays up through every fault, or nothing could start its service again.
+"""Injects faults over SSH into services, one per host. Hosts stay up, or nothing could restart their services.
 
 Each host's agent stores its part of an undo before the fault is injected, and applies it if the connection is lost or
 the lease ends. Hosts share no bridge, so each has its own nftables rules, and a cut is not atomic.
@@ -170,7 +170,7 @@ class SshMachine(Linux):
         peers: Mapping[str, Sequence[str] | None],
         suffix: str = "",
     ) -> Change:
-        """Apply the rules to the traffic between each node and its peers' addresses; to all its traffic for None."""
+        """Build a change that applies nftables rules to each node's traffic with its peers (None: all traffic)."""
         load, renew, undo = {}, {}, {}
         for node, addresses in peers.items():
             table = f"inet {self.tag(lease, node)}{suffix}"
@@ -181,7 +181,7 @@ class SshMachine(Linux):
         return Change(lambda: self.on_nodes(load), [step("on_nodes", steps=undo)], lambda: self.on_nodes(renew))
 
     def _sides(self, pairs: Collection[Pair], how: CutMode) -> dict[str, list[str]]:
-        """The nodes that get rules for a cut, each with the addresses of its peers."""
+        """Map each node that needs firewall rules for a network partition to the peer addresses to block."""
         sides: dict[str, list[str]] = {}
         for node, peer in sorted(pair[::-1] if "input" in CUT_RULES[how] else pair for pair in pairs):
             sides.setdefault(node, []).append(self.address(peer))

@@ -39,7 +39,7 @@ def inject_on_cluster(cluster: Cluster, playbook: Playbook, seed: int) -> AdHocF
 
 
 def catch_up(ledger: CorruptionLedger, cluster: Cluster, view: View) -> None:
-    """Update the ledger from node events that were logged since the earlier damage."""
+    """Update the corruption ledger with the detections and repairs that nodes have logged since the damage."""
     if not ledger.open():
         return
     NodeEvents(cluster, ledger, lambda: view.whole).close()  # close() reads the events once

@@ -96,7 +96,7 @@ class Traffic:
         threading.Thread(target=self._add_index, name="add-index", daemon=True).start()
 
     def stop(self) -> list[str]:
-        """Stop sending and wait for requests in flight. Returns any error messages."""
+        """Stop the load and wait for requests in flight. Returns any error messages."""
         self.stopping = True
         problems: list[str] = []
         if not self.started:
@@ -118,7 +118,7 @@ class Traffic:
         self._fleet.kill()
 
     def died(self) -> str | None:
-        """A message if a driver exited unexpectedly."""
+        """An error message if a load driver exited unexpectedly; otherwise None."""
         if self.stopping:
             return None
         for az, client in self.clients.items():

@@ -49,7 +49,7 @@ class NodeCalls(Protocol):
 
 
 class Memory:
-    """State kept between polls: the known groups, their tables, and their last commits."""
+    """The cluster observer's state between polls: the known replication groups, their tables and last commits."""
 
     def __init__(self, voters: int = VOTERS) -> None:
         self.voters = voters
@@ -68,7 +68,7 @@ class Memory:
         self._numbers: defaultdict[str, Iterator[int]] = defaultdict(count)
 
     def learn(self, placed: Mapping[str, Any], emit: Emit) -> Mapping[str, str]:
-        """Record a placement and emit an event for each new partition. Returns the table of every group."""
+        """Record the control plane's partition map, emitting an event per new partition; return tables by group."""
         for table in placed.get("tables", []):
             for part in table.get("partitions", []):
                 group, start, end = str(part["group"]), part.get("start", b""), part.get("end", b"")
@@ -279,7 +279,7 @@ class Watcher:
         self.emit("node-added", node=node.name, role=node.role, az=node.az, rack=node.rack)
 
     def wait_for(self, what: Callable[[View], bool], timeout_s: float, stop: Callable[[], bool]) -> bool:
-        """Return True once a fresh view satisfies ``what``; False on the timeout or when ``stop()`` is true."""
+        """Wait until a fresh cluster view satisfies ``what``; return False on timeout or when ``stop()`` is true."""
         deadline = time.monotonic() + timeout_s
         with self._changed:
             asked = self._polls
@@ -292,7 +292,7 @@ class Watcher:
 
 
 def tell(emit: Emit, before: View, after: View) -> None:
-    """Emit events for the changes between two views."""
+    """Emit a timeline event for each change between two snapshots of the cluster, such as a new leader."""
     for name in sorted(before.answering ^ after.answering):
         emit("node", node=name, state="up" if name in after.answering else "down", detail="status")
     for name, why in after.aside:
@@ -323,7 +323,7 @@ def tell(emit: Emit, before: View, after: View) -> None:
 
 
 def tables_in(placed: Mapping[str, Any]) -> dict[str, str]:
-    """The table of every group that a placement lists."""
+    """Map each replication group in the control plane's partition map to the name of its table."""
     return {
         str(partition["group"]): str(table["name"])
         for table in placed.get("tables", [])

@@ -120,7 +120,7 @@ def _member(
 
 
 def _unfit(container: Inspected) -> str:
-    """Why faults aimed at the container would reach beyond it, or could not reach it."""
+    """Why a container is unsuitable as a target, as when faults would miss it or hit others; empty if suitable."""
     if engine.LABEL in (container["Config"]["Labels"] or {}):
         return f"it has the label {engine.LABEL}, by which 'blackstart cluster down' removes containers"
     if container["State"]["Status"] != "running":

@@ -163,7 +163,7 @@ class TargetFile(Strict):
         return any(node.ssh for node in self.nodes.values())
 
     def node(self, name: str, written: TargetNode, role: str) -> MachineNode:
-        """Build a node from its entry. Raises :class:`InputError`."""
+        """Build a :class:`MachineNode` from a node's entry in the target file. Raises :class:`InputError`."""
         if role == CLIENT:
             raise InputError(
                 f"{name}: selectors keep the role '{CLIENT}' for load drivers", hint="Give it another role."

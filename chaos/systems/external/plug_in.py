@@ -1,4 +1,4 @@
-"""Calls a system plug-in so that it can neither hang the game day nor fail anonymously."""
+"""Calls a system plug-in's methods with a timeout, and names the plug-in and the method in any error."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ GRACE_S = 5.0
 
 
 def call(system: System, method: str, limit_s: float, interrupted: Callable[[], bool]) -> Any:
-    """Call a method in a thread, which is abandoned on an interruption (:class:`Stopped`) or after ``limit_s``."""
+    """Call a plug-in's method in a thread; abandon it on an interruption (:class:`Stopped`) or after ``limit_s``."""
     name, result, deadline = f"{method}() of {system.name}", Future[Any](), time.monotonic() + limit_s
     hint = f"These nodes may still be running: {', '.join(system.nodes)}." if method == "tear_down" else None
 

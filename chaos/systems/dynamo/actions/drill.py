@@ -47,7 +47,7 @@ class Clocks:
         self._readings += [(wall_ns - round(step_s * 1e9), boot_ns), (wall_ns, boot_ns)]
 
     def when(self, second: int) -> list[int]:
-        """The earliest and latest boot time of a past Unix second. They differ after an unrecorded clock jump."""
+        """Convert a past Unix second to lower and upper boot-clock bounds; they differ after an unrecorded jump."""
         moment_ns, now = second * 10**9, self._read()
         before = next((it for it in reversed(self._readings) if it[0] <= moment_ns), None)
         after = next((it for it in self._readings if it[0] >= moment_ns), now)
@@ -56,7 +56,7 @@ class Clocks:
 
 
 def contents(items: Iterable[Json], item_bytes: int) -> dict[str, Any]:
-    """Convert scanned items of the load's table into the values, lists and gains of a :class:`RestoredTable`."""
+    """Convert scanned items of the load's table into a :class:`RestoredTable`'s values, lists and balance changes."""
     found: dict[str, dict[str, Any]] = {"values": {}, "lists": {}, "gains": {}}
     for item in items:
         key = item["pk"]["S"]

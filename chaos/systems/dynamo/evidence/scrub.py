@@ -283,7 +283,7 @@ async def find_members(calls: ScrubCalls, group: str, roles: Mapping[str, str]) 
 
 
 async def rebuild_at(calls: ScrubCalls, reader: ArchiveReader, place: ChainOwner, slot: int) -> Reference:
-    """The group's rows at ``slot`` from its closest snapshot and archived log, once the archive reaches it."""
+    """Rebuild a group's rows at log ``slot`` from the closest snapshot and the log, once that slot is archived."""
     deadline = calls.now() + ARCHIVED_WAIT_S
     known: dict[str, bytes | None] = {}
     while True:

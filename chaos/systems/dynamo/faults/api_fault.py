@@ -122,7 +122,7 @@ class BadRouters:
             waited_s += POLL_S
 
     def end(self) -> Effect | None:
-        """Revert the fault. Returns the effect by the final counters; None if inconclusive."""
+        """Revert the API fault. Returns its effect according to the routers' final counters; None if inconclusive."""
         effect = self.look(("confirmed", "not-confirmed"))  # a request that is to be hit may be under way
         for name in self._routers:
             self._ask(name, "api-fault-lift", [self._fault["id"]])

@@ -14,7 +14,7 @@ from chaos.systems.dynamo.releases.plan import Deployment, Order, RollbackCause
 
 
 class Observation(NamedTuple):
-    """The cluster's state, ``elapsed_s`` after the previous observation."""
+    """Input to the deployment state machine: the cluster's state, ``elapsed_s`` after the previous observation."""
 
     elapsed_s: float
     health: Health

@@ -74,8 +74,8 @@ class Restarts:
                         break
 
     def hand_back(self, health: Health) -> bool:
-        """Return one group's leadership to its restarted node, since a release must also bake as a leader. False if
-        none was pending."""
+        """Transfer one replication group's leadership back to its restarted node, so that the new release is also
+        tested as a leader. Returns False if no transfer was pending."""
         if not self._owed:
             return False
         group, node = self._owed.popitem()

@@ -31,7 +31,7 @@ class Signals:
         self._window: dict[str, deque[tuple[float, Counter[str]]]] = defaultdict(deque)
 
     def restarted(self, nodes: Iterable[str]) -> None:
-        """Reset these nodes' counters to zero."""
+        """Reset the last seen error and latency counters of restarted nodes to zero."""
         self._last.update({node: dict.fromkeys(self._last.get(node, ()), 0) for node in nodes})
 
     def take(self, now: float, said: Mapping[str, Status | None], *, restarting: bool = False) -> None:

@@ -33,7 +33,7 @@ class NoAnswer(Exception):
 
 
 class ErrorAnswer(Exception):
-    """An answer other than 200. ``kind`` is DynamoDB's error name without its prefix."""
+    """An HTTP response with a status other than 200. ``kind`` is DynamoDB's error name without its prefix."""
 
     def __init__(self, status: int, kind: str, message: str, body: dict[str, Any]) -> None:
         super().__init__(f"{status} {kind}: {message}")
@@ -71,7 +71,7 @@ class _Connection(asyncio.Protocol):
 
 
 class _Deadlines:
-    """Ends what waits for longer than one length of time, with a timer for all of it and not for each."""
+    """Times out pending requests that have the same timeout, using one shared timer instead of one each."""
 
     def __init__(self, loop: SimLoop, after_s: float) -> None:
         self._loop = loop
@@ -104,7 +104,7 @@ class _Deadlines:
 
 
 class SimClient:
-    """Calls one router. ``name`` is where the client stands: cuts apply to it as to any node."""
+    """A simulated DynamoDB client of one router. Network partitions apply to its ``name`` as to any node."""
 
     def __init__(
         self,
@@ -127,8 +127,8 @@ class SimClient:
         return _result(await self.exchange(operation, _encode(body), timeout_s))
 
     async def exchange(self, operation: str, body: bytes, timeout_s: float = 5.0) -> Response:
-        """The same with the body as bytes and the answer as it came; raises :class:`NoConnection` or
-        :class:`NoAnswer`."""
+        """Send a DynamoDB request with an encoded body and return the raw HTTP response. Raises :class:`NoConnection`
+        or :class:`NoAnswer`."""
         idle = self._idle[self._simulation.streams.diverted.get(self._router, self._router)]
         connection = idle.pop() if idle else None
         if connection is None or connection.transport is None or connection.transport.is_closing():

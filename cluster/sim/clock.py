@@ -6,7 +6,7 @@ from typing import Protocol
 
 
 class TrueTime(Protocol):
-    """Where true time is read; an attribute, since clocks are read more often than anything else."""
+    """The source of true simulated time. It is a plain attribute because clock reads are the hottest path."""
 
     now_s: float
 
@@ -42,7 +42,7 @@ class SimClock:
         return self._base_true + (boot_s - self._base_boot) / self._rate
 
     def set_rate(self, rate: float) -> None:
-        """Run faster or slower from now on."""
+        """Set how fast the node's clock runs from now on, relative to true time."""
         if rate <= 0:
             raise ValueError(f"a clock's rate must be positive, not {rate}")
         self._rebase(self.boot())
@@ -59,7 +59,7 @@ class SimClock:
         self._wall_offset += seconds
 
     def reboot(self, boot_s: float) -> None:
-        """The machine starts anew: the boot clock counts from its beginning, the wall clock stays right."""
+        """Simulate a reboot: reset the boot clock to ``boot_s`` and leave the wall clock unchanged."""
         wall = self.wall()
         self._rebase(boot_s)
         self._wall_offset = wall - boot_s

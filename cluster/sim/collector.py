@@ -1,4 +1,4 @@
-"""How often the garbage collector looks while a simulation runs."""
+"""Makes garbage collection less frequent while a simulation runs."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ YOUNG_MAX: Final = 350_000
 
 @contextmanager
 def rare_collections() -> Iterator[None]:
-    """Within, the collector waits for :data:`YOUNG_MAX` new objects.
+    """Context manager that raises the garbage collector's threshold to :data:`YOUNG_MAX` new objects.
 
     A simulation makes dozens of objects for a message and hardly any cycle: at the usual thresholds a quarter of its
     processor time went into looking for some. What the thresholds are is nothing that a seed may depend on.

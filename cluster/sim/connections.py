@@ -20,7 +20,7 @@ PROBE_PORT: Final = 9
 
 
 def refuse(sim: Simulation, node: str, peers: Sequence[str]) -> Callable[[], None]:
-    """No connection opens between the node and its peers; returns what ends that."""
+    """Refuse new connections between a node and its peers; return a function that reverts the fault."""
     undo, ways = ExitStack(), _both_ways(node, peers)
     sim.streams.refusing += ways
     undo.callback(_take_back, sim.streams.refusing, ways)
@@ -44,7 +44,7 @@ def refuse(sim: Simulation, node: str, peers: Sequence[str]) -> Callable[[], Non
 
 
 def reset(sim: Simulation, node: str, peers: Sequence[str]) -> Callable[[], None]:
-    """Connections between the node and its peers end as soon as they carry data; returns what ends that."""
+    """Reset connections between a node and its peers once they carry data; return a function that reverts this."""
     undo, ways = ExitStack(), _both_ways(node, peers)
     sim.streams.resetting += ways
     undo.callback(_take_back, sim.streams.resetting, ways)
@@ -61,7 +61,7 @@ def _take_back(faults: Counter[tuple[str, str]], ways: Counter[tuple[str, str]])
 
 
 class _Talker(asyncio.Protocol):
-    """Either end of a probe; the first to hear anything says what."""
+    """The protocol for both ends of a connection probe. The first event at either end decides the result."""
 
     def __init__(self, heard: list[str]) -> None:
         self._heard = heard
@@ -74,7 +74,7 @@ class _Talker(asyncio.Protocol):
 
 
 def reach(sim: Simulation, source: str, target: str) -> str:
-    """Open a stream and say something: ``connected``, ``refused``, ``reset`` or ``silent``. Time passes."""
+    """Probe a connection, advancing virtual time; return ``connected``, ``refused``, ``reset`` or ``silent``."""
     heard: list[str] = []
     with closing(sim.streams.listen(target, Life(target), PROBE_PORT, lambda: _Talker(heard))):
         try:

@@ -1,4 +1,4 @@
-"""What became of transactions, seen from inside a simulation: one decision each, and every item goes its way.
+"""Checks atomicity in a simulation: each transaction is decided once, and every item follows the decision.
 
 Fed by :mod:`cluster.sim.invariants` with what replicas apply: the ledger's rows, which decide, and the items that let
 go of a transaction; or the records of those that one group decided. A method answers with what is wrong, in words, or
@@ -19,7 +19,7 @@ Written = Sequence[int | None]
 
 
 class Decisions:
-    """By transaction and attempt: whether it was decided to commit."""
+    """Tracks the commit or cancel decision of each transaction attempt, and checks applied writes against it."""
 
     def __init__(self) -> None:
         self._decided: dict[tuple[str, int], bool] = {}
@@ -28,12 +28,12 @@ class Decisions:
         self._archived: frozenset[tuple[str, int]] = frozenset()
 
     def archived(self) -> None:
-        """What was decided so far comes by again in a restore. That applies only the last write of an item in each
-        segment, so a transaction's own may be left out."""
+        """Exempt the transactions decided so far from the per-item check. A restore replays them, but applies only an
+        item's last write in each segment, so a transaction's own write may be skipped."""
         self._archived = frozenset(self._decided)
 
     def recorded(self, key: bytes, image: bytes | None) -> str:
-        """A row of the ledger was applied somewhere."""
+        """Record the decision in an applied transaction ledger row; return a violation message, or an empty string."""
         row = read_row(image_body(image)) if image is not None and not is_side(key) else None
         if row is None:
             return ""
@@ -50,18 +50,18 @@ class Decisions:
         return ""
 
     def whole(self, record: Pending) -> str:
-        """A replica applied an entry that carries out a transaction and holds the record of it."""
+        """Record that a replica applied a single-group transaction; return a violation message if it was cancelled."""
         self._whole.setdefault(record.id, False)
         if not self._decided.setdefault((record.id, record.stamp), True):
             return f"transaction {record.id} was carried out, although it was decided that it is not to be"
         return ""
 
     def forgotten(self, record: Pending) -> str:
-        """A replica applied an entry in which the record of such a transaction goes."""
+        """Check that a replica deletes a single-group transaction's record only after the ledger has its outcome."""
         return "" if self._whole[record.id] else f"the record of transaction {record.id} went before the ledger knew"
 
     def let_go(self, pending: Pending, written: Written) -> str:
-        """A replica applied an entry in which an item lets go of a transaction, and these writes of that item."""
+        """Check that an item's writes match the transaction's decision when a log entry releases the item's intent."""
         if (pending.id, pending.stamp) in self._archived:
             return ""
         if pending.stamp not in written and None in written:
@@ -75,5 +75,5 @@ class Decisions:
 
 
 def stamp_of(image: bytes | None) -> int | None:
-    """The stamp of an item's write, None of its deletion."""
+    """Return the timestamp of an item's write, or None for a deletion."""
     return None if image is None else image_stamp(image)

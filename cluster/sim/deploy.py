@@ -140,8 +140,8 @@ def start(simulation: Simulation, run_node: RunNode, made: list[NodeConfig]) -> 
 
 
 def grow(simulation: Simulation, run_node: RunNode, made: list[NodeConfig], added: Sequence[Peer]) -> None:
-    """Start more storage nodes; their configurations join ``made``. As on machines, nodes that start later find them
-    in their own, and those that run hear of them from the control plane."""
+    """Start more simulated storage nodes and append their configurations to ``made``. As in a real cluster, nodes
+    started later find them in their configuration, and running nodes learn of them from the control plane."""
     for peer in added:
         like = min((config for config in made if config.role == "storage"), key=lambda config: config.az != peer.az)
         region = [config for config in made if config.peer(like.name) is not None]
@@ -164,7 +164,7 @@ def _introduce(simulation: Simulation, admin: str, peer: Peer) -> None:
 
 
 def begin_anew(simulation: Simulation, run_node: RunNode, config: NodeConfig, generation: int) -> NodeConfig:
-    """Start a node that is off on an empty disk, as part of a later generation; its new configuration."""
+    """Restart a stopped node with an empty disk in a later cluster generation; return its new configuration."""
     made = msgspec.structs.replace(config, generation=generation)
     simulation.nodes[config.name].factory = _factory(run_node, made)
     simulation.restart(config.name, wipe=True)

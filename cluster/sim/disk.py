@@ -26,12 +26,12 @@ class DiskProfile:
 
 
 class SimDisk:
-    """Survives the lives of its node. ``memory`` is open to faults that damage files."""
+    """A simulated node's disk, which persists across restarts. Faults may damage its files through ``memory``."""
 
     def __init__(
         self, rng: Random, sleep: Callable[[float], Awaitable[None]], kept: tuple[Copies, Copies] | None = None
     ) -> None:
-        """``kept``: where the log and the pages are copied to, and read from at the beginning."""
+        """Create a simulated disk. ``kept`` gives mirrors that log and page files are loaded from and copied to."""
         self._rng = rng
         self._sleep = sleep
         self.profile = DiskProfile()
@@ -53,11 +53,11 @@ class SimDisk:
         return self._sleep(self.sync_duration())
 
     def time_syncs(self, timed: bool) -> None:
-        """Whether a sync of the log takes time, in which the power can fail, or is done at once."""
+        """Set whether log syncs take virtual time, during which the power can fail, or complete instantly."""
         self.memory.sync_time = self._sync_time if timed else None
 
     def charge(self, syncs: int) -> float:
-        """Seconds that an offloaded function with so many syncs in it took."""
+        """Return the simulated duration, in seconds, of an offloaded call that synced the disk ``syncs`` times."""
         total = self.profile.call_s
         for _ in range(syncs):
             total += self.sync_duration()
@@ -74,7 +74,7 @@ class SimDisk:
         return self.memory.log.contents, self.memory.pages.contents
 
     def lose_power(self) -> None:
-        """Take away what was not synced: all of it, or some of its sectors."""
+        """Simulate a power failure: discard all unsynced data, or a random subset of its sectors."""
         torn = self._rng.random() < self.profile.keep_probability
         self.memory.crash(self._rng if torn else None)
         if self._truth is not None:
@@ -86,17 +86,17 @@ class SimDisk:
             self._truth = None
 
     def kill_process(self) -> None:
-        """Only the process dies: its handles are dead, what it wrote is in the machine's cache."""
+        """Simulate a process crash: file handles become invalid, but unsynced writes stay in the page cache."""
         self.memory.life += 1
 
     def wipe(self) -> None:
-        """An empty, honest disk in its place."""
+        """Replace the disk with an empty one whose syncs work normally."""
         self._truth = None
         self._replaced.append(self.memory)
         self.memory = MemoryDisk(sync_time=self._sync_time)
 
     def close(self) -> None:
-        """Close the databases that any life of the node left open, on disks before this one, too."""
+        """Close the SQLite databases that any incarnation of the node left open, including those on replaced disks."""
         for memory in (*self._replaced, self.memory):
             close_all(memory.pages)
         self._replaced.clear()

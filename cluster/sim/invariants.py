@@ -82,7 +82,7 @@ _DOUBTS: Final = (causes.SILENT, causes.LEFT, causes.GONE, causes.LEADERLESS)
 
 
 class Violation(Exception):
-    """A property was broken. ``prop`` is its name in :data:`PROPERTIES`."""
+    """An invariant was violated in a simulation. ``prop`` is its name in :data:`PROPERTIES`."""
 
     def __init__(self, prop: str, text: str, at_s: float, group: str = "") -> None:
         super().__init__(f"{prop}: {text} (at {at_s:.6f} s)")
@@ -94,7 +94,7 @@ class Violation(Exception):
 
 @dataclass(slots=True)
 class _Group:
-    """What is known of one group by all that was ever seen of it."""
+    """Everything that the invariant checker has observed of one replication group."""
 
     decided: dict[int, Entry] = field(default_factory=dict)
     high: int = 0
@@ -114,7 +114,7 @@ class _Group:
 
 @dataclass(slots=True)
 class _View:
-    """One replica in one life of its node."""
+    """The invariant checker's state for one replica during one incarnation of its node."""
 
     replica: GroupDriver
     group: _Group
@@ -146,8 +146,8 @@ class _View:
 
 
 class Invariants:
-    """Watches the hosts that are attached to it. ``transitions`` counts the changes of role that it saw, ``broken`` how
-    often each property was found broken; with ``raising`` off it goes on after the first time."""
+    """Checks safety invariants on the attached replica hosts. ``transitions`` counts role changes and ``broken`` counts
+    violations by property. With ``raising`` off, the simulation continues after a violation."""
 
     def __init__(self, sim: Simulation) -> None:
         self.sim = sim
@@ -180,12 +180,12 @@ class Invariants:
         host.send = watched  # type: ignore[method-assign]
 
     def _name_of(self, replica: GroupDriver) -> str:
-        """Each region has a control plane, and calls its group the same."""
+        """Return a replica's group name, made unique across regions: all control planes use the same group name."""
         region = self._regions.get(replica.carrier.name)
         return f"{replica.spec.group}@{region}" if region else replica.spec.group
 
     def begin_generation(self) -> None:
-        """All disks are gone: the next system group has the old one's name, and owes it nothing."""
+        """Forget all groups after every disk was wiped: the new system group shares only its name with the old one."""
         self._groups.clear()
         self.decisions.archived()
 
@@ -195,7 +195,7 @@ class Invariants:
 
     @property
     def groups(self) -> list[str]:
-        """Every group seen so far."""
+        """The names of all replication groups observed so far."""
         return list(self._groups)
 
     # --- a replica comes to be ---
@@ -232,7 +232,7 @@ class Invariants:
     # --- after a turn ---
 
     def looked(self, view: _View) -> None:
-        """A replica has had its turn."""
+        """Check a replica's changes of role, commit position and membership after it has processed events."""
         state = view.replica.group._state
         role, ballot = state.role if state.leading is None else _LEADER, state.promised
         if role is not view.seen or (ballot is not view.ballot and ballot != view.ballot):
@@ -257,11 +257,11 @@ class Invariants:
         self._attend()
 
     def _heard_nobody(self, replica: GroupDriver, to: int, token: int) -> None:
-        """A member tells another one that it backs no leader."""
+        """Record that a replica told another member that it follows no leader."""
         self._groups[self._name_of(replica)].free.setdefault((to, token), set()).add(replica.spec.replica)
 
     def _stood(self, view: _View) -> None:
-        """A replica stands for election."""
+        """Check that a replica that suspects its leader stands for election only after a quorum heard none either."""
         state, me = view.replica.group._state, view.replica.spec.replica
         if state.candidacy is None or state.candidacy.cause.why not in _DOUBTS:
             return
@@ -316,7 +316,7 @@ class Invariants:
                 group.times.popleft()
 
     def _decided(self, view: _View, state: Any, slot: int) -> None:
-        """A leader says that everything up to ``slot`` is decided, before anybody else did."""
+        """Check that a newly committed log slot has the committing leader's ballot and is durable on a quorum."""
         ballot = state.log.ballot_at(slot)
         truth = view.truth
         if truth.acked.get(ballot, 0) < slot and self._on_disk(view, slot, ballot):
@@ -329,8 +329,8 @@ class Invariants:
             self.fail(DURABLE, f"{view.where} decided slot {slot} of ballot {ballot} with {short}", view)
 
     def _short_of_quorum(self, view: _View, slot: int, ballot: Ballot) -> str:
-        """Which voters have the entry on their disks, where they are no quorum; empty where they are one. The second
-        zone may be that of a replica for which one of them stands in."""
+        """Return an empty string if a log entry is durable on a quorum, else a text naming the voters that have it. The
+        required second zone may be that of a replica for which a voting log replica substitutes."""
         truths, config = view.group.truths, view.replica.group.config
         copies = [m for m in config.members() if m.replica in truths and truths[m.replica].acked.get(ballot, 0) >= slot]
         for voters in config.voter_sets():
@@ -348,7 +348,7 @@ class Invariants:
         return view.truth.holds(slot, ballot)
 
     def _settle(self, view: _View) -> None:
-        """What is durable by now is on the disk of this replica."""
+        """Add the records that have become durable to the checker's model of a replica's disk."""
         pending = view.truth.pending
         if pending:
             durable = view.journal.durable()
@@ -366,7 +366,7 @@ class Invariants:
             self._relieved(view, state.log.config)
 
     def _relieved(self, view: _View, config: Configuration) -> None:
-        """Whose place log replicas are about to leave must have the log."""
+        """Check that a log replica is removed only after the replica that it substitutes for has caught up."""
         group = view.group
         when, slot = group.times[0] if group.times else (self.sim.now, 0)
         for old in config.voters:
@@ -378,7 +378,7 @@ class Invariants:
                 self.fail(RELIEF, f"{old.node} is to go, but replica {text}", view)
 
     def handed_over(self, view: _View, to: int) -> None:
-        """A leader is about to step down in favour of a member."""
+        """Check that a leader transfers leadership only to a member that has stored the leader's last log entry."""
         log, truth = view.replica.group._state.log, view.group.truths.get(to)
         last = log.last_slot
         if truth is None or (truth.base < last and (last, log.ballot_at(last)) not in truth.ever):
@@ -387,7 +387,7 @@ class Invariants:
     # --- votes and acknowledgements ---
 
     def _voted(self, replica: GroupDriver, message: AcceptReply | Promise) -> None:
-        """A vote is about to leave."""
+        """Check that an outgoing vote is durable on its sender's disk, and that the sender has lost no earlier vote."""
         view = self._views.get(id(replica))
         if view is None:
             return
@@ -410,7 +410,7 @@ class Invariants:
                 truth.acked[led] = slot
 
     def acknowledged(self, view: _View, slot: int, ballot: Ballot, code: str) -> None:
-        """Writers are told what became of the entry of ``ballot`` at ``slot``; an empty code says: it is durable."""
+        """Check that a log entry reported to writers as durable (empty ``code``) was decided under ``ballot``."""
         if code:
             return
         self.looked(view)
@@ -426,7 +426,7 @@ class Invariants:
         view.state = view.group.states.get(position) if position else 0
 
     def advanced(self, view: _View, position: int) -> None:
-        """A replica goes on to ``position``: what it applied so far is final."""
+        """Check that a replica's applied state equals its peers' before it advances to ``position``."""
         if view.state is None:
             view.state = view.group.states.get(view.position)
         else:
@@ -439,7 +439,7 @@ class Invariants:
     # --- leases, and raising ---
 
     def _attend(self) -> None:
-        """Look when time is about to pass, as long as there is anything that only then shows."""
+        """Keep a check scheduled before each time step only while there is a stale leader or a violation to raise."""
         watchers, needed = self.sim.loop.watchers, bool(self._stale) or self.violation is not None
         if needed and self._look not in watchers:
             watchers.append(self._look)
@@ -460,7 +460,7 @@ class Invariants:
             raise self.violation
 
     def fail(self, prop: str, text: str, view: _View) -> None:
-        """Note a violation; the first is what is raised."""
+        """Record an invariant violation. Only the first one is raised."""
         self.broken[prop] += 1
         if self.violation is None:
             self.violation = Violation(prop, text, self.sim.now, view.replica.spec.group)
@@ -468,7 +468,7 @@ class Invariants:
 
 
 def _wrap(replica: GroupDriver, view: _View, watch: Invariants) -> None:
-    """Put the watch around the methods of one replica that matter for its group."""
+    """Wrap a replica's consensus methods so that the invariant checker sees its state changes and log writes."""
     turn, persist, truth = replica.turn, replica._persist, view.truth
 
     def watched_turn(now: float) -> None:
@@ -491,7 +491,7 @@ def _wrap(replica: GroupDriver, view: _View, watch: Invariants) -> None:
 
 
 def _wrap_rows(replica: Replica, view: _View, watch: Invariants) -> None:
-    """The same for its rows."""
+    """Wrap a storage replica so that the invariant checker sees its applied writes, proposals and hand-overs."""
     advance, apply = replica.rows.advance, replica.rows.apply
     installed, proposed, relinquish = replica.installed, replica.proposer.proposed, replica.relinquish
 
@@ -527,7 +527,7 @@ def _wrap_rows(replica: Replica, view: _View, watch: Invariants) -> None:
 
 
 def _wrap_transactions(replica: Replica, view: _View, watch: Invariants) -> None:
-    """Watch what becomes of transactions: the ledger's rows, and the items that let go of one."""
+    """Wrap a replica to check transaction atomicity as it applies ledger rows and releases item intents."""
     apply, advance, held = replica.rows.apply, replica.rows.advance, replica.proposer.held_applied
     written: list[tuple[bytes, bytes | None]] = []
     is_ledger = replica.spec.table == LEDGER
@@ -562,7 +562,7 @@ def _wrap_transactions(replica: Replica, view: _View, watch: Invariants) -> None
 
 
 def _intersect(old: Configuration, new: Configuration) -> bool:
-    """Whether some active set of each is such that any two of their majorities share a member."""
+    """Whether two group configurations have a pair of voter sets whose majorities always share a member."""
     for before in old.voter_sets():
         for after in new.voter_sets():
             both = len({m.replica for m in (*before, *after)})

@@ -32,7 +32,7 @@ _PRUNE_MIN: Final = 64
 
 
 class Stalled(Exception):
-    """What is waited for can never happen: no callback is ready and no timer is set."""
+    """The simulation is deadlocked: it is still waiting, but no callback is ready and no timer is set."""
 
 
 class Livelock(Exception):
@@ -40,11 +40,11 @@ class Livelock(Exception):
 
 
 class NodeEnded(BaseException):
-    """Unwinds the code of a node whose life is over. Not an ``Exception``, so that drivers do not catch it."""
+    """Unwinds the code of a node that crashed or exited. Not an ``Exception``, so that drivers do not catch it."""
 
 
 class Life:
-    """One life of a node, from start to crash. Its callbacks run while it is neither over nor paused."""
+    """One incarnation of a simulated node, from start to crash. Its callbacks run unless it is paused or has ended."""
 
     __slots__ = ("_tasks", "_tasks_max", "backlog", "context", "halted", "over", "owner")
 
@@ -60,7 +60,7 @@ class Life:
         self.context.run(_life.set, self)
 
     def adopt(self, task: asyncio.Task[Any]) -> None:
-        """Remember a task of this life, to be ended with it."""
+        """Register a task to be closed when this incarnation of the node ends."""
         self._tasks.append(task)
         if len(self._tasks) > self._tasks_max:
             self._tasks = [t for t in self._tasks if not t.done()]
@@ -71,13 +71,13 @@ class Life:
             self.halted = True
 
     def end(self) -> None:
-        """No callback of this life runs from now on."""
+        """End this incarnation of the node: none of its callbacks runs from now on."""
         self.over = True
         self.halted = True
         self.backlog.clear()
 
     def close_tasks(self) -> None:
-        """Throw away the coroutines, oldest first, here and not when the garbage collector comes by.
+        """Close a stopped node's coroutines now, oldest first, instead of leaving them to the garbage collector.
 
         Their ``finally`` blocks do run, against a World that refuses everything.
         """
@@ -116,8 +116,8 @@ class SimHandle(msgspec.Struct, eq=False):
 
 
 class Nap:
-    """What a task waits for that only lets time pass: as much of a future as a task asks for. The timer wakes the task
-    itself, where it would end a future, which would have the task woken."""
+    """A minimal future-like awaitable for sleeping in virtual time. The timer wakes the task directly, instead of
+    completing a future that would then wake it."""
 
     __slots__ = ("_asyncio_future_blocking", "_cancelled", "_handle", "_loop", "_when")
 
@@ -143,7 +143,7 @@ class Nap:
             raise asyncio.CancelledError
 
     def cancel(self, msg: Any = None) -> bool:
-        """The task that waits is cancelled: it goes on at once, by an exception."""
+        """Cancel the sleep: the waiting task resumes immediately with ``CancelledError``."""
         handle = self._handle
         if handle is None or not handle.call or self._cancelled:
             return False
@@ -154,7 +154,7 @@ class Nap:
 
 
 class SimLoop(asyncio.AbstractEventLoop):
-    """See the module. Only what pure asyncio code needs is there; the rest raises ``NotImplementedError``."""
+    """An event loop on virtual time. Methods that pure asyncio code does not need raise ``NotImplementedError``."""
 
     def __init__(self) -> None:
         self.now_s = 0.0
@@ -210,7 +210,7 @@ class SimLoop(asyncio.AbstractEventLoop):
         return self.post(when, call, context if context is not None else contextvars.copy_context())
 
     def post(self, when: float, call: tuple[Any, ...], context: contextvars.Context) -> SimHandle:
-        """:meth:`call_at` for what is called for every message: no time before now, nothing optional."""
+        """Schedule a callback: a fast :meth:`call_at` for messages, without defaults. ``when`` must not be past."""
         handle = SimHandle(call, context, None if context is self.harness else context.get(_life), when)
         self._sequence = sequence = self._sequence + 1
         timers = self._timers
@@ -221,21 +221,21 @@ class SimLoop(asyncio.AbstractEventLoop):
         return handle
 
     def post_again(self, when: float, handle: SimHandle) -> None:
-        """Call once more what was just called, at a later time."""
+        """Reschedule a callback that has just run for a later time, reusing its handle."""
         handle._when = when
         self._sequence += 1
         self._timers.put((when, self._sequence, handle))
 
     def soon(self, call: tuple[Any, ...], life: Life) -> None:
-        """:meth:`call_soon` into a node, for what is called with every turn of it."""
+        """Schedule a callback in a node's context: a fast :meth:`call_soon` for the node's hot path."""
         self._ready.append(SimHandle(call, life.context, life, self.now_s))
 
     def after(self, seconds: float) -> Nap:
-        """To be awaited at once, by a task, which goes on so much later: ``asyncio.sleep`` in one callback."""
+        """Sleep in virtual time, like ``asyncio.sleep`` with one callback. A task must await the result at once."""
         return Nap(self, self.now_s + seconds)
 
     def hold_back(self, life: Life, *call: Any) -> None:
-        """Something of a node's that falls due while its life is halted: it runs when a paused node goes on."""
+        """Defer a paused node's callback until the node resumes. The callback is dropped if the node has stopped."""
         if not life.over:
             life.backlog.append(SimHandle(call, life.context, life, self.now_s))
 
@@ -318,7 +318,7 @@ class SimLoop(asyncio.AbstractEventLoop):
                 self.on_error(life, error)
 
     def resume(self, life: Life) -> None:
-        """Let a paused life go on with everything that fell due meanwhile."""
+        """Resume a paused node and schedule all its callbacks that became due during the pause."""
         if life.over or not life.halted:
             return
         life.halted = False
@@ -335,7 +335,7 @@ class SimLoop(asyncio.AbstractEventLoop):
         self.run(float("inf"))
 
     def stop(self) -> None:
-        """Let no time pass any more: the run that goes on ends, or else the next one, once nothing is ready."""
+        """Stop the event loop's current run, or else its next, once no callback is ready and before time advances."""
         self._stop = True
 
     def is_running(self) -> bool:
@@ -345,7 +345,7 @@ class SimLoop(asyncio.AbstractEventLoop):
         return self._closed
 
     def close(self) -> None:
-        """Forget everything that was scheduled."""
+        """Close the event loop and discard all scheduled callbacks."""
         self._closed = True
         self._ready.clear()
         self._timers.clear()
@@ -385,19 +385,19 @@ class SimLoop(asyncio.AbstractEventLoop):
         return None
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """Called by asyncio from destructors, whenever the garbage collector pleases: it must not influence anything.
+        """Ignore errors that asyncio reports from destructors: garbage collection must not affect the simulation.
 
         Exceptions of tasks that matter reach :attr:`on_error` through ``World.spawn``.
         """
 
 
 def finish(future: asyncio.Future[None]) -> None:
-    """End somebody's waiting, unless it has ended already."""
+    """Complete a future with None, unless it is already done."""
     if not future.done():
         future.set_result(None)
 
 
 def _is_dead(handle: SimHandle) -> bool:
-    """Whether it will never run: it was cancelled, or whose it is has ended."""
+    """Whether a scheduled callback will never run, because it was cancelled or its node has stopped."""
     life = handle.life
     return not handle.call or (life is not None and life.over)

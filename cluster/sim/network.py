@@ -23,7 +23,7 @@ _DUPLICATE_DELAY_S: Final = 0.01
 
 
 class LinkProfile(NamedTuple):
-    """How one direction between two nodes behaves. Times in seconds, the rest probabilities of one message."""
+    """Behaviour of a one-way network link. Times are in seconds; the other fields are per-message probabilities."""
 
     delay_s: float = 0.0003
     jitter_s: float = 0.0005
@@ -38,7 +38,7 @@ class LinkProfile(NamedTuple):
 
 @dataclass(slots=True)
 class NetworkCounters:
-    """Totals since the beginning."""
+    """Message counts of the simulated network since the simulation started."""
 
     sent: int = 0
     delivered: int = 0
@@ -50,7 +50,7 @@ class NetworkCounters:
 
 
 class SimEndpoint:
-    """A name that messages can be sent to, while its life lasts."""
+    """A named receiver of messages on the simulated network, valid until its node stops."""
 
     __slots__ = ("deliver", "life", "name")
 
@@ -74,7 +74,7 @@ class _Link:
 
 
 class SimNetwork:
-    """All links. ``default`` is the profile of every link that has none of its own."""
+    """The simulated network. ``default`` is the delay and loss profile of every link that has none of its own."""
 
     def __init__(self, loop: SimLoop, rng: Random) -> None:
         self._loop = loop
@@ -92,14 +92,14 @@ class SimNetwork:
         self._arrival = self._arrive
 
     def attach(self, endpoint: SimEndpoint) -> None:
-        """Messages to this name go here from now on."""
+        """Register an endpoint to receive all further messages sent to its name."""
         self._endpoints[endpoint.name] = endpoint
 
     def detach(self, name: str) -> None:
         self._endpoints.pop(name, None)
 
     def forget(self, one: str, other: str) -> None:
-        """Two that will never again have anything to do with each other."""
+        """Drop the link state between two endpoints that will never communicate again."""
         self._links.pop((one, other), None)
         self._links.pop((other, one), None)
 
@@ -115,19 +115,19 @@ class SimNetwork:
         return link
 
     def profile(self, source: str, target: str) -> LinkProfile:
-        """How one direction behaves now."""
+        """Return the current delay and loss profile of the link from ``source`` to ``target``."""
         return self._link(source, target).profile or self.default
 
     def shape(self, source: str, target: str, profile: LinkProfile | None) -> None:
-        """Give one direction a profile of its own; None gives it back the default."""
+        """Set the delay and loss profile of a one-way link; None restores the default."""
         self._link(source, target).profile = profile
 
     def set_distance(self, source: str, target: str, seconds: float) -> None:
-        """Let one direction take so much longer for good, whatever its profile: it leads to another region."""
+        """Set the permanent inter-region latency of a one-way link, which is added to its profile's delay."""
         self._link(source, target).distance_s = seconds
 
     def cut(self, sources: Iterable[str], targets: Iterable[str], *, one_way: bool = False) -> Callable[[], None]:
-        """Cut every source from every target; returns what heals exactly this cut. Cuts may overlap."""
+        """Cut the links between sources and targets; return a function that heals only this cut. Cuts may overlap."""
         left, right = list(sources), list(targets)
         pairs = [(a, b) for a in left for b in right if a != b]
         if not one_way:
@@ -144,7 +144,7 @@ class SimNetwork:
         return heal
 
     def heal_all(self) -> None:
-        """Take back every cut and every profile of single links."""
+        """Heal all network partitions and reset every link to the default profile."""
         for link in self._links.values():
             link.cuts = 0
             link.profile = None
@@ -154,7 +154,7 @@ class SimNetwork:
         return link is not None and link.cuts > 0
 
     def used_after(self, source: str, target: str, moment: float) -> bool:
-        """Whether anything has taken this direction since then."""
+        """Whether the link from ``source`` to ``target`` has carried any traffic after ``moment``."""
         return self._link(source, target).last_arrival > moment
 
     def delay(self, source: str, target: str) -> float | None:
@@ -170,7 +170,7 @@ class SimNetwork:
         return arrival - now
 
     def send(self, source: str, target: str, payload: bytes) -> None:
-        """Send one message. To oneself nothing is ever lost or late."""
+        """Send a message over the simulated network. A node's messages to itself are never lost or delayed."""
         counters, loop, rng = self.counters, self._loop, self._rng
         counters.sent += 1
         link = self._links.get((source, target)) or self._link(source, target)

@@ -84,6 +84,6 @@ class SimObjects:
 
 
 async def serve(world: SimWorld, simulation: Simulation) -> None:
-    """The store's own node: it is there, and its disk is what the others reach."""
+    """Start the simulated object store's node. It only joins the network: clients access its disk directly."""
     simulation.network.attach(SimEndpoint(world.name, world.life, lambda sender, payload: None))
     world.event("ready", role=ROLE)

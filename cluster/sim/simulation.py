@@ -1,4 +1,4 @@
-"""A whole cluster in one process and one seed: nodes, what is done to them, and a record of what happened.
+"""Simulates a whole cluster in one process from one seed: nodes, fault injection and an event log.
 
 ::
 
@@ -66,7 +66,7 @@ class ConditionNotMet(Exception):
 
 @dataclass(slots=True)
 class SimNode:
-    """A node over all its lives. ``state`` is running, paused, off (crashed or never started) or exited (by itself)."""
+    """A simulated node across restarts. ``state``: running, paused, off (crashed or unstarted), exited (by itself)."""
 
     name: str
     factory: Factory
@@ -80,7 +80,7 @@ class SimNode:
 
 
 class Simulation:
-    """See the module. Everything random in it comes from the seed, each purpose from a stream of its own."""
+    """A deterministic cluster simulation. All randomness comes from the seed, with a separate generator per purpose."""
 
     def __init__(self, seed: int, *, drift: float = 0.004, epoch_s: float = EPOCH_S) -> None:
         """``drift`` is how far a node's clock may run from true time, as a fraction; less than half of what the
@@ -108,12 +108,12 @@ class Simulation:
         self.network.attach(SimEndpoint(CONTROLLER, None, self._on_answer))
 
     def rng(self, purpose: str) -> Random:
-        """A stream of randomness that no other purpose draws from."""
+        """Return an independent random number generator, derived from the simulation's seed and ``purpose``."""
         return Random(f"{self.seed}/{purpose}")
 
     @property
     def now(self) -> float:
-        """True time in seconds since the beginning."""
+        """True virtual time, in seconds since the simulation started."""
         return self.loop.now_s
 
     @property
@@ -126,7 +126,7 @@ class Simulation:
     # -- nodes
 
     def add_node(self, name: str, factory: Factory, *, start: bool = True) -> SimNode:
-        """A new node with an empty disk; ``factory(world)`` is its main coroutine, called anew for every life."""
+        """Add a node with an empty disk. ``factory(world)`` creates its main coroutine at every start."""
         if name in self.nodes:
             raise ValueError(f"there is a node {name!r} already")
         random = self._clock_rng
@@ -143,7 +143,7 @@ class Simulation:
         return node
 
     def kept_of(self, name: str) -> tuple[Copies, Copies] | None:
-        """Where a node's disk is kept beyond the simulation; nowhere."""
+        """Return the mirrors that persist a node's disk beyond the simulation: None, unless overridden."""
         return None
 
     def _start(self, node: SimNode) -> None:
@@ -212,13 +212,13 @@ class Simulation:
         self.loop.resume(node.life)
 
     def node_exited(self, name: str, life: Life, reason: str) -> None:
-        """Called by a node that ends itself."""
+        """Stop a simulated node that exits of its own accord, keeping its unsynced writes."""
         node = self.nodes[name]
         node.state = "exited"
         self._end(node, life, lose_unsynced=False)
 
     def node_restarts(self, name: str, life: Life) -> None:
-        """Called by a node that ends itself to begin anew."""
+        """Restart a simulated node at its own request, keeping its unsynced writes."""
         node = self.nodes[name]
         self._end(node, life, lose_unsynced=False)
         self._start(node)
@@ -232,7 +232,7 @@ class Simulation:
     def partition(
         self, sources: Iterable[str], targets: Iterable[str] | None = None, *, one_way: bool = False
     ) -> Callable[[], None]:
-        """Cut these nodes from those (from all others if not said); returns what heals this cut."""
+        """Partition ``sources`` from ``targets`` (default: all other nodes); return a function that heals the cut."""
         left = list(sources)
         right = list(targets) if targets is not None else [name for name in self.nodes if name not in left]
         self.note("cut", sources=left, targets=right, one_way=one_way)
@@ -245,7 +245,7 @@ class Simulation:
         return undo
 
     def heal_network(self) -> None:
-        """Take back every cut and every link's own profile."""
+        """Heal all network partitions and reset every link to the default profile."""
         self.note("heal-all")
         self.network.heal_all()
 
@@ -291,7 +291,7 @@ class Simulation:
         return met
 
     def on_escape(self, life: Life | None, error: BaseException) -> None:
-        """An exception escaped a callback or a task: of the harness, it is raised as it is; of a node, as its bug."""
+        """Stop the simulation on an uncaught exception. A node's is raised as ``NodeBug``, the harness's unchanged."""
         if self._failure is not None:
             return
         self.loop.stop()
@@ -310,7 +310,7 @@ class Simulation:
         self._keep({"t": self.now, "boot": boot_s, "wall": wall_s, "node": node, "event": event, **fields})
 
     def note(self, event: str, **fields: Any) -> None:
-        """Append an event of the harness's own."""
+        """Append an event from the test harness to the simulation's event log."""
         named = {"node": "simulation"} | fields
         self._keep({"t": self.now, "boot": self.now, "wall": self.epoch_s + self.now, **named, "event": event})
 
@@ -320,7 +320,7 @@ class Simulation:
         self._by_name[entry["event"]].append(entry)
 
     def take_events(self) -> list[dict[str, Any]]:
-        """Everything on record, which is forgotten: a simulation that goes on for weeks must."""
+        """Return and clear the recorded events, so that a simulation that runs for weeks does not exhaust memory."""
         events, self.events = self.events, []
         self._by_name.clear()
         return events
@@ -343,11 +343,11 @@ class Simulation:
         return self.run(self.call_async(node, method, params, timeout_s), timeout_s + 1.0)
 
     async def call_async(self, node: str, method: str, params: Any = None, timeout_s: float = 2.0) -> Any:
-        """The same for coroutines of the harness."""
+        """Send an RPC to a node from a coroutine of the test harness, and await the reply."""
         return await self.ask(node, method, params, timeout_s)
 
     def ask(self, node: str, method: str, params: Any = None, timeout_s: float = 2.0) -> asyncio.Future[Any]:
-        """The same for who asks many at once: the call is under way when this returns."""
+        """Send an RPC to a node immediately and return a future of the reply, so that many calls can run at once."""
         self._last_call += 1
         call_id = self._last_call
         future: asyncio.Future[Any] = self.loop.create_future()
@@ -377,7 +377,7 @@ class Simulation:
     # -- end
 
     def close(self) -> None:
-        """End every life, drop everything that was scheduled, and let go of what keeps the simulation in memory.
+        """Stop all nodes, drop all scheduled callbacks, and release what keeps the simulation in memory.
 
         Nodes that crashed never closed their databases, and those that run do not either.
         """

@@ -1,4 +1,4 @@
-"""What the decided entries of all groups must say about splits, for :mod:`cluster.sim.invariants`."""
+"""Checks the partition split invariant on all groups' decided log entries, for :mod:`cluster.sim.invariants`."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from cluster.node.replicas import payload
 
 
 class Succession:
-    """A key has one group at a time: a parent decides nothing after its split, and a child nothing before it."""
+    """Checks that one group owns a key at a time: a parent commits nothing after its split, a child nothing before."""
 
     def __init__(self) -> None:
         self._ended: dict[str, Split] = {}
@@ -16,7 +16,7 @@ class Succession:
         """By child: the slot of its birth."""
 
     def decided(self, group: str, entry: Entry) -> str:
-        """What is wrong with an entry that is decided; empty where nothing is."""
+        """Check a decided log entry against the split invariant; return a violation message, or an empty string."""
         if entry.kind != DATA:
             return ""
         if group in self._ended and entry.slot > self._ended[group].slot:

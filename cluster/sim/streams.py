@@ -20,7 +20,7 @@ RETRY_S: Final = 0.1
 
 
 class SimServer:
-    """A listening port of one life."""
+    """A listening port of a simulated node, valid until the node stops."""
 
     def __init__(self, hub: StreamHub, node: str, life: Life, port: int, factory: Callable[[], Any]) -> None:
         self._hub = hub
@@ -34,7 +34,7 @@ class SimServer:
 
 
 class SimTransport(asyncio.Transport):
-    """One end of a stream."""
+    """The asyncio transport for one end of a simulated TCP connection."""
 
     def __init__(self, hub: StreamHub, local: str, life: Life | None, protocol: asyncio.BaseProtocol) -> None:
         super().__init__({"peername": ("simulated", 0), "sockname": (local, 0)})
@@ -114,11 +114,11 @@ class SimTransport(asyncio.Transport):
             self._hub.after_delay(self.local, self.other, self.other.reset)
 
     def _call(self, function: Callable[..., Any], *args: Any) -> None:
-        """Run something in the context of whom this end belongs to."""
+        """Schedule a callback in the context of the node or harness that owns this end of the connection."""
         self._hub.loop.call_soon(function, *args, context=self.context)
 
     def _pump(self) -> None:
-        """Send what was written. Data that the link holds up is tried again by a timer, and later data with it."""
+        """Send the buffered data. If the link is blocked, a timer retries it, together with any later writes."""
         if not self._held_up:
             self._flush()
 
@@ -159,7 +159,7 @@ class SimTransport(asyncio.Transport):
         return self._life is life
 
     def receive(self, data: bytes | None) -> None:
-        """Data has arrived, or the end of the stream. Called in the context of whom this end belongs to."""
+        """Handle incoming data, or end of stream (None). Runs in the context of this transport's owner."""
         if self._lost:
             return
         if not self._reading and data is not None:
@@ -185,7 +185,7 @@ class SimTransport(asyncio.Transport):
 
 
 class StreamHub:
-    """Every listening port and every open stream."""
+    """The registry of all listening ports and open connections in a simulation."""
 
     def __init__(self, loop: SimLoop, network: SimNetwork) -> None:
         self.loop = loop
@@ -199,7 +199,7 @@ class StreamHub:
         self._open: dict[SimTransport, None] = {}
 
     def listen(self, node: str, life: Life, port: int, factory: Callable[[], Any]) -> SimServer:
-        """Raises ``OSError`` where the port is taken by the same life."""
+        """Listen on a port of a simulated node. Raises ``OSError`` if its current incarnation already uses the port."""
         earlier = self._servers.get((node, port))
         if earlier is not None and not earlier.life.over:
             raise OSError(f"{node}: port {port} is in use")
@@ -248,7 +248,7 @@ class StreamHub:
         self._open.pop(transport, None)
 
     def process_died(self, life: Life) -> None:
-        """The kernel of a machine whose process died resets its connections; a machine without power does not."""
+        """Reset the connections of a process that died, as its kernel would. A power failure sends no resets."""
         for transport in list(self._open):
             other = transport.other
             if transport.belongs_to(life) and other is not None:

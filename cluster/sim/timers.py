@@ -1,4 +1,4 @@
-"""What is to come, in order of time: a heap of the next moments, and unsorted slots of everything after them.
+"""The simulator's timer queue: a heap of the timers due soon, and unsorted time slots for all later ones.
 
 A message arrives within a millisecond and a call that is answered cancels its time limit of seconds. In one heap each
 message would be sorted in among hundreds of limits; here a limit waits in the slot of its time, and most are cancelled
@@ -20,8 +20,8 @@ _SCAN_MIN: Final = 4096
 
 
 class Timers(Generic[T]):
-    """Entries are ``(when, sequence, what)``: of one time the lower sequence comes first. ``is_dead`` tells whether one
-    is not wanted any more.
+    """A timer queue of ``(when, sequence, what)`` entries, ordered by time and then by sequence. ``is_dead`` tells
+    whether an entry can be discarded.
 
     ``near`` is the heap of all entries before ``until``. Who puts a new entry in compares for himself, since that is
     done for every message: ``heappush(near, entry)`` if it is before ``until``, else :meth:`put_later`.
@@ -40,14 +40,14 @@ class Timers(Generic[T]):
         self._waiting_max = _SCAN_MIN
 
     def put(self, entry: tuple[float, int, T]) -> None:
-        """Put in an entry, whenever it is."""
+        """Add a timer with any due time to the queue."""
         if entry[0] < self.until:
             heappush(self.near, entry)
         else:
             self.put_later(entry)
 
     def put_later(self, entry: tuple[float, int, T]) -> None:
-        """Put in an entry that is not before ``until``."""
+        """Add a timer that is due at or after ``until`` to its unsorted time slot."""
         when = entry[0]
         number = int((when if when < _FOREVER_S else _FOREVER_S) * SLOTS_PER_S)
         slot = self._slots.get(number)
@@ -60,7 +60,7 @@ class Timers(Generic[T]):
             self._drop_dead()
 
     def advance(self) -> bool:
-        """Take the next slot with anything in it into ``near``, which must be empty; tells whether there was one."""
+        """Move the next non-empty slot of timers into the empty ``near`` heap; return whether there was one."""
         while self._later and not self.near:
             number = heappop(self._later)
             slot = self._slots.pop(number)
@@ -71,7 +71,7 @@ class Timers(Generic[T]):
         return bool(self.near)
 
     def retreat(self, now: float) -> None:
-        """No time passes for a while: a slot that is wholly ahead waits again, and what comes before it on its own."""
+        """When the loop pauses, return the heap's timers to their slot if it lies ahead, so earlier ones sort apart."""
         if self.until - 1 / SLOTS_PER_S > now:
             entries = self.near[:]
             self.near.clear()
@@ -86,7 +86,7 @@ class Timers(Generic[T]):
         self._waiting = 0
 
     def _drop_dead(self) -> None:
-        """Limits of calls that were answered in time would pile up where they are long."""
+        """Purge timers that will never fire: the long timeouts of answered calls would otherwise accumulate."""
         for slot in self._slots.values():
             slot[:] = [entry for entry in slot if not self._is_dead(entry[2])]
         self._waiting = sum(map(len, self._slots.values()))

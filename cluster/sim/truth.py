@@ -1,4 +1,4 @@
-"""What simulated replicas have on their disks in fact, whatever their nodes believe, and what they said of it.
+"""Ground truth for simulated replicas: what is really on their disks, and what they promised or acknowledged.
 
 :mod:`cluster.sim.invariants` judges them by it.
 """
@@ -17,7 +17,7 @@ from cluster.store.wal import Wal
 
 @dataclass(slots=True)
 class Truth:
-    """What one replica id has on its disk in fact, and what it said; over all lives of its node."""
+    """What is really on one replica's disk, and what it has promised or acknowledged, across restarts of its node."""
 
     held: dict[int, Ballot] = field(default_factory=dict)
     """Slots of its log and their ballots, as durable; at and below ``base`` everything is."""
@@ -37,7 +37,7 @@ class Truth:
     amnesiac: str = ""
 
     def take(self, record: Record) -> None:
-        """A record became durable."""
+        """Update the model of a replica's disk with a log record that became durable."""
         if isinstance(record, Accepted):
             slot, ballot, _, _ = record.entry
             for beyond in range(slot + 1, self.last + 1):
@@ -56,7 +56,7 @@ class Truth:
             self.base = max(self.base, record.slot)
 
     def replace(self, log: Log, promised: Ballot) -> None:
-        """A life begins with what recovery found, which recovery made durable."""
+        """Reset the model of a replica's disk at start-up to the recovered state, which recovery has made durable."""
         self.pending.clear()
         self.meant.clear()
         self.base, self.last, self.promised = log.base_slot, log.last_slot, promised
@@ -68,7 +68,7 @@ class Truth:
 
 
 class DurableLog:
-    """How much of a node's log is durable in fact, whatever the node believes. One for each life of a node."""
+    """Tracks how much of a node's log is really durable, whatever the node believes. One per node incarnation."""
 
     def __init__(self, wal: Wal, files: dict[str, Any]) -> None:
         self._wal = wal
@@ -86,7 +86,7 @@ class DurableLog:
         wal._write = watched  # type: ignore[method-assign]
 
     def durable(self) -> int:
-        """The log is on the disk up to this position."""
+        """Return the position up to which the write-ahead log is really on disk."""
         batches = self._batches
         while batches and batches[0][0].safe_size >= batches[0][1]:
             self._durable = batches.popleft()[2]

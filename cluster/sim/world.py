@@ -1,4 +1,4 @@
-"""The World of a simulated node, for one of its lives."""
+"""The World interface (clocks, network, disk and tasks) for one incarnation of a simulated node."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ T = TypeVar("T")
 
 
 class SimWorld:
-    """Implements :class:`cluster.world.World`. Once its life is over every method raises :class:`NodeEnded`."""
+    """A simulated node's :class:`cluster.world.World`. Once the node stops, its actions raise :class:`NodeEnded`."""
 
     def __init__(
         self, simulation: Simulation, name: str, life: Life, clock: SimClock, disk: SimDisk, seed: str
@@ -74,7 +74,7 @@ class SimWorld:
         return handle
 
     def _due(self, handle: SimHandle, when: float, callback: Callable[[], None]) -> None:
-        """It is time for a call, unless the clock was changed meanwhile."""
+        """Run a timer's callback, or reschedule it if the node's clock was changed and has not yet reached ``when``."""
         if self.clock.boot() < when:
             self.loop.post_again(self._later(when), handle)
             return
@@ -82,7 +82,7 @@ class SimWorld:
         callback()
 
     def _later(self, when: float) -> float:
-        """The clock was slowed down, or rounding is against us: never early, and always a step further."""
+        """Return the true time, always after now, to retry a timer that a slowed clock or rounding made fire early."""
         return max(self.clock.true_time_of(when), math.nextafter(self.loop.now_s, math.inf))
 
     def soon(self, callback: Callable[[], None]) -> None:
@@ -124,7 +124,7 @@ class SimWorld:
         self._network.send(self.name, peer, payload)
 
     def add_peer(self, peer: str, address: str) -> None:
-        """The simulated network goes by names."""
+        """Do nothing: the simulated network routes by node name and needs no peer addresses."""
 
     def on_message(self, handler: MessageHandler) -> None:
         self.check_alive()
@@ -135,7 +135,7 @@ class SimWorld:
         return self._streams.listen(self.name, self.life, port, factory)
 
     async def offload(self, function: Callable[..., T], *args: Any) -> T:
-        """The function runs at one instant somewhere within the time it takes: a crash can fall before or after it."""
+        """Run a blocking function at one instant within its simulated duration; a crash can precede or follow it."""
         self.check_alive()
         disk = self._disk
         # On true time: what hardware does knows nothing of a node's clocks.

@@ -1,4 +1,4 @@
-"""What lives where in the files of a data directory: for whoever damages them on purpose and must say what was hit.
+"""Maps byte ranges of a node's data files to their contents, so that corruption faults can report what they hit.
 
 Pure functions over bytes, beside the formats they read. An :class:`Extent` is *live* where the database would have to
 read it to tell the truth (a page of the tree in its newest version, a batch of the log that was promised); everything
@@ -79,7 +79,7 @@ def tree_extents(group: str, main_name: str, main: bytes, wal: bytes) -> list[Ex
 
 
 def describe(number: int, page: bytes, free: frozenset[int]) -> tuple[str, bool]:
-    """What a page is, and whether it is in use."""
+    """Return a description of a SQLite page, and whether the page is in use."""
     if number in free:
         return "on the free list", False
     start = 100 if number == 1 else 0
@@ -90,7 +90,7 @@ def describe(number: int, page: bytes, free: frozenset[int]) -> tuple[str, bool]
 
 
 def wal_frames(wal: bytes) -> tuple[dict[int, int], list[tuple[int, int]]]:
-    """Page number to the offset of its newest committed version, and (offset, page) of every frame of this life.
+    """Parse a SQLite -wal: the offset of each page's last committed version, and (offset, page) of each valid frame.
 
     Offsets are those of the page's bytes, behind the frame's header. Frames with other salts are of an earlier life.
     """
@@ -133,7 +133,7 @@ def free_pages(page: Callable[[int], bytes]) -> frozenset[int]:
 
 
 def log_extents(name: str, data: bytes) -> list[Extent]:
-    """Every batch of a log segment. Live are those that are known to have been synced: recovery reads all of it."""
+    """Return an extent per batch of a log segment. All batches known to be synced are live: recovery reads them."""
     batches = list(log_batches(name, data))
     promised = max((batch.durable for batch in batches), default=0)
     found = []
@@ -147,7 +147,7 @@ def log_extents(name: str, data: bytes) -> list[Extent]:
 
 
 def log_batches(name: str, data: bytes) -> Iterator[Batch]:
-    """The sound batches of a segment, in order; the store is whatever the first batch says."""
+    """Yield the intact batches of a log segment in order. The store id is taken from the first batch."""
     number = segment_number(name)
     if number is None or len(data) < HEADER.size or not data.startswith(MAGIC):
         return

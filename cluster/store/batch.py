@@ -1,4 +1,4 @@
-"""The one frame of the write-ahead log: a batch of records, aligned to 4 KiB, that proves what and where it is.
+"""On-disk format of the write-ahead log: checksummed, 4 KiB-aligned batches of records that name their location.
 
 Layout, little-endian::
 
@@ -36,7 +36,7 @@ _extend = google_crc32c.extend
 
 
 class Record(NamedTuple):
-    """One record as recovery found it."""
+    """A write-ahead log record, as read during recovery."""
 
     group: str
     slot: int
@@ -51,7 +51,7 @@ class Record(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """A batch whose header and directory are sound."""
+    """A batch of write-ahead log records whose header and directory passed their checksum."""
 
     offset: int
     end: int
@@ -74,8 +74,8 @@ def seal(
     entries: list[bytes],
     bodies: list[bytes],
 ) -> tuple[bytes, int, int]:
-    """The batch's bytes, how many zeros come after them up to a multiple of 4096, and its header CRC (the next batch's
-    ``previous``)."""
+    """Encode a write-ahead log batch. Return its bytes, the number of zeros that pad it to a multiple of 4096, and its
+    header CRC (the next batch's ``previous``)."""
     directory = b"".join(entries)
     body = b"".join(bodies)
     zeros = -(HEADER.size + len(directory) + len(body)) % ALIGN_BYTES
@@ -99,7 +99,7 @@ def seal(
 
 
 class _Front(NamedTuple):
-    """What a sound header says."""
+    """The fields of a validated log batch header."""
 
     check: int
     sequence: int
@@ -139,7 +139,7 @@ def _front(data: bytes, offset: int, store: int, segment: int, base: int = 0) ->
 
 
 def parse(data: bytes, offset: int, store: int, segment: int) -> Batch | None:
-    """The batch that begins at ``offset``, or None where no sound header of this store and segment stands there."""
+    """Parse the log batch at ``offset``; return None if it has no valid header for this store and segment."""
     front = _front(data, offset, store, segment)
     if front is None:
         return None
@@ -150,8 +150,8 @@ def parse(data: bytes, offset: int, store: int, segment: int) -> Batch | None:
 
 
 def end_of_sound(data: bytes, offset: int, store: int, segment: int, base: int) -> int:
-    """Where the batch at ``offset`` ends, if every byte of it is there and sound, else 0: for who wants no records.
-    ``data`` is what the segment has from ``base`` on."""
+    """Return the end offset of the log batch at ``offset`` if it is complete and intact, else 0, without decoding its
+    records. ``data`` is the segment's contents from offset ``base`` on."""
     front = _front(data, offset, store, segment, base)
     if front is None or front.end > len(data) or _crc(data[front.bodies : front.end]) != front.body_check:
         return 0

@@ -57,7 +57,7 @@ R = TypeVar("R")
 
 
 def _locked(method: Callable[Concatenate[Tree, P], R]) -> Callable[Concatenate[Tree, P], R]:
-    """Serialise calls, refuse a dead replica, and name failures after what really happened beneath SQLite."""
+    """Decorate a B-tree method to take the lock, reject a failed tree, and raise SQLite errors' underlying cause."""
 
     @functools.wraps(method)
     def call(self: Tree, /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -73,7 +73,7 @@ def _locked(method: Callable[Concatenate[Tree, P], R]) -> Callable[Concatenate[T
 
 
 class Pool:
-    """The open connections of one node; the least recently used idle one makes room for another.
+    """A node's pool of SQLite connections. When it is full, the least recently used idle connection is closed.
 
     An open connection costs some 200 KiB, three descriptors and a few milliseconds to open again.
     """
@@ -81,7 +81,7 @@ class Pool:
     def __init__(
         self, files: PageFiles, prove: Prove = lambda: None, *, connections_max: int = CONNECTIONS_MAX
     ) -> None:
-        """Without ``prove``, a page that cannot be read is always taken for damaged."""
+        """Create a connection pool. Without the disk test ``prove``, an unreadable page always counts as corrupt."""
         self.files = files
         self.vfs = PageVFS(files, prove)
         self.clock = 0
@@ -96,7 +96,7 @@ class Pool:
         return len(self._open)
 
     def names(self) -> list[str]:
-        """Names of all images on the disk, open or not, damaged or not."""
+        """Return the names of all B-trees on the disk, including closed and damaged ones."""
         return image_names(self.files)
 
     def close(self) -> None:
@@ -106,13 +106,13 @@ class Pool:
         self.vfs.unregister()
 
     def entering(self, replica: Tree) -> None:
-        """``replica`` is about to open a connection: refuse a second one to the same image, which would corrupt it."""
+        """Raise ValueError if this B-tree's file is already open elsewhere: a second connection would corrupt it."""
         with self._lock:
             if self._open.get(replica.name, replica) is not replica:
                 raise ValueError(f"image {replica.name} is open already: close or destroy that replica first")
 
     def entered(self, replica: Tree) -> None:
-        """``replica`` opened a connection; make room if there are too many. Never waits for a busy replica."""
+        """Add a replica's new connection to the pool and evict idle ones over the limit. Never waits for busy ones."""
         with self._lock:
             self._open[replica.name] = replica
             excess = len(self._open) - self._connections_max
@@ -124,17 +124,17 @@ class Pool:
                 excess -= 1
 
     def left(self, replica: Tree) -> None:
-        """``replica`` has no open connection any more."""
+        """Remove a replica's closed connection from the pool."""
         with self._lock:
             if self._open.get(replica.name) is replica:
                 del self._open[replica.name]
 
 
 class Tree:
-    """One group's items. Made by :meth:`open`; see the module's docstring for what it guarantees."""
+    """The SQLite B-tree of one replica's items. Created by :meth:`open`; the module docstring lists its guarantees."""
 
     def __init__(self, pool: Pool, name: str) -> None:
-        """Use :meth:`open`."""
+        """Create a B-tree handle without opening its files. Callers use :meth:`open` instead."""
         if NAME.fullmatch(name) is None:
             raise ValueError(f"an image's name is 1 to 128 letters, digits, '.', '_' and '-': not {name!r}")
         self.name = name
@@ -152,8 +152,8 @@ class Tree:
 
     @classmethod
     def open(cls, pool: Pool, name: str) -> Tree:
-        """Open the image, creating it where it does not exist, and learn its position. A replacement that a crash cut
-        short is settled first.
+        """Open or create a replica's B-tree and read its applied log position. A replacement that a crash interrupted
+        is first completed or rolled back.
 
         Raises :class:`ImageDamaged` where it is not whole (:meth:`discard` it and rebuild) and :class:`DiskFailed`.
         """
@@ -164,8 +164,8 @@ class Tree:
 
     @classmethod
     def beside(cls, pool: Pool, name: str) -> Tree:
-        """An empty image to be filled and then to :meth:`replace` the one called ``name``, which is used meanwhile. One
-        at a time; :meth:`destroy` it where it is not wanted after all. Raises what :meth:`open` raises."""
+        """Create an empty staging B-tree to be filled and then to :meth:`replace` the tree ``name``, which stays in
+        use. Only one may exist at a time; :meth:`destroy` it to abandon it. Raises what :meth:`open` raises."""
         replica = cls(pool, name)
         settle(pool.files, name)
         replica.name = name + BESIDE
@@ -174,8 +174,8 @@ class Tree:
 
     @classmethod
     def discard(cls, pool: Pool, name: str) -> None:
-        """Remove the image called ``name``, and any beside it, in whatever state they are; nothing happens where there
-        is none."""
+        """Delete the files of the B-tree ``name`` and of its staged replacement, whatever their state. Does nothing if
+        there are none."""
         settle(pool.files, name)
         remove_image(pool.files, name)
 
@@ -183,7 +183,7 @@ class Tree:
 
     @property
     def position(self) -> int:
-        """The last applied position; after opening, where the log must resume (it holds everything above)."""
+        """The last log position applied to the B-tree. After opening, later entries are replayed from the log."""
         return self._position
 
     @property
@@ -193,24 +193,24 @@ class Tree:
 
     @_locked
     def check(self) -> int:
-        """Open the connection if it rests; returns :attr:`position`."""
+        """Open the B-tree's connection if it is closed, and return the applied log :attr:`position`."""
         self._session()
         return self._position
 
     @_locked
     def get(self, key: bytes) -> bytes | None:
-        """The item image stored under ``key``."""
+        """Return the encoded item stored under ``key``, or None."""
         return _only(self._session().cursor.execute(GET, (key,)))
 
     @_locked
     def get_many(self, keys: Iterable[bytes]) -> list[bytes | None]:
-        """The images under ``keys``, in their order, as of one position."""
+        """Return the encoded items for ``keys`` in the same order, all read at one log position."""
         execute = self._session().cursor.execute
         return [_only(execute(GET, (key,))) for key in keys]
 
     @_locked
     def meta(self, name: str) -> bytes | None:
-        """A value stored beside the items by :meth:`apply`."""
+        """Return a named metadata value that :meth:`apply` stored in the B-tree, or None."""
         return _only(self._session().cursor.execute("SELECT value FROM meta WHERE name = ?", (name,)))
 
     @_locked
@@ -312,7 +312,7 @@ class Tree:
         self._position = image.position = position
 
     def _preserve(self, writes: Mapping[bytes, bytes | None], cursor: apsw.Cursor) -> None:
-        """Show open snapshots the values that are about to be overwritten."""
+        """Copy the values that are about to be overwritten into the open snapshots that still need them."""
         for key in writes:
             wanting = [snapshot for snapshot in self._snapshots if snapshot.wants(key)]
             if wanting:
@@ -322,14 +322,14 @@ class Tree:
 
     @_locked
     def checkpoint(self) -> int:
-        """Make the image durable and prove it by reading it back; returns the position the log may be trimmed to."""
+        """Make the B-tree durable, verify it by reading it back, and return the position the log may be trimmed to."""
         image = self._session()
         self._checkpointed = image.checkpoint()
         return self._checkpointed
 
     @_locked
     def scrub(self) -> list[PageCorrupt]:
-        """Read every page of the image from the disk, past the cache; returns the corrupt ones, without dying of them.
+        """Read every B-tree page from disk, bypassing the cache; return the corrupt ones without failing the tree.
 
         A checkpoint comes first, so that the disk has everything. A stale page whose checksum is right is found by
         comparing digests between replicas, not here.
@@ -339,13 +339,13 @@ class Tree:
 
     @_locked
     def scrub_some(self, start: int, count: int) -> tuple[list[PageCorrupt], int | None]:
-        """Read ``count`` pages from the disk, past the cache, beginning with number ``start`` of this replica's files:
-        the corrupt ones, and where to go on (None at the end). Writes nothing."""
+        """Verify ``count`` B-tree pages on disk from index ``start``, bypassing the cache. Return the corrupt pages and
+        the index to resume at (None at the end). Writes nothing."""
         return self._session().scrub(start, count)
 
     @property
     def wal_bytes(self) -> int:
-        """What the next checkpoint has to copy; the host checkpoints when this or the log grows too long."""
+        """Bytes that the next checkpoint must copy. The host checkpoints when this or the log grows too large."""
         image = self._image
         return 0 if image is None else image.wal_bytes
 
@@ -379,16 +379,16 @@ class Tree:
             self._disconnect()
 
     def destroy(self) -> None:
-        """Close without a checkpoint and remove the files, in whatever state they are. The replica ends; where it has
-        already, nothing happens: another one may have its name by now."""
+        """Close the B-tree without a checkpoint and delete its files, whatever their state. Does nothing if the tree
+        was already destroyed or replaced, because another tree may have its name by now."""
         with self._lock:
             if not self._ended:
                 self._end("was destroyed")
                 remove_image(self._pool.files, self.name)
 
     def replace(self, old: Tree) -> Tree:
-        """Take the place of ``old``, beside which this one was made: all of it or, where that fails, nothing. Both end;
-        what is returned is the new image under the old one's name. Raises what a checkpoint raises."""
+        """Atomically replace the B-tree ``old`` with this staging tree. Both handles become unusable; return a handle
+        to the new tree under the old name. Raises what a checkpoint raises."""
         if self.name != old.name + BESIDE:
             raise ValueError(f"{self.name} was not made to replace {old.name}")
         with self._lock, old._lock:
@@ -428,7 +428,7 @@ class Tree:
             self._pool.left(self)
 
     def _failed(self, error: Exception) -> Exception:
-        """The replica dies of ``error`` (unless that is our own misuse of SQLite); returns what to raise."""
+        """Mark the B-tree as failed, unless ``error`` is our own misuse of SQLite; return the exception to raise."""
         if self._dead is not None:
             return self._dead
         cause: Exception = error
@@ -442,7 +442,7 @@ class Tree:
 
 
 def _only(rows: apsw.Cursor) -> bytes | None:
-    """The one value of at most one row. Reading to the end is the point: a statement that has not come to its end still
-    reads, and a checkpoint that finds it there fails as locked."""
+    """Return the single value of a query that yields at most one row, or None. The cursor is exhausted on purpose: an
+    unfinished statement keeps its read lock and would make a checkpoint fail."""
     found: list[tuple[Any, ...]] = rows.fetchall()
     return bytes(found[0][0]) if found else None

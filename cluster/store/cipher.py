@@ -1,4 +1,4 @@
-"""Encrypted images: AES-256-GCM under the table's data key.
+"""Encryption of stored items: AES-256-GCM under the table's data key.
 
 ::
 
@@ -34,7 +34,7 @@ def nonce_of(image: bytes) -> bytes:
 
 
 class ImageCipher:
-    """One data key on one node, which comes and goes."""
+    """Encrypts and decrypts items on one node with one data key, which can be loaded and discarded at any time."""
 
     def __init__(self, rng: Rng) -> None:
         self._rng = rng
@@ -48,14 +48,14 @@ class ImageCipher:
         self._aead, self.refusal = AESGCM(data_key), None
 
     def lock(self, disabled: str = "") -> None:
-        """Forget the key; ``disabled`` is the customer key that is the reason, if one is."""
+        """Discard the data key. If the cause is a disabled customer key, ``disabled`` names that key."""
         self._aead, self.refusal = None, (KEY_DISABLED, disabled) if disabled else NO_KEY
 
     def nonce(self) -> bytes:
         return self._rng.getrandbits(8 * NONCE_BYTES).to_bytes(NONCE_BYTES)
 
     def encrypt(self, image: Image) -> Image:
-        """The image as it is stored; one that is encrypted stays as it is."""
+        """Encrypt an encoded item for storage. An item that is already encrypted is returned unchanged."""
         if not image or image[at := 0 if image[0] else STAMP_BYTES] == ENCRYPTED_VERSION:
             return image
         if self._aead is None:
@@ -65,7 +65,7 @@ class ImageCipher:
         return image[:at] + header + nonce + self._aead.encrypt(nonce, image[body:], header)
 
     def decrypt(self, image: Image) -> Image:
-        """The image in plain text, which it may be already. Raises :class:`Encrypted`."""
+        """Decrypt an encoded item; a plaintext item is returned unchanged. Raises :class:`Encrypted`."""
         if not image or image[at := 0 if image[0] else STAMP_BYTES] != ENCRYPTED_VERSION:
             return image
         if self._aead is None:

@@ -23,7 +23,7 @@ Rows = list[tuple[bytes, bytes]]
 
 
 class Digest(NamedTuple):
-    """What a replica holds at a position."""
+    """Checksums, item count and size of a replica's data at one log position."""
 
     digest: str
     """Hex of a BLAKE2b over the leaves that are not empty, each with its number, in order."""
@@ -38,18 +38,18 @@ class Digest(NamedTuple):
 
 
 def leaf_of(key: bytes) -> int:
-    """The leaf that a key belongs to: its first twelve bits."""
+    """Return the hash tree leaf that a key belongs to: the key's first twelve bits."""
     return int.from_bytes(key[:2].ljust(2, b"\0"), "big") >> (16 - LEAF_BITS)
 
 
 def leaf_range(leaf: int) -> tuple[bytes, bytes]:
-    """``start <= key < end`` for exactly the keys of a leaf; an empty ``end`` is open."""
+    """Return the key range ``start <= key < end`` of a hash tree leaf. An empty ``end`` means no upper bound."""
     start, end = leaf << (16 - LEAF_BITS), (leaf + 1) << (16 - LEAF_BITS)
     return start.to_bytes(2, "big"), end.to_bytes(2, "big") if leaf + 1 < LEAVES else b""
 
 
 def row_digest(value: bytes) -> bytes:
-    """What stands for a row's value where rows are compared one by one."""
+    """Return the hash of a row's value, used to compare replicas row by row."""
     return hashlib.blake2b(value, digest_size=DIGEST_BYTES).digest()
 
 
@@ -68,7 +68,7 @@ class Digester:
         self._bytes = 0
 
     def add(self, rows: Iterable[tuple[bytes, bytes]]) -> None:
-        """Take rows; within a leaf one hash goes on from call to call."""
+        """Add rows to the digest. The rows of one hash tree leaf may span several calls."""
         pack, parts = LENGTHS.pack, self._parts
         for key, value in rows:
             leaf = key[0] << 4 | key[1] >> 4 if len(key) > 1 else leaf_of(key)
@@ -92,7 +92,7 @@ class Digester:
             self._parts = []
 
     def digest(self, position: int) -> Digest:
-        """Of all the rows so far. Ends the digester."""
+        """Finalise and return the digest of all rows added. No more rows may be added afterwards."""
         self._close()
         self._leaf = -1
         top = hashlib.blake2b(digest_size=DIGEST_BYTES)

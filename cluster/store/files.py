@@ -54,7 +54,7 @@ def sync_directory(path: Path) -> None:
 
 
 def remove_file(path: Path) -> None:
-    """Remove a file, durably; one that is not there is gone already. Raises :class:`DiskFailed`."""
+    """Remove a file durably. A missing file is not an error. Raises :class:`DiskFailed`."""
     try:
         path.unlink(missing_ok=True)
         sync_directory(path.parent)
@@ -69,7 +69,7 @@ def write_all(fd: int, data: bytes, offset: int = 0) -> None:
 
 
 class _RealFile:
-    """An open file that is dead for ever once a write or a sync of it failed."""
+    """An open file that rejects all further writes and syncs once one of them has failed."""
 
     def __init__(self, path: Path, fd: int) -> None:
         self._path = path
@@ -150,8 +150,8 @@ class RealLogFile(_RealFile):
         self._check()
 
     def read(self, offset: int, length: int) -> bytes:
-        """Bytes of the file; blocks the disk refuses to read come back as zeros, which no checksum of ours accepts.
-        Raises :class:`DiskFailed` where it refuses everything: votes are not given up for that."""
+        """Read a range of the log file. Unreadable blocks are returned as zeros, which fail every checksum. Raises
+        :class:`DiskFailed` if the whole disk is failing, so that replicas do not lose their votes over an outage."""
         if self._ahead:
             length = min(length, self._size - offset)
         try:
@@ -304,7 +304,7 @@ class RealPageFile(_RealFile):
     """A random-access file. Every method blocks."""
 
     def read(self, offset: int, length: int) -> bytes:
-        """Raises :class:`DiskFailed` where the disk cannot read; that does not kill the file."""
+        """Read a range of the page file. An I/O error raises :class:`DiskFailed` but leaves the file usable."""
         try:
             return _read_range(self._fd, offset, length)
         except OSError as error:

@@ -1,4 +1,4 @@
-"""One open SQLite image: its files, its connection, the checkpoint that makes it durable, and how one replaces another.
+"""The SQLite database (image) behind a B-tree: its files, connection, checkpoints and atomic replacement.
 
 :class:`Image` is what :class:`cluster.store.btree.Tree` opens lazily and closes when it rests. Nothing is locked.
 
@@ -45,7 +45,7 @@ INSERT INTO meta VALUES('position', 0);
 
 
 def image_names(files: PageFiles) -> list[str]:
-    """Names of all images on the disk, damaged or not, sorted; of those made beside others, the others' only."""
+    """List all B-trees on disk, damaged or not, sorted by name. A staged replacement counts under its target's name."""
     found = [
         name.removesuffix(suffix).removesuffix(BESIDE)
         for name in files.list()
@@ -56,7 +56,7 @@ def image_names(files: PageFiles) -> list[str]:
 
 
 def remove_image(files: PageFiles, name: str) -> None:
-    """Remove an image in whatever state it is; nothing happens where there is none.
+    """Delete the files of a B-tree, whatever their state. Does nothing if there are none.
 
     The label goes last: while it stands, no remnant is taken for a whole or a new image.
     """
@@ -67,7 +67,7 @@ def remove_image(files: PageFiles, name: str) -> None:
 
 
 def replace_image(files: PageFiles, name: str) -> None:
-    """Put the image beside ``name`` in its place. Both are closed, and the new one's checkpoint holds all of it.
+    """Replace the B-tree ``name`` with its staged successor. Both must be closed, the successor fully checkpointed.
 
     Giving its label the other's name is the step that decides: before it the new image is nothing, from then on the old
     one is. The label then stands beside a main file that is not its own, and :func:`settle` is what has to follow.
@@ -81,8 +81,8 @@ def replace_image(files: PageFiles, name: str) -> None:
 
 
 def settle(files: PageFiles, name: str) -> None:
-    """Finish a replacement of ``name`` that was decided, or remove what was made for one that was not. Neither of both
-    may be open."""
+    """Finish a committed replacement of the B-tree ``name``, or delete the staged files of an uncommitted one. Neither
+    tree may be open."""
     beside, main = name + BESIDE, name + MAIN_SUFFIX
     if files.exists(beside + LABEL_SUFFIX):  # made first, removed last: undecided
         remove_image(files, beside)
@@ -93,16 +93,16 @@ def settle(files: PageFiles, name: str) -> None:
 
 
 def drop_cache(file: PageFile, offset: int = 0, length: int = 0) -> None:
-    """See to it that the next read of a range comes from the disk, where there is a cache before it."""
+    """Evict a byte range from the file's cache, if it has one, so that the next read comes from the disk."""
     if isinstance(file, Uncached):
         file.drop_cache(offset, length)
 
 
 class Image:
-    """An open image. ``position`` is what it holds, ``checkpointed`` what it durably holds in its main file."""
+    """A replica's open SQLite database: applied up to ``position``, durable in the main file up to ``checkpointed``."""
 
     def __init__(self, files: PageFiles, vfs: PageVFS, name: str) -> None:
-        """Open or create. Raises :class:`ImageDamaged` and ``DiskFailed``."""
+        """Open or create a replica's SQLite database. Raises :class:`ImageDamaged` and ``DiskFailed``."""
         self.name = name
         self.position = 0
         self.checkpointed = 0
@@ -125,7 +125,7 @@ class Image:
             raise
 
     def explain(self, error: apsw.Error) -> Exception:
-        """What really happened beneath SQLite; ``error`` itself where that was no fault of the disk's."""
+        """Return the disk failure or corruption that caused a SQLite error, or ``error`` itself if there was none."""
         if self.fault.error is not None:
             return self.fault.error
         if isinstance(error, apsw.CorruptError | apsw.NotADBError):
@@ -152,7 +152,7 @@ class Image:
             self.fault.header_may_be_torn = False
 
     def _examine(self) -> Phase:
-        """Hold the files against the label, before SQLite sees them."""
+        """Check the database files against their label file before SQLite opens them."""
         main = self._main_name
         label = self._label.load()
         exists = self._files.exists(main)
@@ -171,7 +171,7 @@ class Image:
         return label.phase
 
     def _verify_wal(self, size: int, check: int) -> None:
-        """A checkpoint was cut short: only this very -wal makes the main file whole."""
+        """Verify the -wal's size and CRC after an interrupted checkpoint: only that -wal can repair the main file."""
         name = self._main_name + WAL_SUFFIX
         data = b""
         if self._files.exists(name):
@@ -209,7 +209,7 @@ class Image:
 
     @property
     def wal_bytes(self) -> int:
-        """What the next checkpoint has to copy, roughly."""
+        """The size of the -wal file: roughly the bytes that the next checkpoint has to copy."""
         return self._wal.xFileSize()
 
     @property
@@ -217,7 +217,7 @@ class Image:
         return self._main.xFileSize()
 
     def checkpoint(self) -> int:
-        """Make the image durable and prove it by reading it back; returns the position the log may be trimmed to.
+        """Make the database durable, verify it by reading it back, and return the position the log may be trimmed to.
 
         The order is the point. The -wal is synced. The label says durably which -wal makes the image whole (a new image
         stays "creating" instead: cut short, it is made again). SQLite copies the frames and syncs the main file. Every
@@ -254,7 +254,7 @@ class Image:
         main.written.clear()
 
     def scrub(self, start: int = 0, count: int | None = None) -> tuple[list[PageCorrupt], int | None]:
-        """Read pages of the main file, then of the -wal, from the disk and past the cache; the corrupt ones.
+        """Verify pages of the main file, then of the -wal, on disk, bypassing the cache; return the corrupt ones.
 
         ``start`` and ``count`` number the pages of both files in that order; also returned is where to go on, or None
         at the end. Between two calls pages may come and go: a page missed by one round is seen by the next.
@@ -278,7 +278,7 @@ class Image:
         return corrupt, None if stop >= total else stop
 
     def close(self) -> None:
-        """Close everything as it is, without a checkpoint. May be called twice."""
+        """Close the SQLite connection and its files without a checkpoint. May be called twice."""
         if self._connection is not None:
             self._connection.close(True)
             self._connection = None

@@ -1,4 +1,4 @@
-"""What a replica's image must hold, kept outside the image: the guard against what SQLite would silently forgive.
+"""The label file: records what a replica's database must contain, to detect data loss that SQLite would ignore.
 
 SQLite drops whatever follows a damaged frame of its -wal file, and takes an empty main file for a new database. The
 label is a small file beside them that says which position the image must at least have, and, while a checkpoint copies
@@ -23,7 +23,7 @@ MAGIC = b"BSPL"
 
 
 class Phase(IntEnum):
-    """Where in its life the image is."""
+    """The life-cycle state of a replica's SQLite database."""
 
     CREATING = 1
     """The main file may be half made; nothing was ever applied."""
@@ -38,7 +38,7 @@ PHASES = frozenset(Phase)
 
 @dataclass(frozen=True, slots=True)
 class Label:
-    """One statement about an image."""
+    """A record of the expected state of a replica's SQLite database: phase, log position and -wal checksum."""
 
     generation: int
     phase: Phase
@@ -56,7 +56,7 @@ def encode(label: Label) -> bytes:
 
 
 def decode(data: bytes) -> Label | None:
-    """The label in a slot, or None where a single byte of the slot is wrong."""
+    """Decode one slot of a B-tree's label file; return None if any byte of it is corrupt."""
     if len(data) != SLOT_BYTES:
         return None
     _, _, generation, phase, position, wal_bytes, wal_check = LABEL.unpack_from(data)
@@ -67,7 +67,7 @@ def decode(data: bytes) -> Label | None:
 
 
 class LabelFile:
-    """The label of one image, on its file."""
+    """Reads and writes the label file, which records the expected state of one SQLite database."""
 
     def __init__(self, file: PageFile) -> None:
         self._file = file
@@ -75,14 +75,14 @@ class LabelFile:
         """The newest readable statement, None where there is none."""
 
     def load(self) -> Label | None:
-        """Read it; None where no slot is readable, as before the first write was finished."""
+        """Read the B-tree's newest label; return None if no slot is readable, as before the first write completes."""
         slots = [decode(self._file.read(at, SLOT_BYTES)) for at in (0, SLOT_BYTES)]
         readable = [label for label in slots if label is not None]
         self.label = max(readable, key=lambda label: label.generation, default=None)
         return self.label
 
     def write(self, phase: Phase, position: int, *, wal_bytes: int = 0, wal_check: int = 0) -> None:
-        """Make a new statement durable."""
+        """Write and sync a new label with the B-tree's phase and log position."""
         generation = 1 if self.label is None else self.label.generation + 1
         label = Label(generation, phase, position, wal_bytes, wal_check)
         self._file.write(generation % 2 * SLOT_BYTES, encode(label))

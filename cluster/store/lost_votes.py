@@ -1,5 +1,5 @@
-"""Which replicas lost their votes on this disk. The log tells that only until the damaged segment is trimmed. Such a
-replica must not be made again in any later life either. Releases that do not know this small file pass it by."""
+"""A small file that lists the replicas that lost synced votes on this disk, so that no restart re-creates them. The log
+shows such a loss only until the damaged segment is trimmed. Older releases ignore the file."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ NAME = "lost-votes"
 
 
 def remember(directory: LogDirectory, found: Mapping[str, int]) -> dict[str, int]:
-    """Add, durably, what this life's recovery found: by group the highest replica. Returns that of all lives, or of
-    this one where the file is damaged. Raises :class:`~cluster.world.DiskFailed`."""
+    """Durably record the highest replica id per group that recovery found to have lost votes. Return the entries of all
+    restarts, or only the new ones if the file is damaged. Raises :class:`~cluster.world.DiskFailed`."""
     data = directory.read_small(NAME) or b""
     known = msgspec.json.decode(data[4:], type=dict[str, int]) if data[4:] and data[:4] == _check(data[4:]) else {}
     merged = known | {group: max(replica, known.get(group, 0)) for group, replica in found.items()}

@@ -1,4 +1,4 @@
-"""Disks in memory that behave like the real ones on the day the power goes.
+"""In-memory disks that lose unsynced writes in a power failure, as real disks do.
 
 :class:`MemoryDisk` implements the file interfaces of :mod:`cluster.world`. It knows at every moment which bytes
 were synced. :meth:`MemoryDisk.crash` takes the rest away: all of it, or, given a source of randomness, any subset of
@@ -25,8 +25,8 @@ SyncTime = Callable[[], Awaitable[None]]
 
 
 class Appended:
-    """Bytes that are only ever appended to, in the pieces in which they came: an array of them would be copied whenever
-    it outgrows its place. Zeros are all the same ones: of a log with small batches they are most of it."""
+    """An append-only byte buffer, stored as a list of chunks to avoid copying as it grows. Runs of zeros share one
+    buffer, because padding makes up most of a log with small batches."""
 
     __slots__ = ("_pieces", "_starts", "size")
 
@@ -59,7 +59,7 @@ Write = tuple[int, bytes | None, int]
 
 
 class FileCopy(Protocol):
-    """Another place that gets each durable byte of a file before anybody is told that it is durable."""
+    """A mirror of an in-memory file. It receives each write before the write is reported as durable."""
 
     def apply(self, writes: Sequence[Write]) -> None: ...
 
@@ -67,10 +67,10 @@ class FileCopy(Protocol):
 
 
 class Copies(Protocol):
-    """The copies of a whole directory."""
+    """The persistent mirrors of all files in an in-memory directory."""
 
     def load(self) -> Iterable[tuple[str, bytes]]:
-        """What was copied in an earlier life of the process."""
+        """Return the name and contents of each file that an earlier run of the process mirrored."""
         ...
 
     def of(self, name: str) -> FileCopy: ...
@@ -81,7 +81,7 @@ class Copies(Protocol):
 
 
 class Content:
-    """One file: what readers see, what would survive, and the writes in between, oldest first.
+    """The state of an in-memory file: its visible bytes, its durable bytes, and its unsynced writes, oldest first.
 
     Logs are only ever appended to, and then what would survive is how far what readers see was synced. It becomes bytes
     of its own at the first write that is no appending, or when somebody asks for the bytes, to damage them.
@@ -101,7 +101,7 @@ class Content:
 
     @property
     def data(self) -> bytearray:
-        """What readers see; may be changed, which leaves alone what would survive."""
+        """The file's bytes as readers see them. Changing them does not affect the durable bytes."""
         self._part()
         if isinstance(self._data, Appended):
             self._data = bytearray(self._data.read_all())
@@ -109,7 +109,7 @@ class Content:
 
     @property
     def durable(self) -> bytearray:
-        """What would survive; may be changed, which leaves alone what readers see."""
+        """The file's bytes that would survive a power failure. Changing them does not affect what readers see."""
         return self._part()
 
     @property
@@ -123,7 +123,7 @@ class Content:
 
     @property
     def safe_size(self) -> int:
-        """Bytes from the beginning that would survive with none missing among them."""
+        """The length of the file's prefix that would survive a power failure without gaps."""
         return self.durable_size if self.lost_at is None else min(self.durable_size, self.lost_at)
 
     def _part(self) -> bytearray:
@@ -176,7 +176,7 @@ class Content:
         return written
 
     def lose(self, count: int) -> None:
-        """A sync of the oldest ``count`` pending operations failed. As on Linux, they count as written from now on."""
+        """Drop the oldest ``count`` pending writes after a failed sync. As on Linux, no later sync retries them."""
         if self.pending[:count]:
             self._part()
             first = min(offset for offset, _, _ in self.pending[:count])
@@ -184,7 +184,7 @@ class Content:
             del self.pending[:count]
 
     def reread(self) -> None:
-        """Show readers what is on the disk, and what is still to be written there."""
+        """Simulate dropping the page cache: readers then see only the durable bytes and the pending writes."""
         if self.lost_at is None:
             return
         data = bytearray(self._part())
@@ -274,22 +274,22 @@ class MemoryDisk:
                 directory[name].crash(rng)
 
     def works(self) -> None:
-        """No operation fails from now on."""
+        """Clear all injected disk failures."""
         self.fail_reads = self.fail_writes = self.fail_syncs = self.fail_one_sync = self.read_only = False
         self.no_descriptors = False
         self._bytes_max: int | None = None
         """What all files together may have, while something else fills the disk."""
 
     def fill(self, left: int = 0) -> None:
-        """Have something else take the room, but for so many bytes, until :meth:`empty`."""
+        """Simulate a full disk with only ``left`` bytes free, until :meth:`empty` is called."""
         self._bytes_max = self.used() + left
 
     def empty(self) -> None:
-        """What :meth:`fill` put there is gone."""
+        """Release the disk space that :meth:`fill` took."""
         self._bytes_max = None
 
     def space(self) -> Space:
-        """What is free, and what there is."""
+        """Return the disk's free and total bytes."""
         bytes_max = DISK_BYTES if self._bytes_max is None else self._bytes_max
         return Space(max(0, bytes_max - self.used()), DISK_BYTES)
 
@@ -299,11 +299,11 @@ class MemoryDisk:
         return once or self.fail_syncs
 
     def used(self) -> int:
-        """Bytes of all files."""
+        """Return the total size of all files on the disk, in bytes."""
         return sum(content.size for files in (self.log.contents, self.pages.contents) for content in files.values())
 
     def prove(self) -> Space:
-        """See :meth:`cluster.world.LogDirectory.prove`."""
+        """Check that the disk works and return its space; see :meth:`cluster.world.LogDirectory.prove`."""
         self.check_new_file()
         self.check(self.life, writing=False)
         if self.fail_syncs:
@@ -311,7 +311,7 @@ class MemoryDisk:
         return self.space()
 
     def check(self, life: int, *, writing: bool, growing: bool = False) -> None:
-        """Raise :class:`DiskFailed` for a handle of an earlier life, or where the operation is to fail."""
+        """Raise :class:`DiskFailed` if the file handle predates a crash, or an injected fault fails the operation."""
         if life != self.life:
             raise DiskFailed("the disk lost power since this file was opened")
         if writing and self.read_only:

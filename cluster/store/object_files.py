@@ -62,7 +62,7 @@ class DiskObjects:
         return True
 
     def _make_directory(self, directory: Path) -> None:
-        """Make it and its parents, each durably; another thread's mkdir alone is not enough for ours."""
+        """Create a directory and its parents durably. Sync even if it exists: another thread may not have done so."""
         if directory in self._durable:
             return
         self._make_directory(directory.parent)
@@ -116,7 +116,7 @@ class DiskObjects:
 
 
 def _link(aside: Path, path: Path) -> bool:
-    """Name a file where the name is free, in one step; whether it was."""
+    """Atomically hard-link a file to ``path`` unless that name exists; return whether the link was created."""
     try:
         path.hardlink_to(aside)
     except FileExistsError:
@@ -127,5 +127,5 @@ def _link(aside: Path, path: Path) -> bool:
 
 
 def _stays(path: str) -> bool:
-    """Whether a path stays where it belongs, and is the only one of its file. An empty one is the root."""
+    """Whether a relative path is canonical and cannot escape its root directory. The empty path is the root."""
     return not path or not any(name in ("", ".", "..") or "\0" in name for name in path.split("/"))

@@ -31,8 +31,8 @@ Names = list[str]
 
 
 class Objects:
-    """Implements :class:`cluster.world.ObjectStore`; the same for code that blocks in :meth:`get_now` and
-    :meth:`list_now`."""
+    """A :class:`cluster.world.ObjectStore` backed by an S3 bucket or a directory. :meth:`get_now` and :meth:`list_now`
+    are blocking variants for synchronous code."""
 
     def __init__(
         self,
@@ -44,7 +44,7 @@ class Objects:
         token: str = "",
         proxy: str = "",
     ) -> None:
-        """Connects to nothing yet. Raises ValueError for a URL that means no store.
+        """Configure the object store client without connecting. Raises ValueError for an invalid store URL.
 
         ``token`` goes with temporary keys. ``proxy`` is the URL of the proxy to the store; without it there is none.
         """
@@ -90,7 +90,7 @@ class Objects:
         return sorted(str(item["path"]) for item in found)
 
     def get_now(self, name: str) -> bytes | None:
-        """As :meth:`get`, blocking."""
+        """Return an object's bytes, or None if it does not exist. The blocking form of :meth:`get`."""
         import obstore
 
         try:
@@ -100,7 +100,7 @@ class Objects:
             return None
 
     def list_now(self, prefix: str) -> Names:
-        """As :meth:`list`, blocking."""
+        """Return the sorted names of the objects under ``prefix``. The blocking form of :meth:`list`."""
         import obstore
 
         with _Failures("list", prefix):
@@ -109,7 +109,7 @@ class Objects:
 
 
 class _Failures:
-    """Whatever the store's library raises is an :class:`ObjectFailed`, but that there is no such object."""
+    """Context manager that converts object store errors, except "not found", to :class:`ObjectFailed`."""
 
     def __init__(self, what: str, name: str) -> None:
         self._said = f"{what} {name}"
@@ -123,7 +123,7 @@ class _Failures:
 
 
 def reason(error: Exception) -> str:
-    """What the store answered, in its own words; else what kept the request from it."""
+    """Describe a failed object store request: the store's error code and message, or else the transport error."""
     import html  # half a megabyte of entities, in every node
 
     text, _, debug = str(error).partition("\n\nDebug source:")
@@ -144,7 +144,7 @@ def directory_of(url: str) -> Path:
 
 
 def _credentials(access_key: str, secret_key: str, token: str) -> Any:
-    """The keys as a function: the library takes a missing token from ``AWS_SESSION_TOKEN`` where they are options."""
+    """Return an S3 credential provider. Given plain options, obstore would fall back to ``AWS_SESSION_TOKEN``."""
     keys = {"access_key_id": access_key, "secret_access_key": secret_key, "token": token or None, "expires_at": None}
     return lambda: keys
 

@@ -1,4 +1,4 @@
-"""SQLite's view of the disk: every page it reads was checked, on its way from the platter, against what was written.
+"""A SQLite virtual file system (VFS) that verifies the checksum of every page read from disk.
 
 A virtual file system for ``apsw`` over the ``PageFiles`` of a World. Three kinds of file exist, all others are refused
 (there is no rollback journal and no temporary file):
@@ -80,7 +80,7 @@ def check_page(page: int, data: bytes, file: str) -> None:
 
 
 class PageTrouble:
-    """What the files beneath one connection share with whoever opened it."""
+    """Error state shared between the VFS files of a SQLite connection and the connection's owner."""
 
     __slots__ = ("error", "header_may_be_torn")
 
@@ -101,7 +101,7 @@ class PageTrouble:
 
 
 class _File:
-    """What both kinds of file share: no locks (one process, one connection), and failures noted."""
+    """Base class of the VFS's main and -wal files: records I/O errors; no locking (one process, one connection)."""
 
     def __init__(self, name: str, file: PageFile, fault: PageTrouble, prove: Prove) -> None:
         self.name = name
@@ -231,7 +231,7 @@ class WalFile(_File):
         self._write(offset, data)
 
     def scrub(self, offsets: Iterable[int]) -> list[PageCorrupt]:
-        """The frames at these offsets that are not what was written, read from the file anew."""
+        """Re-read the -wal frames at these offsets and return an error for each one that fails its checksum."""
         return [self._changed(at) for at in offsets if _crc(self._read(0, at, PAGE_BYTES)) != self.checks.get(at)]
 
     def _changed(self, offset: int) -> PageCorrupt:
@@ -261,7 +261,7 @@ class PageVFS(apsw.VFS):
         PageVFS._registered[self.vfs_name] = self
 
     def is_over(self, files: PageFiles) -> bool:
-        """Whether these are its files."""
+        """Whether this VFS is backed by the given page files."""
         return self._files is files
 
     def main(self, name: str) -> MainFile:
@@ -271,13 +271,13 @@ class PageVFS(apsw.VFS):
         return file
 
     def wal(self, main: str) -> WalFile:
-        """The -wal beside ``main`` of an open connection."""
+        """Return the -wal file of the open database ``main``."""
         file = self._opened[main + WAL_SUFFIX]
         assert isinstance(file, WalFile)
         return file
 
     def closed(self, main: str) -> None:
-        """The connection to ``main`` is gone."""
+        """Drop the VFS's state for the database ``main`` after its connection was closed."""
         self.faults.pop(main, None)
         self._opened.pop(main, None)
         self._opened.pop(main + WAL_SUFFIX, None)

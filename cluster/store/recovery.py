@@ -1,4 +1,4 @@
-"""Reading a write-ahead log back, and judging what it no longer holds.
+"""Write-ahead log recovery: reads the log back and determines which groups lost synced records.
 
 The theory. A batch that was synced was voted on: losing it loses votes, and its groups must never vote again under
 their old identity. A batch that was being written when the power failed was promised to nobody: it is a *torn tail* and
@@ -41,7 +41,7 @@ STRETCH_BYTES = 64 * 1024
 
 
 class DamageKind(Enum):
-    """What was found wrong, in rising order of harm."""
+    """The kinds of write-ahead log damage, in increasing order of severity."""
 
     TORN = "torn tail"
     """Never synced, promised to nobody; discarded."""
@@ -53,7 +53,7 @@ class DamageKind(Enum):
 
 @dataclass(frozen=True, slots=True)
 class LogDamage:
-    """One damaged place."""
+    """A damaged range of the write-ahead log, with the batches and groups that it affects."""
 
     kind: DamageKind
     file: str
@@ -69,7 +69,7 @@ class LogDamage:
 
 @dataclass(slots=True)
 class SegmentFile:
-    """A segment: what is in it, and so what holds it."""
+    """Metadata of a log segment, including each group's highest slot, which decides when it can be trimmed."""
 
     name: str
     number: int
@@ -81,7 +81,7 @@ class SegmentFile:
 
 @dataclass(frozen=True, slots=True)
 class LogState:
-    """The contents of the state file."""
+    """The contents of the write-ahead log's state file: the last synced batch and the oldest retained one."""
 
     durable: int
     """Batches up to this sequence were synced."""
@@ -101,7 +101,7 @@ class LossVerdict:
     """Groups whose chains are proved whole across every such loss."""
 
     def quarantined(self, group: str) -> bool:
-        """True where the replica of ``group`` here must not vote again as itself."""
+        """Whether the local replica of ``group`` may have lost synced records and must not vote under its old id."""
         return group in self.broken or (self.unproven and group not in self.sound)
 
 
@@ -148,7 +148,7 @@ def encode_state(store: int, state: LogState) -> bytes:
 
 
 def decode_state(store: int, data: bytes) -> LogState | None:
-    """The state, or None where any byte of it is wrong or it is another store's."""
+    """Decode the write-ahead log's state file; return None if it is corrupt or belongs to another store."""
     if len(data) != STATE.size:
         return None
     magic, check, of_store, durable, floor = STATE.unpack(data)
@@ -174,7 +174,7 @@ def segment_number(name: str) -> int | None:
 
 @dataclass(slots=True)
 class _Hole:
-    """A stretch of a segment in which no sound batch begins."""
+    """A byte range of a log segment in which no valid batch begins."""
 
     file: str
     offset: int
@@ -185,7 +185,7 @@ class _Hole:
 
 @dataclass(slots=True)
 class _Found:
-    """One thing met while reading: a batch or a hole, and where."""
+    """A batch or an unreadable range found while scanning the log, with the segment that contains it."""
 
     file: str
     number: int
@@ -193,7 +193,7 @@ class _Found:
 
 
 def recover(directory: LogDirectory, store: int, *, fresh: bool) -> RecoveredLog:
-    """Read the log of ``store`` and judge it. What it returns is durable; torn tails it cuts off.
+    """Recover the write-ahead log of ``store``: report damage and truncate torn tails. The result is durable.
 
     ``fresh`` says that this store never ran before; only then may the directory rightly be empty.
     """
@@ -255,7 +255,7 @@ def _parts(name: str, number: int, data: bytes, store: int) -> Iterator[_Found]:
 
 
 def sound_bytes(file: LogFile, size: int, store: int) -> int:
-    """How much of the first ``size`` bytes of a segment is whole, sound batches; read a stretch at a time."""
+    """Return how many leading bytes of a log segment, up to ``size``, are complete, intact batches. Reads in chunks."""
     number = segment_number(file.name)
     assert number is not None
     sound, stretch = 0, STRETCH_BYTES
@@ -272,7 +272,7 @@ def sound_bytes(file: LogFile, size: int, store: int) -> int:
 
 
 def examine(name: str, data: bytes, store: int) -> list[tuple[int, str]]:
-    """What is wrong with a segment of which every byte must be sound, since it was synced: offset and reason."""
+    """Return (offset, reason) for each corrupt place in a synced log segment, where every byte must be valid."""
     number = segment_number(name)
     assert number is not None
     wrong: list[tuple[int, str]] = []
@@ -285,7 +285,7 @@ def examine(name: str, data: bytes, store: int) -> list[tuple[int, str]]:
 
 
 class _Judge:
-    """Turns what was found into records and a verdict."""
+    """Turns the scanned log batches and holes into the recovered records and a verdict on which groups lost data."""
 
     def __init__(self, state: LogState | None, fresh: bool) -> None:
         self._state = state
@@ -336,7 +336,7 @@ class _Judge:
         return 1 if self._fresh else 0
 
     def _take(self, place: _Found, batch: Batch, mark: int) -> bool:
-        """Account for one batch; False where reading ends here because it was torn."""
+        """Add one log batch to the recovery result. Return False if the batch is torn, which ends recovery."""
         result = self._result
         if result.check and batch.previous != result.check and batch.sequence - 1 == self._chained:
             self._lose_all(place, batch)
@@ -361,7 +361,7 @@ class _Judge:
         return True
 
     def _follow(self, record: Record) -> None:
-        """Advance one group's chain."""
+        """Track a log record's ordinal, and mark its group as broken if a record is missing or corrupt."""
         result = self._result
         verdict = result.verdict
         before = result.ordinals.get(record.group)
@@ -386,7 +386,7 @@ class _Judge:
         return self._segments.setdefault(place.number, SegmentFile(place.file, place.number, sequence, {}))
 
     def _missing(self, holes: list[_Found], absent: _Hole, first: int, last: int, mark: int) -> bool:
-        """Account for sequences that no sound batch has; False where they were torn, so that reading ends."""
+        """Record missing log batches as lost or torn. Return False if they are torn, which ends recovery."""
         met = [place.item for place in holes if isinstance(place.item, _Hole)]
         at = min(met, key=lambda hole: hole.blank, default=absent)
         if first > mark and self._expected > 0:
@@ -400,7 +400,7 @@ class _Judge:
         return True
 
     def _lose_all(self, place: _Found, batch: Batch) -> None:
-        """The chain of CRCs does not hold: a batch of another history stands in this one. Nothing before is proved."""
+        """Mark all groups so far as broken: the log's CRC chain fails, so a batch comes from another history."""
         self._note(
             DamageKind.LOST,
             place.file,
@@ -415,7 +415,7 @@ class _Judge:
         self._after_loss.clear()
 
     def _end(self, found: list[_Found], holes: list[_Found], mark: int) -> None:
-        """Judge what lies after the last sound batch."""
+        """Classify what follows the log's last valid batch as a clean end, a torn tail or lost data."""
         gone = _Hole(found[-1].file if found else STATE_NAME, 0, "the end of the log is missing")
         if self._expected == 0 and not found and not self._fresh:
             # No log and no state, in a store that ran before.
@@ -432,7 +432,7 @@ class _Judge:
         self._result.damage.append(LogDamage(kind, file, offset, first, last, groups, why))
 
     def _drop_void(self) -> None:
-        """Forget records of chains that a later one replaced."""
+        """Discard the recovered records that precede the start of their group's newest record chain."""
         result = self._result
         live = self._live
         if live:
@@ -440,7 +440,7 @@ class _Judge:
 
 
 def _settle(directory: LogDirectory, names: Iterable[str], result: RecoveredLog) -> None:
-    """Make what was found durable, cut torn tails off, and remove files in which nothing counts.
+    """Sync the recovered log, truncate torn tails, and delete segment files that hold nothing of use.
 
     Found does not mean durable: where only the process died, the end of the last segment may still be in the cache
     alone, and nothing may be said on the strength of it before it is synced (only the last: a segment is synced before

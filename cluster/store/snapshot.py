@@ -20,7 +20,7 @@ class SnapshotExpired(Exception):
 
 
 class TreeView:
-    """A reader in key order, at one position. Made by ``Replica.snapshot``; a context manager."""
+    """Reads a B-tree snapshot in key order, at one log position. A context manager, created by ``Tree.snapshot``."""
 
     def __init__(
         self,
@@ -50,7 +50,7 @@ class TreeView:
         return []
 
     def close(self) -> None:
-        """End it: writers need not preserve anything for it any more. May be called twice."""
+        """Close the snapshot, so that writers stop preserving old values for it. May be called twice."""
         self._finished = True
         self._preserved.clear()
         self._closed(self)
@@ -66,7 +66,7 @@ class TreeView:
     # --- for the replica, under its lock ---
 
     def wants(self, key: bytes) -> bool:
-        """True where the value of ``key`` before the coming write is still to be read and not yet preserved."""
+        """Whether the snapshot needs the old value of ``key`` before a write: it is neither read nor preserved yet."""
         if self._finished or self._expired:
             return False
         return (self.cursor is None or key > self.cursor) and key not in self._preserved
@@ -80,7 +80,7 @@ class TreeView:
             self._preserved.clear()
 
     def advance(self, rows: list[tuple[bytes, bytes]], limit: int) -> list[tuple[bytes, bytes]]:
-        """Merge what the table has after the cursor (``rows``, at most ``limit``) with what was preserved."""
+        """Return the snapshot's next rows: the current ``rows`` (at most ``limit``) merged with preserved values."""
         if self._expired:
             raise SnapshotExpired(f"over {PRESERVED_BYTES_MAX} bytes were overwritten meanwhile: take a new snapshot")
         high = rows[-1][0] if len(rows) == limit else None

@@ -1,4 +1,4 @@
-"""Who this data directory belongs to, and how often it has been started.
+"""The superblock: records which node owns a data directory and how many times that node has started.
 
 The superblock is two equal small files, each with its own checksum, so that one damaged byte neither goes unnoticed
 nor takes the node's identity away. It is written when the directory is formatted and at every start, before the node
@@ -27,7 +27,7 @@ MAGIC = b"BLACKSTART SUPERBLOCK\n"
 
 
 class SuperblockDamaged(Exception):
-    """Both copies are unreadable, or absent beside a log: this node's past is unknown and it must not vote."""
+    """Both superblocks are unreadable, or missing though a log exists: the node's past is unknown; it must not vote."""
 
 
 class WrongDirectory(Exception):
@@ -51,13 +51,13 @@ class Superblock:
 
     @property
     def fresh(self) -> bool:
-        """True in the very first life: nothing can have been forgotten yet."""
+        """Whether this is the node's first start on this data directory, so that no data can have been lost yet."""
         return self.incarnation == 1
 
 
 @dataclass(frozen=True, slots=True)
 class BootResult:
-    """What :func:`boot` found: the superblock of this life, and the copies that had to be repaired."""
+    """The result of :func:`boot`: this incarnation's superblock, and the copies of it that had to be repaired."""
 
     superblock: Superblock
     repaired: tuple[str, ...]
@@ -82,7 +82,7 @@ def decode(data: bytes) -> Superblock | None:
 
 
 def load(directory: LogDirectory) -> tuple[Superblock | None, tuple[str, ...]]:
-    """The newest readable copy and the names of unreadable, absent or older ones. Writes nothing."""
+    """Return the newest readable superblock and the names of unreadable or missing copies. Writes nothing."""
     copies = {name: directory.read_small(name) for name in NAMES}
     decoded = {name: None if data is None else decode(data) for name, data in copies.items()}
     readable = [block for block in decoded.values() if block is not None]
@@ -101,7 +101,7 @@ def load(directory: LogDirectory) -> tuple[Superblock | None, tuple[str, ...]]:
 def boot(
     directory: LogDirectory, *, cluster: str, node: str, plant: str | None, rng: Rng, format: int = OLDEST
 ) -> BootResult:
-    """Format or open the directory for a new life of ``node``, durably, before anything else is done with it.
+    """Format or open the data directory of ``node`` and durably increment its incarnation, before any other use.
 
     Raises :class:`SuperblockDamaged` or :class:`WrongDirectory`; both say what to do. ``plant`` is the planted bug that
     this node runs with: it marks the directory, and a directory so marked is refused without it. ``format`` is that of
@@ -132,6 +132,6 @@ def boot(
 
 
 def store(directory: LogDirectory, block: Superblock) -> None:
-    """Make it durable. After a power failure in the middle, the higher incarnation or format is the one that counts."""
+    """Durably write both superblock copies. If power fails in between, the higher incarnation or format wins."""
     for name in NAMES:
         directory.write_small(name, encode(block))

@@ -65,7 +65,7 @@ _pack = ENTRY.pack
 
 
 def lack_of_room(space: Space, part: int) -> str:
-    """What is wrong where less than one ``part``-th of a disk is free, in words; else empty."""
+    """Return a "disk is full" message if less than 1/``part`` of the disk is free, else an empty string."""
     free, size = space
     if free * part >= size:
         return ""
@@ -77,7 +77,7 @@ async def _inline(function: Callable[..., Any], *args: Any) -> Any:
 
 
 class _Chain:
-    """A group's chain of records."""
+    """The state of one group's chain: its consecutively numbered records in the write-ahead log."""
 
     __slots__ = ("begins", "group", "name", "ordinal", "slot_max")
 
@@ -94,7 +94,7 @@ class _Chain:
 
 
 class Wal:
-    """See the module's docstring. One per node; used from the event loop only."""
+    """The write-ahead log shared by all replicas of a node. One per node; used from the event loop only."""
 
     def __init__(
         self,
@@ -106,7 +106,7 @@ class Wal:
         offload: Offload,
         segment_bytes: int,
     ) -> None:
-        """Use :meth:`open`."""
+        """Set up a recovered write-ahead log and create its next segment. Callers use :meth:`open` instead."""
         self._directory = directory
         self._verdict = recovery.verdict
         self._store = store_id
@@ -255,7 +255,7 @@ class Wal:
             raise self._dead()
 
     async def _wait(self, target: int) -> None:
-        """Wait for a flight to land: the one that covers ``target``, or the one before, to fly the next oneself."""
+        """Wait until a group commit covers ``target``, or until it is this caller's turn to run the next one."""
         waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._waiters.append((target, waiter))
         try:
@@ -266,7 +266,7 @@ class Wal:
             raise
 
     async def _fly(self) -> None:
-        """One group commit."""
+        """Run one group commit: write the pending records, sync the log, and wake the waiting callers."""
         self._flying = True
         try:
             if self._file.size >= self._full_at and self._worth_rolling():
@@ -288,7 +288,7 @@ class Wal:
             self._wake()
 
     def _write(self) -> tuple[int, int]:
-        """Seal what is pending into one batch and hand it to the operating system."""
+        """Encode the pending records as one batch and write it to the log file, without syncing."""
         if self._entries:
             sequence = self._sequence + 1
             data, zeros, check = seal(
@@ -319,14 +319,14 @@ class Wal:
         return self._appended, self._sequence
 
     def _void_earlier_chains(self) -> None:
-        """Chains that began are durable: what the same groups wrote in older segments holds those no longer."""
+        """Release a group's hold on older log segments once its new record chain, which supersedes them, is durable."""
         for group in self._voiding:
             for segment in self._segments[:-1]:
                 segment.slots.pop(group, None)
         self._voiding.clear()
 
     def _wake(self) -> None:
-        """Release those whose records are durable (or everybody, if the log died) and one more to fly next."""
+        """Wake the waiters whose records are durable (all, if the log failed), plus one to run the next sync."""
         waiting = self._waiters
         self._waiters = []
         next_pilot = False
@@ -351,14 +351,14 @@ class Wal:
     # --- segments ---
 
     def restate_with(self, statements: Statements, weigh: Callable[[], int] = lambda: 0) -> None:
-        """Set what states every group's hard state, and state it now: from then on older segments can be trimmed.
-        ``weigh`` says about how many bytes a statement would take."""
+        """Set the callback that yields every group's hard state, and append that state to the log now, so that older
+        segments can be trimmed. ``weigh`` estimates the size of that state in bytes."""
         self._statements, self._weigh = statements, weigh
         self._restate()
 
     def _worth_rolling(self) -> bool:
-        """Not while most of the segment would be written again at once. That stalls the node just when it has the
-        most to do: while log replicas copy a long log."""
+        """Whether to start a new log segment now. It is postponed if most of the current one would be rewritten at
+        once, which would stall the node when it is busiest: while log replicas copy a long log."""
         held = self._weigh()
         if held > max(QUICKLY_STATED_BYTES, self._file.size // 2):
             self._full_at = self._segment_bytes + held
@@ -375,7 +375,7 @@ class Wal:
         self._restated = (self._number, self._appended)
 
     async def _roll(self) -> None:
-        """Go on in a new segment, which begins with what is pending and a statement of every group's hard state.
+        """Start a new log segment, which begins with the pending records and every group's hard state.
 
         Whatever was written to the old one is synced first, so that a torn tail can only be in the last segment.
         """
@@ -390,9 +390,8 @@ class Wal:
         self._restate()
 
     async def renew(self) -> int:
-        """Begin a new segment with a statement of everything in memory, and let go of all older ones: the way out when
-        one of those was damaged on the disk while this process, which holds it all, still runs. Returns how many went.
-        """
+        """Write all in-memory state to a new log segment and delete the older ones; return how many were deleted. This
+        repairs a segment that was damaged on disk while the running process still has its contents."""
         while self._flying:
             await self._wait(self._appended + 1)  # to be the next to fly
         if self._failure is not None:
@@ -410,7 +409,7 @@ class Wal:
         return await self.trim(lambda group: None)
 
     async def examine(self, segment: SegmentFile) -> list[tuple[int, str]]:
-        """Read a segment anew from the disk, past the cache, and say where it is not what was written."""
+        """Re-read a log segment from disk, bypassing the cache; return (offset, reason) for each corrupt place."""
         if segment not in self._segments:
             return []
         wrong: list[tuple[int, str]] = await self._offload(self._examine, segment.name, segment.bytes)
@@ -440,11 +439,11 @@ class Wal:
         return sum(segment.bytes for segment in self._segments)
 
     def segments(self) -> list[SegmentFile]:
-        """Retained segments, oldest first, the one being written last: what holds the log, for who must shorten it."""
+        """Return the retained log segments, oldest first and the active one last. They show what prevents trimming."""
         return list(self._segments)
 
     async def trim(self, keep: Keep) -> int:
-        """Remove the oldest segments that nothing needs any more; returns how many went.
+        """Delete the oldest log segments that are no longer needed; return how many were deleted.
 
         A segment goes when every group's entries in it lie below ``keep(group)``, and a later segment durably states
         every group's hard state.
@@ -478,7 +477,7 @@ class Wal:
         return LogState(self._synced, self._segments[0].first_sequence)
 
     async def mark(self) -> None:
-        """Write the durable mark beside the log, if it moved: from then on a damaged tail is known to be a loss."""
+        """Persist the log's synced high-water mark if it moved, so that damage up to it is recognised as data loss."""
         async with self._marking:
             if self._failure is not None:
                 raise self._dead()
@@ -494,8 +493,8 @@ class Wal:
                 self._unmarked.clear()
 
     async def keep_marked(self, sleep: Callable[[float], Awaitable[None]], interval_s: float = MARK_INTERVAL_S) -> None:
-        """Mark when writing pauses for ``interval_s``, and now and then while it does not; for the host to spawn. While
-        everything is marked it sleeps.
+        """Persist the log's synced high-water mark when writes pause for ``interval_s``, and periodically under steady
+        writes. Sleeps while the mark is current. The host runs this as a background task.
 
         Until a synced batch is marked (by the next batch, or by this), bit rot in it would pass for a torn tail; until
         this mark, so would a truncated file. Ends by :class:`DiskFailed`, also where the disk is nearly full: the log
@@ -513,7 +512,7 @@ class Wal:
                 raise DiskFailed(lacking)
 
     async def close(self) -> None:
-        """Sync, mark and close; for a clean stop. A log that is not closed loses nothing either."""
+        """Sync the log, persist its high-water mark and close it, for a clean stop. Skipping this loses no data."""
         await self.sync()
         await self.mark()
         self._die(DiskFailed("it was closed"))

@@ -1,4 +1,4 @@
-"""Describes what nodes decode. As a program it writes the pin of the newest format that the code knows.
+"""Extracts the schema of all that nodes decode. As a script, writes the schema file (pin) of the newest format.
 
 It also runs as a script on the code of an earlier release (``PYTHONPATH=CHECKOUT python describe.py``), so it imports
 the cluster late and finds modules by their last name.
@@ -31,7 +31,7 @@ SCALARS: dict[type, str] = {
 
 
 def layout_of(annotation: Any, types: dict[str, Any]) -> Layout:
-    """The layout of a Python type. The named types in it are added to ``types``."""
+    """Return the serialisation schema of a Python type. The named types in it are added to ``types``."""
     return _layout(inspect.type_info(annotation), types)
 
 
@@ -61,7 +61,7 @@ def _layout(info: inspect.Type, types: dict[str, Any]) -> Layout:
 
 
 def describe() -> dict[str, Any]:
-    """Calls by role, messages and records of groups by tag, kinds of log entries, and all that is decoded besides."""
+    """Return the schema of all that nodes decode: RPCs by role, Paxos messages and records by tag, entry kinds, etc."""
     modules = _modules()
     types: dict[str, Any] = {}
     messages = next(module for module in modules if hasattr(module, "RECORDS") and hasattr(module, "KINDS"))
@@ -87,7 +87,7 @@ def _modules() -> list[ModuleType]:
 
 
 def _calls(types: dict[str, Any]) -> dict[str, Layout]:
-    """By ``"ROLE METHOD"``, as the nodes of a simulated cluster serve them."""
+    """Return the parameter schema of each RPC that a simulated cluster's nodes serve, keyed by ``"ROLE METHOD"``."""
     from cluster.node.config import Peer
     from cluster.node.process import ROLES, Node
     from cluster.sim.deploy import deploy
@@ -107,7 +107,7 @@ def _calls(types: dict[str, Any]) -> dict[str, Layout]:
 
 
 def as_text(pin: dict[str, Any]) -> str:
-    """JSON with one line for each call and type, so that a diff shows what changed."""
+    """Format a schema as JSON with one line for each RPC and type, so that a diff shows what changed."""
     sections = []
     for name, part in pin.items():
         if isinstance(part, dict):
@@ -119,12 +119,12 @@ def as_text(pin: dict[str, Any]) -> str:
 
 
 def path_of(format: int) -> Path:
-    """Where the pin of a format is kept."""
+    """Return the path of a format version's schema file."""
     return Path(__file__).with_name(f"format_{format}.json")
 
 
 def fingerprint(format: int) -> str:
-    """What the table of formats calls a pin."""
+    """Return the short hash that identifies a format's schema file in the table in ``docs/releases.md``."""
     return hashlib.sha256(path_of(format).read_bytes()).hexdigest()[:8]
 
 

@@ -30,7 +30,7 @@ def _answer_layout(decoder: msgspec.msgpack.Decoder[Any]) -> Layout:
 
 
 def read_only_up_to(node: Node, format: int) -> None:
-    """Make a node that has not started yet one of the release that brought ``format``."""
+    """Restrict a node, before it starts, to the messages that the release that introduced ``format`` could decode."""
     pin, role, rpc = pin_of(format), node.config.role, node.rpc
     if f"{role} status" not in pin.calls:
         return  # its role came later

@@ -1,4 +1,4 @@
-"""Whether the release of a format could decode something, by that format's pin."""
+"""Checks whether an earlier release could decode a message, using the recorded schema (pin) of its format."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _decode = msgspec.msgpack.Decoder().decode
 
 
 class Pin:
-    """What the nodes of one format decode."""
+    """The recorded schema of everything that nodes of one format version can decode."""
 
     def __init__(self, described: dict[str, Any]) -> None:
         self.calls: dict[str, Layout] = described["calls"]
@@ -33,7 +33,7 @@ class Pin:
         self._types: dict[str, Any] = described["types"]
 
     def fits(self, value: Any, layout: Layout) -> bool:
-        """Whether a value, decoded without a type, has the layout."""
+        """Whether a value, decoded without a type, matches the schema ``layout``."""
         if isinstance(layout, str):
             return layout == "any" or isinstance(value, SCALARS[layout])
         [(kind, of)] = layout.items()
@@ -58,7 +58,7 @@ class Pin:
         return (len(value) <= len(fields) or "more" in known) and all(map(self.fits, value, fields))
 
     def unreadable(self, role: str, method: str, params: Any) -> str:
-        """What a node cannot decode of a call that it serves; empty where it reads all."""
+        """Name the part of a supported RPC that a node of this format cannot decode; empty if there is none."""
         if not self.fits(params, self.calls[f"{role} {method}"]):
             return f"the call '{method}'"
         for *_, tag, message in params if method == "g" else ():
@@ -77,5 +77,5 @@ class Pin:
 
 @cache
 def pin_of(format: int) -> Pin:
-    """The pin of a format."""
+    """Load the recorded schema of a format version."""
     return Pin(json.loads(path_of(format).read_bytes()))

@@ -40,8 +40,8 @@ def line_of_caller() -> Line:
 
 
 class Block(ContextDecorator, AbstractContextManager[T], Generic[T]):
-    """Calls ``begin`` on entry, and ``end`` on exit with the result of ``begin`` and whether the block raised. Unlike a
-    generator-based context manager, it runs no cleanup when garbage-collected while open."""
+    """A context manager that calls ``begin`` on entry, and ``end`` on exit with the result of ``begin`` and whether the
+    block raised. Unlike a generator-based one, it runs no cleanup when garbage-collected while open."""
 
     def __init__(self, words: str, begin: Callable[[], T], end: Callable[[T, bool], None]) -> None:
         self._words = words

@@ -78,7 +78,7 @@ class Network(Machine):
         """Open a connection over each link: ``connected``, ``refused`` or ``silent``."""
 
     def packets_stopped(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> int | None:
-        """How many packets a cut has stopped; None if they are not counted."""
+        """The number of packets that a network partition has blocked; None if they are not counted."""
         return None
 
 

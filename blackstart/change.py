@@ -64,7 +64,7 @@ class Effect(NamedTuple):
 
 
 def least_confirmed(effects: Sequence[Effect | None]) -> Effect | None:
-    """The first effect that is not confirmed, or else the first one."""
+    """Pick the first of a fault's observed effects that is unconfirmed, or the first one if all are confirmed."""
     return min(filter(None, effects), key=lambda effect: effect.state == "confirmed", default=None)
 
 

@@ -1,4 +1,4 @@
-"""Teach Blackstart to use your system, and its checkers judge linearizability and lost writes for it.
+"""The interface of a client plug-in, through which your system is checked for linearizability and lost writes.
 
 Subclass :class:`Client` and name the class in the target file: ``load: {client: my_client.py:MyClient}``.
 Or give it a ``name`` of the form ``vendor.client``, an entry point in ``blackstart.clients``, and use that name.
@@ -56,7 +56,7 @@ class Client:
         raise NotImplementedError
 
     def invoke(self, operation: Invocation) -> object:
-        """Perform an operation, and return what the method of that name would. By default that method is called."""
+        """Perform a load operation and return its result; by default, call the client's method of the same name."""
         arguments = [it for it in (operation.key, operation.expected, operation.value) if it is not None]
         return getattr(self, operation.function)(*arguments)
 

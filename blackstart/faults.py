@@ -1,4 +1,4 @@
-"""For plug-ins with single-node faults (``Kind``). Only Blackstart's own processes can import this module."""
+"""Exports for plug-ins that define single-node faults (``Kind``); importable only in Blackstart's own processes."""
 
 from blackstart.change import Effect, Step, step
 from blackstart.errors import FaultRefused

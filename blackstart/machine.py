@@ -115,7 +115,7 @@ class Machine(ABC):
         time.sleep(seconds)
 
     def running(self, nodes: Iterable[str], wait_s: float = 0.0) -> list[str]:
-        """Those of the nodes that run, after waiting up to ``wait_s`` for all of them to end."""
+        """Wait up to ``wait_s`` for the given nodes to exit, and return those that are still running."""
         left, deadline = list(nodes), time.monotonic() + wait_s
         while (left := [node for node in left if self.process(node) is not None]) and time.monotonic() < deadline:
             time.sleep(POLL_S)

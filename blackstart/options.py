@@ -11,7 +11,7 @@ def dashed(name: str) -> str:
 
 
 class Strict(BaseModel):
-    """Immutable; refuses unknown fields."""
+    """Base class of configuration models, which are immutable and reject unknown fields."""
 
     model_config = ConfigDict(
         extra="forbid", frozen=True, alias_generator=dashed, populate_by_name=True, str_strip_whitespace=True

@@ -62,7 +62,7 @@ class NothingHit(UserWarning):
 
 
 class NotChecked(UserWarning):
-    """A check could not judge all requests."""
+    """Warning that the consistency check of a test's database could not evaluate all requests."""
 
 
 class Standing(NamedTuple):

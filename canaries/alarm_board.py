@@ -131,7 +131,7 @@ class AlarmBoard:
 
 
 def event_of(window: Window, zones: Iterable[str]) -> dict[str, object]:
-    """A window as a timeline event; shares are None if nothing was sent."""
+    """Convert a window of probe counts to a timeline event; an availability is None if no probe was sent."""
     return {
         "begin_boot": round(window.begin_s, 3),
         "end_boot": round(window.end_s, 3),
@@ -155,7 +155,7 @@ def alarm_of(change: AlarmChange, threshold: float) -> dict[str, object]:
 
 
 def own_alarm_of(change: AlarmChange) -> dict[str, object]:
-    """Like :func:`alarm_of`, with the extra fields of a custom rule."""
+    """Convert a custom alarm's state change to a timeline event: :func:`alarm_of` plus the rule's extra fields."""
     rule = change.rule
     return {
         **alarm_of(change, rule.threshold),

@@ -1,4 +1,4 @@
-"""Alarms over what canaries saw: windows in, changes out. Pure, with no clock but the windows' own.
+"""Evaluates alarm rules on time windows of canary probes, and returns state changes. Pure: reads no clock.
 
 Without rules of the user's own, an alarm fires at availability under a threshold in two of the last three windows.
 DynamoDB's own thresholds are not published; these are ours. Unless a rule says otherwise, a window without data argues
@@ -58,7 +58,7 @@ class Rule:
     """The name in the rules file, where one rule makes several alarms."""
 
     def heeded(self, window: Window) -> Window:
-        """The window, filtered to this rule's zones and operations."""
+        """Filter a window's probe counts to this alarm rule's zones and operations."""
         return window.only(self.zones, self.operations) if self.zones or self.operations else window
 
     def measure(self, window: Window) -> float | None:
@@ -104,7 +104,7 @@ class RefusalRule(Rule):
 
 
 class WindowState(NamedTuple):
-    """A window's rating. Between the two thresholds it is neither bad nor good, but ``known``: it resets ``for``."""
+    """An alarm's rating of a window: bad, good, or between the thresholds and only ``known``, which resets ``for``."""
 
     bad: bool
     good: bool
@@ -115,7 +115,7 @@ NOTHING: Final = WindowState(bad=False, good=False, known=False)
 
 
 class AlarmChange(NamedTuple):
-    """An alarm that fired or cleared: at the end of which window, and the shares it was judged by."""
+    """An alarm's state change (fired or cleared), with the window's end time and the availabilities that caused it."""
 
     rule: Rule
     state: State
@@ -134,7 +134,7 @@ class AlarmChange(NamedTuple):
 
 
 def rules_for(zones: Iterable[str], threshold: float, each: str = ZONE) -> tuple[Rule, ...]:
-    """The default rules: one for the region, and one per zone or endpoint (``each``)."""
+    """Build the default alarm rules: one for the region, and one per zone or endpoint (``each``)."""
     return (
         Rule(REGIONAL, None, threshold),
         *(Rule(f"cfa-{each}-{zone}", zone, threshold) for zone in sorted(zones)),
@@ -142,7 +142,7 @@ def rules_for(zones: Iterable[str], threshold: float, each: str = ZONE) -> tuple
 
 
 def refusal_rules(zones: Iterable[str], threshold: float) -> tuple[Rule, ...]:
-    """An extra rule per zone or endpoint, for use when refusals do not reduce availability."""
+    """Build an alarm rule per zone or endpoint on client errors and throttles, for when availability ignores them."""
     said = "refuses or throttles the canaries: look at their credentials, clock and table"
     return tuple(
         RefusalRule(f"canaries-refused-{zone}", zone, threshold, annotations={"summary": f"{zone} {said}"})
@@ -151,7 +151,7 @@ def refusal_rules(zones: Iterable[str], threshold: float) -> tuple[Rule, ...]:
 
 
 def alarms_for(rules: Iterable[Rule]) -> tuple[Alarm, ...]:
-    """An alarm for each rule, in their order: a composite comes after its members."""
+    """Create an alarm for each rule, in order; a composite rule must come after its members."""
     alarms: dict[str, Alarm] = {}
     for rule in rules:
         if isinstance(rule, Composite):
@@ -261,14 +261,14 @@ class CompositeAlarm(Alarm):
 
 
 class Tally:
-    """Counts true values over the last windows."""
+    """A sliding count of how many of the last ``size`` windows met a condition."""
 
     def __init__(self, size: int) -> None:
         self.count = 0
         self._last: deque[bool] = deque(maxlen=size)
 
     def add(self, so: bool) -> None:
-        """Count the next window, and forget the oldest."""
+        """Add the newest window's flag to the sliding count, dropping the oldest flag if the buffer is full."""
         if len(self._last) == self._last.maxlen:
             self.count -= self._last[0]
         self._last.append(so)

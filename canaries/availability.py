@@ -1,4 +1,4 @@
-"""Availability in windows: DynamoDB's five minutes, scaled to the length of a game day. Pure.
+"""Computes the availability of probes per time window: DynamoDB's five minutes, scaled down for a game day. Pure.
 
 A probe belongs to the window in which it was sent. A window with no probe has no availability, which is not zero.
 """
@@ -26,7 +26,7 @@ RECORD_S: Final = 0.5
 
 
 def overdue_after(timeout_s: float, window_s: float) -> float:
-    """How long a probe may take: its two timeouts, but at most one window, whose alarms would have to wait for it."""
+    """Seconds until a probe is overdue: its two timeouts, capped at one window so that alarms are not delayed."""
     return min(2 * timeout_s, max(window_s, OVERDUE_MIN_S))
 
 
@@ -52,7 +52,7 @@ class Count:
 
     @property
     def share(self) -> float | None:
-        """The availability; None where nothing was sent."""
+        """The fraction of probes that were answered correctly; None if none were sent."""
         return self.good / self.sent if self.sent else None
 
 

@@ -31,7 +31,7 @@ class CanaryConfigError(ValueError):
 
 
 class Endpoint(msgspec.Struct, frozen=True):
-    """A router: its zone and its URL. Endpoints of other databases have any name for a zone."""
+    """The zone and URL of a router that canaries probe. For other databases, the zone may be any name."""
 
     az: str
     url: str
@@ -48,7 +48,7 @@ class Endpoint(msgspec.Struct, frozen=True):
     """Operations that the canary's credentials are not allowed to use here."""
 
     def is_read_only(self, operations: Iterable[OpName]) -> bool:
-        """Whether writes are denied, so that only reads remain of these operations."""
+        """Whether this endpoint denies writes, so that canaries send it only the reads among ``operations``."""
         writes = set(operations) - set(READS)
         return writes <= set(self.lacks) and not writes.isdisjoint(self.denied)
 

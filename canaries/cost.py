@@ -1,4 +1,4 @@
-"""What canaries cost on AWS, before they start. Pure.
+"""Estimates in advance what running canaries against AWS will cost. Pure.
 
 Prices are those of on-demand tables in us-east-1, in dollars a million request units; some regions take up to twice as
 much. A canary's items are smaller than 1 KB, so that each write is one unit, and so is each strong read.

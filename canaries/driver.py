@@ -112,7 +112,7 @@ class Canary:
         self._running.join(timeout=self.config.timeouts.attempt_s + 0.5)
 
     def _heed(self) -> None:
-        """Stop once the controller is replaced or its heartbeat ends: it may have been killed.
+        """Stop the canary once its controller is replaced, or stops sending heartbeats and may have been killed.
 
         Counts polls without a change, not time, so a clock step or a paused machine does not stop the canary.
         """

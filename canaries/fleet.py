@@ -1,4 +1,4 @@
-"""The canaries of all zones as one: launched, awaited, read live, stopped. Used by runs and ``blackstart canaries``."""
+"""Launches, monitors and stops the canary processes of all zones. Used by runs and ``blackstart canaries``."""
 
 from __future__ import annotations
 

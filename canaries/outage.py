@@ -1,4 +1,4 @@
-"""A total outage, recognised without waiting for windows of minutes. Pure."""
+"""Detects a total outage from individual probes, without waiting for alarm windows that last minutes. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Where the time of a request goes, at each endpoint, on fresh connections and on kept ones. Pure."""
+"""Breaks request latency down into phases, per endpoint and for new and reused connections. Pure."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ RECENT: Final = 100
 
 
 def phases_of(probe: Probe) -> Iterator[tuple[str, str, float]]:
-    """Kind of connection, phase and milliseconds, for each phase of a right answer."""
+    """Yield (kind of connection, phase, milliseconds) for each timed request phase of a successful probe."""
     if probe.outcome == "ok" and isinstance(probe.phases_ms, dict):
         connection = "fresh" if "connect" in probe.phases_ms else "kept"
         yield from ((connection, phase, ms) for phase, ms in probe.phases_ms.items() if phase in PHASES)

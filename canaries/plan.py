@@ -1,4 +1,4 @@
-"""What a canary tries: rounds of operations, each round pinned to the next router endpoint. Pure.
+"""Plans a canary's probes as rounds of operations, each round sent to the next router endpoint in turn. Pure.
 
 A round puts an item of the canary's own, reads it strongly and eventually, updates it and deletes it, so that its
 answers can be judged as well as counted: a canary knows what it wrote. A key whose write was never answered is given
@@ -54,7 +54,7 @@ def band_of(name: str) -> int:
 
 
 class Key:
-    """One key of a canary and what it must hold. ``sure`` is False once a write was left without an answer."""
+    """A key that a canary probes, and its expected value. ``sure`` is False after an unanswered write."""
 
     __slots__ = ("holds", "name", "sure", "writes")
 

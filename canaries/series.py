@@ -1,4 +1,4 @@
-"""What the canaries saw, window by window, for as long as they are left running: SQLite, bounded.
+"""Stores the per-window probe counts of long-running canaries in a SQLite database of bounded size.
 
 Windows are kept as they were judged for :data:`FINE_S`, and added up over :data:`COARSE_S` each for :data:`KEPT_S`
 (percentiles cannot be added: the worst window's stands for all); what is older goes. Write-ahead mode: whoever shows
@@ -60,7 +60,7 @@ class Series:
         self._pruned = 0.0
 
     def add(self, window: Window, end_wall: float) -> None:
-        """Store a window that was judged. ``end_wall`` is when it ended, in Unix seconds."""
+        """Store an evaluated window's probe counts and latencies. ``end_wall`` is its end, in Unix seconds."""
         block = block_of(end_wall)
         with self._transaction():
             for (canary, zone, op), cell in sorted(window.cells.items()):
@@ -111,7 +111,7 @@ def read_days(path: Path, since_wall: float) -> list[StoredStretch]:
 
 
 def block_of(wall: float) -> float:
-    """The end of the five minutes in which a moment lies."""
+    """The end of the five-minute period that contains a Unix time."""
     return (wall // COARSE_S + 1) * COARSE_S
 
 

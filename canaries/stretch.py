@@ -62,5 +62,5 @@ class Stretch:
 
     @property
     def is_known(self) -> bool:
-        """Whether there are data of at least half of the stretch: one bad window after a silence is no trend."""
+        """Whether data cover at least half of the averaging period; one bad window after a gap is not a trend."""
         return self._known >= self.length_s * 500

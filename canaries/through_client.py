@@ -1,4 +1,4 @@
-"""``python -m canaries.through_client --config FILE``: the canary of a system that only its user's client can talk to.
+"""``python -m canaries.through_client --config FILE``: a canary that probes a system through a client plug-in.
 
 It keeps the record of :mod:`canaries.driver`, so the same alarms judge it. A round writes a key and reads it back;
 every node has one in each interval, and none waits for another. Client and addresses come from the load's orders.
@@ -25,7 +25,7 @@ from reports.rundir.probes import Probe, ProbeLog, ProbeOp
 
 
 class ClientCanary:
-    """Probes each node through the user's client. Nodes are indexed as in the orders."""
+    """A canary that probes each node through the user's client plug-in. Nodes are indexed as in ``Orders.nodes``."""
 
     def __init__(self, config: CanaryConfig, orders_file: Path, record: ProbeLog) -> None:
         orders = read_orders(orders_file)

@@ -101,5 +101,5 @@ class Watchdog:
         return self._crashed.switch(bool(crashes), now_s, why)
 
     def ended(self, now_s: float, why: str) -> list[AlarmChange]:
-        """Fire the silence alarm on an unexpected exit."""
+        """Fire the alarm for silent canaries when monitoring ends unexpectedly."""
         return self._canaries.alarm.switch(True, now_s, why)

@@ -1,4 +1,4 @@
-"""Where endpoints are, and how long to wait for them."""
+"""Endpoint addresses and request timeouts."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ class Address:
             raise ValueError(f"endpoint {url!r}: cannot resolve {address.host}: {error}") from error
 
     def at(self, found: Sequence[tuple[Any, ...]]) -> Address:
-        """A copy with the first resolved IP address."""
+        """A copy of this endpoint address with the first IP address of a DNS lookup's results."""
         family, _, _, _, place = found[0]
         return replace(self, ip=str(place[0]), family=int(family))
 

@@ -72,7 +72,7 @@ class _Inverse:
         self._reached = 0.0  # the count at the beginning of the current segment
 
     def time_of(self, count: float) -> float | None:
-        """Seconds at which ``count`` arrivals are due, or None where the shape never gets there (its end rate is 0)."""
+        """The time at which ``count`` operations have fallen due; None if the load curve ends at rate 0 before that."""
         while self._index + 1 < len(self._points):
             (at, rate), (next_at, next_rate) = self._points[self._index], self._points[self._index + 1]
             area = (next_at - at) * (rate + next_rate) / 2
@@ -108,7 +108,7 @@ def arrival_times(shape: LoadCurve, seed: str, *, poisson: bool = True) -> Itera
 
 
 class Arrivals:
-    """The queue between the schedule and a bounded number of users.
+    """The queue of scheduled operations (arrivals), from which a bounded number of simulated users take their work.
 
     A user takes the next arrival (:meth:`take`) and waits until it is due. While all users are busy arrivals grow old;
     one older than ``patience_s`` is given up and counted (:meth:`expire`), never sent late and never hidden.
@@ -133,7 +133,7 @@ class Arrivals:
         return due
 
     def expire(self, now: float) -> int:
-        """Give up every arrival that waited longer than the patience; returns how many."""
+        """Skip the scheduled operations that are overdue by more than ``patience_s``; return their number."""
         limit = now - self.patience_s
         before = self.skipped
         while self._next is not None and self._next < limit:
@@ -143,7 +143,7 @@ class Arrivals:
 
 
 class Offered:
-    """Counts how many arrivals fell due, from a second copy of the schedule: offered load, sent or not."""
+    """Measures offered load: counts the operations that fell due, sent or not, on a second copy of the schedule."""
 
     __slots__ = ("_next", "_times")
 

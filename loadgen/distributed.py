@@ -28,7 +28,7 @@ START_LIMIT_S = 60.0
 
 
 class Merger:
-    """Adds up the windows of the workers: a second is complete when every worker still alive has passed it. Pure."""
+    """Merges load workers' per-second statistics; a second is complete once all live workers have reported it. Pure."""
 
     def __init__(self, workers: int) -> None:
         self._passed = dict.fromkeys(range(workers), -1)
@@ -151,7 +151,7 @@ class Master:
 
 
 def run_master(config: LoadConfig, config_path: str) -> int:
-    """Start the workers, add up what they report, until all have finished."""
+    """Run the Locust master: start the load workers and merge their statistics until all have finished."""
     master = Master(config, config_path)
     on_signals(master.terminate)
     if master.assemble():

@@ -1,4 +1,4 @@
-"""The load drivers of all zones as one: launched ahead, begun together, read live, stopped together.
+"""Manages the load drivers of all zones: launches them in advance, starts and stops them together, reads their stats.
 
 Processes are started in each zone's network by the caller's :class:`Launcher`
 (``cluster.runtime.Cluster.client`` is one; :func:`on_this_host` starts plain processes).
@@ -86,7 +86,7 @@ class LoadFleet:
         self.finished: dict[str, dict[str, Any]] = {}
 
     def launch(self, launcher: Launcher) -> None:
-        """Start every driver; they import, connect nothing, and wait for :meth:`begin`. Returns at once."""
+        """Start every load driver without blocking; each waits for :meth:`begin` before it connects."""
         (self.run / "load").mkdir(parents=True, exist_ok=True)
         (self.run / "history").mkdir(parents=True, exist_ok=True)
         it = self._credentials
@@ -140,7 +140,7 @@ class LoadFleet:
         self._secret.unlink(missing_ok=True)
 
     def begin(self, start_boot_s: float | None = None) -> float:
-        """Let the load begin, by default in 0.3 s; returns the boot-clock second."""
+        """Tell the drivers when to start the load, by default in 0.3 s; return that time in boot-clock seconds."""
         start = boot_s() + 0.3 if start_boot_s is None else start_boot_s
         self._start = start
         replace_file(self.control, msgspec.json.encode({"start_boot_s": start}))
@@ -152,7 +152,7 @@ class LoadFleet:
         replace_file(self.control, msgspec.json.encode({"start_boot_s": self._start, "stop_boot_s": stop}))
 
     def seconds(self) -> Iterator[tuple[str, dict[str, Any]]]:
-        """The per-second lines that were written since the last call, with their zone."""
+        """Yield (zone, line) for each line of per-second load statistics written since the last call."""
         for zone in self.zones:
             for line in self._new_lines(zone.az):
                 if "second" in line:
@@ -162,8 +162,8 @@ class LoadFleet:
         return any(driver.poll() is None for driver in self._drivers.values())
 
     def wait(self, limit_s: float) -> dict[str, dict[str, Any]]:
-        """Wait until every driver has ended; zone to its last line. Raises :class:`FleetFailed` for one that failed or
-        said nothing, after the others have ended too."""
+        """Wait for every load driver to exit; return each zone's final statistics line. Raises :class:`FleetFailed` if
+        a driver failed or wrote no such line, after the others have exited too."""
         deadline = time.monotonic() + limit_s
         while self.running() and time.monotonic() < deadline:
             time.sleep(POLL_S)

@@ -1,4 +1,4 @@
-"""Locust runs the users; what they do is :meth:`loadgen.session.Session.user`.
+"""The Locust user class and environment of the load; each user runs :meth:`loadgen.session.Session.user`.
 
 Importing this module imports Locust (a second of CPU), so only the load driver does, and early.
 """
@@ -24,7 +24,7 @@ class OperationFailed(Exception):
 
 
 class BlackstartUser(User):
-    """One of the users that carry out a session's arrivals; how many there are bounds what is in flight.
+    """A Locust user that sends a session's scheduled operations; the number of users limits the requests in flight.
 
     The whole stream is one task: Locust's own loop around every operation would cost as much as the operation.
     """

@@ -1,4 +1,4 @@
-"""The stream of operations of one generator: pure, seeded, and fed back with what the answers said.
+"""Generates one load generator's operations from a seed and the values seen in earlier responses. Pure.
 
 The only feedback a plan takes is the last value it saw of each key (:meth:`OperationStream.learn`): a conditional write
 expects that value, so that conditions are mostly true under light contention and fail honestly under heavy contention.
@@ -118,8 +118,8 @@ class OperationStream:
 def sweep(
     table: str, keys: int, part: int = 0, parts: int = 1, workload: str = "", neighbours: Sequence[str] = ()
 ) -> Iterator[PlannedOperation]:
-    """The closing strong reads: every key once, or one of ``parts`` equal shares of them; then, of a ``workload`` of
-    transactions, transactional reads of all that it may have made. ``neighbours``: more tables with these keys."""
+    """Plan the final strongly consistent reads: every key once, or one of ``parts`` equal shares; then transactional
+    reads of all that a transaction ``workload`` may have written. ``neighbours`` are more tables with these keys."""
     if not 0 <= part < parts:
         raise ValueError(f"part {part} of {parts} does not exist")
     indices: Iterable[int] = range(part, keys, parts)

@@ -1,4 +1,4 @@
-"""The load's table: what a profile needs of it. Pure.
+"""Builds the definition of the table and indexes that a load profile needs. Pure.
 
 Every profile's items are ``{"pk", "v", "pad"}``. A profile with ``indexed`` adds a constant sort key and ``g``, a group
 that depends on the value, so that it changes with almost every write, and that some values do not have, so that items

@@ -35,7 +35,7 @@ OnComplete = Callable[[PlannedOperation, RecordedOutcome, int], None]
 
 
 class RecordingCaller:
-    """Carries out and records single operations; what load, sweep and canary-like probes have in common."""
+    """Base class of the load session and the final sweep: sends single operations and records them in a history."""
 
     def __init__(self, config: LoadConfig) -> None:
         self.config = config
@@ -172,7 +172,7 @@ class Session(RecordingCaller):
         return self.failure is not None or (self.stop_s is not None and boot_ns() / NS >= self.stop_s)
 
     def poll(self) -> None:
-        """Read the control file: it may set or move the start until that is reached, and the stop until it is over."""
+        """Update the load's start and stop times from the control file; each can change until it is reached."""
         control = self._read_control()
         if control.start_boot_s is not None and (self.start_s is None or self.start_s > boot_ns() / NS):
             self.start_s = control.start_boot_s
@@ -180,12 +180,12 @@ class Session(RecordingCaller):
             self.stop_s = control.stop_boot_s
 
     def ready_line(self) -> dict[str, Any]:
-        """The first line of the stats file: everything slow is done, the load can begin at once."""
+        """Build the statistics file's first line, which signals that the driver is ready to start the load at once."""
         config = self.config
         return {"event": "ready", "boot": boot_ns() / NS, "pid": os.getpid(), "az": config.az, "writer": config.writer}
 
     def await_start(self) -> None:
-        """Poll until the start is reached or the session stopped, then let the users go."""
+        """Poll until the load's start time is reached or the session stops, then release the waiting users."""
         while not self.stopped():
             self.poll()
             ahead_s = CONTROL_POLL_S if self.start_s is None else -self.elapsed_s
@@ -208,7 +208,7 @@ class Session(RecordingCaller):
             client.close()
 
     def _wait_until(self, due_s: float) -> bool:
-        """Wait for an arrival's time; False if the session stopped first. In slices, as the stop may move."""
+        """Sleep until an operation is due, in steps since the stop time may move; False if the session stops first."""
         while (ahead_s := due_s - self.elapsed_s) > 0:
             gevent.sleep(min(ahead_s, STOP_SLICE_S))
             if self.stopped():
@@ -229,7 +229,7 @@ class Session(RecordingCaller):
             self.on_complete(operation, outcome, latency_ns)
 
     def end_second(self, until_s: float, *, last: bool = False) -> LoadSecond:
-        """Close the window of the second that ended ``until_s`` seconds after the start.
+        """Finalize and return the load statistics of the second that ended ``until_s`` seconds after the start.
 
         In the ``last`` one whatever fell due and was not sent is skipped: the arrivals still queued, and those that a
         user had taken but woke up for after the stop. From then on offered equals sent plus skipped exactly.

@@ -86,7 +86,7 @@ class LoadSecond:
             self.by_op.setdefault(op, Counter()).update(counts)
 
     def line(self) -> dict[str, Any]:
-        """The fields of a line of ``load/<az>.jsonl``. ``failed`` includes ``unmet``.
+        """Format these load statistics for a line of ``load/<az>.jsonl``. ``failed`` includes ``unmet``.
 
         ``latency`` are the buckets with their counts: percentiles of several zones cannot be joined, histograms can.
         """

@@ -1,4 +1,4 @@
-"""Traffic on top of the steady load: for a while, growing, on one range of keys or on another table. Pure.
+"""Surges: temporary traffic on top of the steady load, which may ramp up or target a key range or other table. Pure.
 
 All of it shares one schedule of arrivals, the sum of the rates. Each arrival goes to the steady load or to a surge in
 proportion to their rates at that moment, which for Poisson arrivals is the same as a schedule for each.
@@ -47,7 +47,7 @@ class Surge(NamedTuple):
 
 
 def divided(surges: Sequence[Surge], generators: int) -> tuple[Surge, ...]:
-    """The surges scaled to one generator's share."""
+    """Divide each traffic surge's rate by the number of load generators that share it."""
     return tuple(surge._replace(rate=surge.rate / generators) for surge in surges)
 
 

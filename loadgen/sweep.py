@@ -22,7 +22,7 @@ RETRY_PAUSE_S = 0.1
 
 
 class Sweep(RecordingCaller):
-    """Reads every key of its part once, with ``users`` reads in flight, for at most ``limit_s`` seconds."""
+    """The final read of each key in this driver's share, ``users`` at a time, for at most ``limit_s`` seconds."""
 
     def __init__(self, config: LoadConfig) -> None:
         super().__init__(config)
@@ -49,7 +49,7 @@ class Sweep(RecordingCaller):
         self.take_window()
 
     def result(self) -> dict[str, Any]:
-        """The last line of the stats file. ``missing`` keys had no answer within the limit."""
+        """Summarize the final reads for the statistics file's last line. ``missing`` keys got no answer in time."""
         return {
             "event": "finished",
             "boot": boot_ns() / NS,

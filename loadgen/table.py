@@ -117,8 +117,8 @@ def ensure_table(
 
 
 def add_index(admin: Admin, table: str, profile: str, limit_s: float = 60.0) -> bool:
-    """Add the index that a profile wants under load, once the control plane takes it; False where it wants none. Raises
-    :class:`TableFailed`."""
+    """Add the secondary index that a profile creates under load, retrying until the request is accepted. Returns False
+    if the profile has no such index. Raises :class:`TableFailed`."""
     body = later_body(profile_named(profile), table)
     if body is None:
         return False

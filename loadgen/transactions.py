@@ -1,4 +1,4 @@
-"""Loads of transactions: what to do next, as steps, and steps as requests and answers. Pure.
+"""Transaction workloads: generates each transaction's steps, encodes them as requests and decodes responses. Pure.
 
 A step is ``[kind, key, ...]`` as the history has it (:mod:`reports.rundir.history`). Keys of these loads are their own,
 apart from those of items that are written whole.
@@ -124,8 +124,8 @@ WORKLOADS: dict[str, type[Bank] | type[Lists]] = {"bank": Bank, "list-append": L
 
 
 def body_of(table: str, steps: list[Step], *, indexed: bool = False) -> bytes:
-    """The request of a transaction: a read if no step changes anything. ``indexed``: the table has indexes, and a sort
-    key."""
+    """Build the JSON request body of a transaction: TransactGetItems if no step writes, else TransactWriteItems.
+    ``indexed`` means that the table has indexes and a sort key."""
     write = any(step[0] in ("append", "add") for step in steps)
     if write:
         return encode({"TransactItems": [_action(table, step, indexed) for step in steps], **_token(steps)})

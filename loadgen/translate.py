@@ -124,7 +124,7 @@ def body_of(operation: PlannedOperation, item_bytes: int, *, indexed: bool = Fal
 
 
 def _put_and_check(table: str, key: str, value: str, pad: str) -> bytes:
-    """A transaction on two items, to span partitions; the second is only checked, never written."""
+    """Build a transaction request that puts one item and only checks a second one, so as to span partitions."""
     put = {"TableName": table, "Item": {"pk": {"S": key}, "v": {"S": value}, "pad": {"S": pad}}}
     check = {"TableName": table, "Key": {"pk": {"S": f"no-{key}"}}, "ConditionExpression": "attribute_not_exists(pk)"}
     return msgspec.json.encode({"TransactItems": [{"Put": put}, {"ConditionCheck": check}]})
@@ -152,7 +152,7 @@ def _update(
 
 
 def _value(item: _Item | None, key: str, item_bytes: int) -> str | None:
-    """An item's value ID, or a marker that was never written if its key or padding does not match."""
+    """Extract an item's value ID; if its key or padding is wrong, return a marker that matches no written value."""
     if item is None:
         return None
     value = item.v.text
@@ -216,7 +216,7 @@ def _by_status(status: int) -> OutcomeName:
 
 
 def teach(plan: OperationStream, operation: PlannedOperation, outcome: RecordedOutcome) -> None:
-    """Update the plan with the stored value that its operation observed."""
+    """Tell the operation generator which value a completed operation read or wrote, for later conditional writes."""
     if outcome.outcome == "ok" and operation.op == "tread":
         plan.learn("", outcome.value)
     elif operation.op == "twrite":

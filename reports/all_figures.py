@@ -1,4 +1,4 @@
-"""Every check and number of a verdict as a figure: the rows of `blackstart report compare`, with stable names.
+"""Lists a verdict's checks and numbers as metrics with stable names: the rows of `blackstart report compare`.
 
 They are judged as :data:`reports.figures.FIGURES` are. What those leave out, such as a zone's part of the availability,
 is shown and not judged.

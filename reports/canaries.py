@@ -86,8 +86,8 @@ def alarm_records(events: Iterable[Event]) -> list[AlarmRecord]:
 def strip(
     probes: Iterable[Probe], start_boot_s: float, begin_s: float, width_s: float, count: int
 ) -> list[dict[str, float | None]]:
-    """Availability by the zone of the endpoint in ``count`` columns of ``width_s`` seconds from ``begin_s`` (seconds of
-    the run). A column in which nothing was sent there has none."""
+    """Compute the probes' availability per endpoint zone for ``count`` chart columns of ``width_s`` seconds, from
+    ``begin_s`` (seconds of the run). A column omits the zones that got no probes."""
     sums: list[dict[str, list[int]]] = [{} for _ in range(count)]
     for probe in probes:
         place = math.floor((probe.boot - start_boot_s - begin_s) / width_s)
@@ -126,7 +126,7 @@ def grade(
 
 
 def _blind(name: str, probes: Sequence[Probe], alarms: Sequence[AlarmRecord], events: Sequence[Event]) -> str:
-    """Why the alarm could not have fired, at least for a while; empty if it could."""
+    """Explain why an alarm was unable to fire for some or all of the run, such as missing probes; else empty."""
     zone = name.removeprefix(ZONAL)
     if name != REGIONAL and zone == name:
         return "there is no such alarm"

@@ -100,7 +100,7 @@ def of_check(name: str) -> Figure:
 
 
 def failed_checks(*verdicts: Verdict) -> list[Figure]:
-    """The checks that failed in one of these runs, but for those that are :data:`COUNTED`."""
+    """Build a comparison metric for each check that failed in any of these runs, except those in :data:`COUNTED`."""
     names = (check.name for verdict in verdicts for check in verdict.checks if check.result == "failed")
     return [of_check(name) for name in dict.fromkeys(names) if name not in COUNTED]
 
@@ -125,7 +125,7 @@ def _step(name: str, kept: str) -> Callable[[Verdict], FigureValue]:
 
 
 def _after(recovery: Recovery, name: str) -> float | None:
-    """Seconds from the fault until the last partition reached step ``name``; 0 if none lost it."""
+    """Seconds from a fault until the last partition reached recovery step ``name``; 0 if none was affected."""
     chains = [chain for chain in (recovery.worst, recovery.typical) if chain is not None]
     steps = [getattr(chain, name) for chain in chains]
     if any(step.state == "never" for step in steps):

@@ -124,7 +124,7 @@ def _at(seconds: list[Second], number: int) -> Second:
 
 
 def read_load_statistics(directory: Path, start_boot_s: float) -> tuple[int, dict[int, int]]:
-    """From ``load/*.jsonl``: how many operations were sent, and by second of the run the arrivals that never were.
+    """Read ``load/*.jsonl``; return the number of operations sent, and the number skipped in each second of the run.
 
     A line's ``boot`` places it; ``second`` counts from the beginning of the load. Lines without ``second`` are no
     windows (the totals at the end, which would count everything twice).
@@ -292,8 +292,8 @@ def _is_whole(event: Event) -> bool:
 
 
 def _short_of_replicas(events: Sequence[Event], injected: float, until: float) -> float | None:
-    """When a group was first short of a replica between two moments: it may have been so already, by an earlier
-    fault."""
+    """The first time from ``injected`` to ``until`` at which a group was under-replicated, or None. That is
+    ``injected`` itself if an earlier fault had already left a group so."""
     said = [e for e in events if e.get("event") == "redundancy" and e["t"] <= until]
     before = [e for e in said if e["t"] < injected]
     if before and not _is_full(before[-1]):

@@ -1,4 +1,4 @@
-"""Lists, plurals, times and shares in words. Every page, the verdict and the terminal say them alike. Pure."""
+"""Formats lists, plurals, durations and percentages consistently for all pages, the verdict and the terminal. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""When the controller's machine was busy with other work, and which timing results that touches."""
+"""Finds periods of CPU contention on the controller's host, and the timing results that they may have affected."""
 
 from __future__ import annotations
 

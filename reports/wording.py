@@ -94,7 +94,7 @@ def _passed(verdict: Verdict) -> dict[str, CheckResult]:
 
 
 def _proved(verdict: Verdict) -> str:
-    """The passed checks in words. If data was checked, lesser results are left to the tables."""
+    """Describe the passed checks for the verdict's headline; if data checks passed, leave the rest to the tables."""
     passed, parts = _passed(verdict), []
     if "durability" in passed:
         parts.append(every(passed["durability"].looked_at, "acknowledged write") + " survived")
@@ -240,7 +240,7 @@ def has_routes(verdict: Verdict) -> bool:
 
 
 def place(targets: Sequence[str], nodes: Sequence[NodeInfo]) -> str:
-    """Targets as a person would say them: regions, zones or racks where the targets are all of one, else names."""
+    """Describe a fault's target nodes as regions, zones or racks if they cover these fully, else by node name."""
     members = [node for node in nodes if node.role != "client"]
     wanted, zones = set(targets), declared_zones(members)
     if not any(node.name in wanted for node in members):

@@ -1,4 +1,4 @@
-"""The one thing that the page can change: it asks the game day that it shows to end."""
+"""Handles requests to abort the displayed game day, the dashboard's only action that changes anything."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ FAULT_ROWS: Final = 4
 
 
 def phases(state: PageState) -> list[tuple[str, str]]:
-    """The phases of a game day, each done, now or to come, without those that it left out; none for canaries."""
+    """List a game day's phases as done, now or next, omitting skipped ones; empty for a canary-only run."""
     if state.plan is None or kind_of(state) == "canaries":
         return []
     done = state.phases_begun

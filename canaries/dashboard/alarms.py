@@ -1,4 +1,4 @@
-"""The alarms: which are on, and when each was. Pure."""
+"""The dashboard's alarm panels: which alarms are firing, and when each has fired. Pure."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from reports.phrases import listed, span
 
 
 def alarms(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, Any]]:
-    """A row per alarm, firing ones first. If not ``watched``, rows show the last known state."""
+    """Build a dashboard row per alarm, firing ones first. If not ``watched``, rows show the last known state."""
     rows = []
     for name in sorted(state.alarm_zones(each_of(state), zones_of(state))):
         alarm = state.alarms.get(name)

@@ -65,7 +65,7 @@ class Banner(NamedTuple):
 
 
 def banner(state: PageState, seen: FileSigns, lately: Lately) -> Banner:
-    """Choose the most important current status."""
+    """Build the dashboard's headline banner from the run's most important current status."""
     if state.verdict is not None:
         verdict = state.verdict
         tone = VERDICTS.get(verdict.verdict, "warn")
@@ -140,13 +140,13 @@ def own_sentence(firing: Sequence[AlarmState]) -> str:
 
 
 def struck(state: PageState, fault: ShownFault) -> str:
-    """A capitalized clause with a fault's target and effect."""
+    """Describe a fault's target and effect as a capitalized clause for the dashboard's banner."""
     said = agreeing(place(state, fault), SUFFERS.get(fault.kind, f"suffers {fault.kind}"))
     return f"{said[:1].upper()}{said[1:]}"
 
 
 def unalarmed(state: PageState, lately: Lately) -> Banner:
-    """The banner without alarms or active faults; it may still show a warning."""
+    """Build the dashboard's banner for when no alarm is firing and no fault is active; it may still be a warning."""
     window, each, when = lately.window, each_of(state), f"in the last {lately.said}"
     if silent := [*state.trouble.silent(each, state.windows_boot_s).values()]:
         more = f"; {len(silent) - 3} more are silent" if len(silent) > 3 else ""

@@ -1,4 +1,4 @@
-"""Error budgets, and what other sources say beside the canaries, in words. Pure."""
+"""Formats the dashboard's rows for error budgets and for the availability that each data source reports. Pure."""
 
 from __future__ import annotations
 

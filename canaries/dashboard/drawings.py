@@ -1,4 +1,4 @@
-"""The report's drawings, of the last minutes and of the last week. Pure."""
+"""Renders the report's charts for the dashboard, covering the last minutes and the last week. Pure."""
 
 from __future__ import annotations
 

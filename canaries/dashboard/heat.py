@@ -1,4 +1,4 @@
-"""The heat strip: what the canary of each zone got from each endpoint, over the last minutes. Pure."""
+"""The dashboard's heat map of availability by canary and endpoint, over the last minutes. Pure."""
 
 from __future__ import annotations
 

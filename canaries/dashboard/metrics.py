@@ -1,4 +1,4 @@
-"""The figures for Prometheus of whatever run the page follows.
+"""Prometheus metrics of the run that the dashboard currently shows.
 
 They count what canaries send from the page's own start on, over all runs that it shows: no counter ever goes back.
 """
@@ -41,7 +41,7 @@ class FollowedMetrics:
             self._windows.add(Sample(probe.boot, probe.az, probe.endpoint_az, probe.op, probe.good, probe.ms))
 
     def look(self, state: PageState, *, watched: bool) -> None:
-        """Close finished windows. If not ``watched``, export no window and no alarm states."""
+        """Close finished probe windows and update the metrics; export no window or alarm states unless ``watched``."""
         now_s = boot_s()
         self._follow(state, now_s)
         if self._windows is not None:

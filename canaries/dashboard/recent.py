@@ -1,4 +1,4 @@
-"""The last seconds of the canaries, from which all figures of the present are taken. Pure."""
+"""Aggregates the last seconds of canary probes, from which the dashboard takes all its current values. Pure."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ WINDOW_S: Final = 10.0
 
 
 class Lately(NamedTuple):
-    """The recent window. Pending probes are missing, so its last second is incomplete."""
+    """Probe counts of the most recent seconds. Pending probes are missing, so the last second is incomplete."""
 
     window: Window
     seconds: list[ProbeSecond]
@@ -28,7 +28,7 @@ class Lately(NamedTuple):
 
 
 def lately_of(state: PageState, seen: FileSigns) -> Lately:
-    """The window ending now, or at the last probe if the canaries have stopped."""
+    """Sum the recent probe counts in a window that ends now, or at the last probe if the canaries have stopped."""
     probed = [number for number, second in state.seconds.items() if second.probes]
     past = (
         " on record"

@@ -1,4 +1,4 @@
-"""The live page over HTTP: one page, one stream of changes, a token for both. That token only reads.
+"""The dashboard's HTTP server: one page and one stream of updates, both protected by a read-only token.
 
 One task looks at the files and renders what changed; every open page waits for that task, so ten pages cost the
 machine what one does. A page that cannot keep up misses states, never grows a queue.

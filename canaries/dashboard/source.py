@@ -1,4 +1,4 @@
-"""Which run directory is shown, and what its files say: followed while they are written, by another process or none.
+"""Selects the run directory that the dashboard shows and tails its files, which another process may be writing.
 
 Anything may be missing, torn, damaged or new at any moment. What cannot be read is counted, and the page says so.
 """
@@ -109,7 +109,7 @@ class Follower:
             self.days = read_days(self.path / SERIES, end - WEEK_S)
 
     def _age_s(self) -> float | None:
-        """Seconds since the last activity. Prefers the end event, as copied files may be newer."""
+        """Seconds since the run's last activity. Prefers its end event to file times, which copying may change."""
         if self.state.ended and self.state.zero_wall is not None and not self._virtual:
             return max(0.0, time.time() - self.state.zero_wall - self.state.t)
         return age_s(self.path)
@@ -135,7 +135,7 @@ class Follower:
         return not self.state.ended and self.age_s is not None and self.age_s < ALIVE_S
 
     def now_s(self) -> float:
-        """The present, in seconds of the run: the boot clock while it goes on, its last moment once it is over."""
+        """Seconds since the run began: by the boot clock while it is running, else its last recorded time."""
         start = self._start_boot_s
         if start is None or not self.alive or self._virtual:
             return self.state.t

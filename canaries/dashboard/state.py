@@ -1,4 +1,4 @@
-"""What the files of a run have said so far, in bounded memory however long it lasts. Pure: lines in, state out.
+"""Accumulates the dashboard's state from the lines of a run's files, in bounded memory. Pure.
 
 Nothing is assumed of a line but that it is JSON: fields that are missing or of the wrong type leave the state as it was
 and are counted, because a page that dies of one odd line is of no use at 3 a.m.
@@ -99,7 +99,7 @@ class ProbeSecond:
 
 
 def percentile_of(moments: Iterable[ProbeSecond], share: float) -> float | None:
-    """The latency in ms below which ``share`` of the answers in some seconds lie: the load's, else the canaries'."""
+    """The latency percentile ``share`` in ms over the given seconds: of the load if any, else of canary probes."""
     moments = list(moments)
     loaded: Counter[int] = Counter()
     for moment in moments:
@@ -474,8 +474,8 @@ def sane(moment: Any) -> float:
 
 
 def latency_of(line: Mapping[str, Any], answered: int) -> Counter[int]:
-    """The latencies in a line of load statistics. Older lines have two percentiles and no histogram; two points in the
-    place of ``answered`` ones give each zone the weight that it has."""
+    """Read the latency histogram from a line of load statistics. Older lines have only two percentiles, which become
+    two buckets with ``answered`` samples in total, so that each zone keeps its weight."""
     if "latency" in line:
         found = Counter({int(bucket): int(count) for bucket, count in line["latency"]})
         if not all(0 <= bucket <= BUCKET_MAX for bucket in found):

@@ -1,4 +1,4 @@
-"""A run's state in words and figures, as the templates take it. Pure: the clock comes with the call."""
+"""Formats a run's state as data for the dashboard's templates. Pure: the caller supplies the time."""
 
 from __future__ import annotations
 

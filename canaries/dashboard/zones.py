@@ -1,4 +1,4 @@
-"""A card for each zone or endpoint, and what is known of its nodes. Pure."""
+"""Builds the dashboard's card for each zone or endpoint, with the status of its nodes. Pure."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def zone(state: PageState, az: str, lately: Lately, now_s: float, *, watched: bo
 
 
 def about(state: PageState, name: str) -> list[str]:
-    """The service and the zone that a watch file gave an endpoint."""
+    """Display labels for an endpoint's service and zone, as configured in the watch file."""
     known = (labels for reading in state.readings if reading.source == CANARIES for labels in reading.counts)
     labels = next((labels for labels in known if labels.endpoint == name), Labels())
     return [f"{what} {value}" for what, value in (("service", labels.service), ("zone", labels.az)) if value]
@@ -100,7 +100,7 @@ def condition(state: PageState, node: NodeInfo, window: Window) -> tuple[str, st
 
 
 def answers(state: PageState, node: NodeInfo, window: Window) -> bool | None:
-    """Whether a node answers when it is asked; None where nobody asks it."""
+    """Whether a node responds to status polls or canary probes; None if nothing monitors it."""
     if node.name in state.up:
         return state.up[node.name]
     peers = [peer for peer in state.nodes if peer.role == node.role]

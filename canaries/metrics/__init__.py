@@ -1,4 +1,4 @@
-"""What canaries see, for Prometheus.
+"""Exports the canaries' measurements and alarm rules to Prometheus.
 
 :mod:`~cluster.wire.prometheus` is Prometheus' text format, :mod:`~canaries.metrics.meter` the figures, and
 :mod:`~canaries.metrics.server` answers ``GET /metrics`` with them.

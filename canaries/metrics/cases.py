@@ -1,4 +1,4 @@
-"""A rules file's own test cases for ``promtool test rules``: the same windows, and the same alarms after each. Pure."""
+"""Converts a rules file's test cases for ``promtool test rules``, with the same inputs and expected alarms. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Alarm rules as rules of Prometheus, which do the same on what ``GET /metrics`` says. Pure.
+"""Translates alarm rules to equivalent Prometheus rules over the metrics of ``GET /metrics``. Pure.
 
 Prometheus evaluates them once a window. Recording rules say for each alarm which availability it watches, and whether
 that is bad or good; a window without data is neither. The alert counts the last bad windows. One that is on stays on
@@ -78,7 +78,7 @@ def exported(file: RulesFile, window_s: float, document: Document | None = None)
 
 
 def labels_of(rule: AlertRule, az: str = "{{ $labels.az }}") -> dict[str, str]:
-    """The labels that an alarm has besides those of its series; ``alarm`` is its name in Blackstart."""
+    """The labels that an exported Prometheus alert adds to its series; ``alarm`` is its name in Blackstart."""
     own = {name: text for name, text in rule.labels.items() if name not in TAKEN}
     return {"alarm": f"{rule.alert}-{az}" if rule.by else rule.alert, **own}
 
@@ -149,7 +149,7 @@ class _Translation(NamedTuple):
         return heeded, WHERE if apart else WHO
 
     def _errors(self) -> str:
-        """PromQL for the last window's error count; missing data that is bad counts as two."""
+        """PromQL for the last window's error count; with ``missing: bad``, an empty window counts as two errors."""
         heeded, by = self._scope()
         sent, good = (f"sum by ({by}) (blackstart_window_{name}{heeded})" for name in ("probes", "good_probes"))
         return f"{sent} - {good}" + (f" + 2 * ({sent} == bool 0)" if self.rule.missing == "bad" else "")
@@ -175,7 +175,7 @@ class _Translation(NamedTuple):
         return share + {"keep": "", "bad": f" or {sent} == 0", "good": f" or ({sent} == 0) + 1"}[rule.missing]
 
     def _burn(self, rule: BurnRate) -> str:
-        """PromQL for the higher availability of the two periods, once half the short one has data."""
+        """PromQL for the higher availability of a burn rate's two periods, once half the short one has data."""
         here = self._series("availability")
         long, short = (f"{here}[{duration(length - 0.001)}]" for length in (rule.long_s, rule.short_s))
         better = f"(avg_over_time({long}) >= avg_over_time({short}) or avg_over_time({short}))"

@@ -1,4 +1,4 @@
-"""A dashboard of Grafana with the figures of the live page, as far as canaries know them. Pure."""
+"""Generates a Grafana dashboard with those metrics of the live page that canaries export. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What canaries saw, as figures that Prometheus takes: counters that only grow, and the last window as it was judged.
+"""Collects canary results as Prometheus metrics: monotonic counters, and gauges for the last evaluated window.
 
 One thread fills the meter while another reads it. A window without data has no availability: ``NaN``, which no
 comparison in Prometheus takes for good or bad.

@@ -1,4 +1,4 @@
-"""Words of Prometheus' query language. Pure."""
+"""Helpers that format PromQL literals, label matchers and durations. Pure."""
 
 from __future__ import annotations
 

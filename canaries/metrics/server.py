@@ -1,4 +1,4 @@
-"""``GET /metrics`` of canaries, from a thread beside them."""
+"""Serves the canaries' Prometheus metrics at ``GET /metrics`` from a background thread."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Alarms on their way to people: to webhooks, commands and Alertmanager.
+"""Sends alarm notifications to webhooks, commands and Alertmanager.
 
 :mod:`~canaries.notify.file` is what a user writes about receivers. From what happens, :mod:`~canaries.notify.episodes`
 makes notices; :mod:`~canaries.notify.outbox` decides when which receiver is told what, :mod:`~canaries.notify.bodies`

@@ -1,4 +1,4 @@
-"""Carries a message to its receiver and says what became of it, within a limit whatever the receiver does.
+"""Delivers a notification to its receiver and returns the result, within a time limit even if the receiver hangs.
 
 Redirects are not followed: a POST would become a GET, and an alarm a success that nobody heard of.
 """
@@ -58,7 +58,7 @@ def deliver(receiver: Receiver, notices: Sequence[Notice]) -> DeliveryResult:
 
 
 class _Sockets(list[socket.socket]):
-    """Connections of one request, so that all of them can be cut."""
+    """The sockets opened for one HTTP request, tracked so that all of them can be shut down."""
 
     def cut(self) -> None:
         for it in self:
@@ -163,7 +163,7 @@ def _failure(error: BaseException, limit_s: float) -> str:
 
 
 def run(command: Sequence[str], body: bytes, told: Mapping[str, str], limit_s: float) -> DeliveryResult:
-    """Run a command with ``body`` on its standard input. Files, not pipes: nobody waits for one that does not read."""
+    """Run a notification command with ``body`` as standard input: a file, since an unread pipe would block."""
     with tempfile.TemporaryFile() as given, tempfile.TemporaryFile() as said:
         given.write(body + b"\n")
         given.seek(0)

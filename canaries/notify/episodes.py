@@ -1,4 +1,4 @@
-"""From the events of a run of canaries to notices: one when an alarm fires, and one when it clears. Pure.
+"""Turns a canary run's events into notifications: one when an alarm fires, and one when it clears. Pure.
 
 An alarm that fired while a Blackstart fault was active, or just reverted, carries the fault's name, so that receivers
 can tell practice from an outage.

@@ -124,7 +124,7 @@ class NotifyFile(_Model):
 
 
 class _Unsaid:
-    """Stands in an error text for a value that may be a secret."""
+    """A placeholder that error messages show instead of a value that may be a secret."""
 
     def __repr__(self) -> str:
         return "the given value"

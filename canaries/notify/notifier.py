@@ -94,7 +94,7 @@ class Sender:
                 self._changed.notify_all()
 
     def _next(self) -> tuple[Notice, ...]:
-        """The notifications due now; no heartbeat if evaluation has stalled."""
+        """Take the notifications that are due from the outbox, omitting heartbeats if alarm evaluation has stalled."""
         now_s = time.monotonic()
         taken = () if self._closed else self._outbox.take(now_s)
         notices = tuple(it for it in taken if it.state != "heartbeat" or self._alive())
@@ -103,7 +103,7 @@ class Sender:
         return notices
 
     def _judge(self, notices: Sequence[Notice], answer: DeliveryResult) -> list[tuple[Result, Sequence[Notice]]]:
-        """Record the result in the outbox; return what to report."""
+        """Record a delivery attempt's result in the outbox; return the outcomes to report, with their notifications."""
         now_s = time.monotonic()
         news = [it for it in notices if it.alarm != WATCHING and (it.id, it.state) not in self._said]
         recovered, first = answer.ok and self._failing, not answer.ok and not self._failing

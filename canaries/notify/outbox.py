@@ -50,7 +50,7 @@ class Outbox(Protocol):
         """The monotonic time at which the next notification is due."""
 
     def take(self, now_s: float) -> tuple[Notice, ...]:
-        """The notifications for the next message."""
+        """Return the notifications that are due to be sent in the receiver's next message."""
 
     def told(self, notices: Sequence[Notice], now_s: float) -> None:
         """Record that these notifications were delivered."""
@@ -59,7 +59,7 @@ class Outbox(Protocol):
         """Record that the receiver permanently rejected these notifications."""
 
     def failed(self, now_s: float) -> list[Notice]:
-        """Record a failed attempt; return dropped notifications."""
+        """Record a failed delivery attempt; return the notifications that are dropped instead of retried."""
 
     def left(self) -> list[Notice]:
         """The notifications of fired or cleared alarms that are still undelivered."""

@@ -74,21 +74,21 @@ class _Block(BaseModel):
 
 
 class InputSeries(_Block):
-    """What Prometheus scraped of one series, a value each ``interval``."""
+    """An input time series of a promtool test, with one value per ``interval``."""
 
     series: Annotated[Selector, PlainValidator(_selector), _TEXT]
     values: Annotated[list[Value], PlainValidator(_values), _TEXT]
 
 
 class ExpectedAlert(_Block):
-    """One alarm that is on."""
+    """The labels and annotations of an alert that a promtool test expects to be firing."""
 
     exp_labels: dict[str, str] | None = None
     exp_annotations: dict[str, str] | None = None
 
 
 class AlertQuestion(_Block):
-    """Which alarms of a rule are on at one moment."""
+    """A promtool test's assertion of which alerts of a rule are firing at ``eval_time``."""
 
     eval_time: Milliseconds = 0
     alertname: str
@@ -96,7 +96,7 @@ class AlertQuestion(_Block):
 
 
 class RuleTestGroup(_Block):
-    """One test."""
+    """One test of a promtool test file: input series, and the alerts expected from them."""
 
     name: str = ""
     interval: Annotated[Milliseconds, AfterValidator(_positive)]
@@ -109,7 +109,7 @@ class RuleTestGroup(_Block):
 
 
 class PromtoolFile(_Block):
-    """All tests."""
+    """A promtool test file: the rule files under test, the evaluation interval and the tests."""
 
     rule_files: list[str] = Field(min_length=1)
     evaluation_interval: Milliseconds = 60_000

@@ -1,4 +1,4 @@
-"""From exported rules back to ours: a comment in the exported file has what it was made of."""
+"""Recovers the original alarm rules from an exported Prometheus rules file, which embeds them in a comment."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ AGAIN: Final = "'blackstart alarms export RULES > FILE' writes rules that both p
 
 
 class ExportedRules(BaseModel):
-    """Our rules, and the windows for which they were exported."""
+    """The alarm rules and window length from which a Prometheus rules file was exported."""
 
     window_s: float = Field(ge=0.001)
     rules: list[AlertRule] = Field(min_length=1, max_length=RULES_MAX)

@@ -1,4 +1,4 @@
-"""Rebuilds windows from a test's series: the inverse of ``GET /metrics``. Pure."""
+"""Rebuilds windows of probe counts from a promtool test's input series: the inverse of ``GET /metrics``. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Running totals of a canary series for one objective, so that any period is a subtraction.
+"""Cumulative error budget totals for one objective, so that the total of any period takes one subtraction.
 
 The series is read once, and after that only its newest slices: a page can ask every second.
 """
@@ -51,7 +51,7 @@ class WindowTotals:
 
 
 def seconds_watched(db: sqlite3.Connection, since: float, window_s: Callable[[], float]) -> dict[float, float]:
-    """For how long canaries watched in each slice that ends from ``since`` on: they start and stop within slices.
+    """Seconds monitored in each time slice that ends from ``since`` on; canaries may start or stop mid-slice.
 
     Where a slice's windows are no longer kept, its requests tell, held against those of its neighbours. The series
     has only the ends of windows: ``window_s`` is asked for the length of one that stands alone.
@@ -76,7 +76,7 @@ def seconds_watched(db: sqlite3.Connection, since: float, window_s: Callable[[],
 def slices(
     db: sqlite3.Connection, objective: Objective, since: float
 ) -> Iterator[tuple[float, str | None, int, float]]:
-    """End, zone (None: several), requests and availability of each slice with data that ends from ``since`` on."""
+    """Yield (end, zone or None for several, requests, availability) per non-empty time slice from ``since`` on."""
     chosen = {"zone": objective.az, "op": objective.operations}
     only = "".join(f" AND {name} IN ({', '.join('?' * len(values))})" for name, values in chosen.items() if values)
     apart = objective.by is not None or len(set(objective.az)) == 1

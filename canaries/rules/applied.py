@@ -1,4 +1,4 @@
-"""From a rules file to the rules that alarms go by, for the zones or endpoints that are there. Pure."""
+"""Expands a rules file into concrete alarm rules for the monitored zones or endpoints. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Error budgets of a canary directory: what its objectives allow, what is left of that, and how fast it goes.
+"""Computes the error budgets of a canary run: each objective's allowance, remaining budget and burn rate.
 
 Time without data is no success: it adds nothing to a budget and is in no availability.
 """

@@ -1,4 +1,4 @@
-"""A test case beside the rules: windows one after another, and which alarms are to be on after each."""
+"""A test case in an alarm rules file: a sequence of windows, and the alarms expected to be firing after each."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ class ProbeSchedule:
     """How long the canaries run at most."""
 
     def operations_for(self, rule: Rule) -> list[str]:
-        """The probes of one interval that count for a rule."""
+        """The operations probed in one interval that match an alarm rule's zones and operations."""
         rounds = [self.operations.get(zone, ()) for zone in _zones_of(rule) or self.operations]
         return [op for ops in rounds for op in ops if not rule.operations or op in rule.operations]
 

@@ -1,4 +1,4 @@
-"""The file that says when an alarm fires.
+"""The format and validation of the rules file, which defines when alarms fire.
 
 Its words are the playbooks' (``az``), and Prometheus' where that has one (``alert``, ``for``, ``labels``).
 """

@@ -1,4 +1,4 @@
-"""Plays a rules file's own test cases. Pure."""
+"""Runs the test cases embedded in an alarm rules file. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Values that rules and objectives write alike."""
+"""Field types shared by alarm rules and objectives, such as percentages and operation names."""
 
 from __future__ import annotations
 

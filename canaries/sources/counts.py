@@ -94,7 +94,7 @@ class Span(NamedTuple):
 
 
 class UnreadableSource(Exception):
-    """A source gave no figures. The message continues a sentence that begins with its name, and holds no secret."""
+    """A data source could not be read. The message is worded to follow the source's name, and holds no secret."""
 
 
 def together(parts: Iterable[Requests]) -> Requests:

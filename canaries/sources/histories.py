@@ -1,4 +1,4 @@
-"""Requests as our load's clients met them: their histories, followed while they are written.
+"""A data source that counts the load clients' requests by tailing their history files.
 
 An operation counts in the window in which it ended, so each file is read once, in order, and nothing is held back.
 :mod:`reports.rundir.history` has the format.

@@ -1,4 +1,4 @@
-"""Requests as a Prometheus has them: one query a window, evaluated at the window's end."""
+"""A data source that reads request counts from Prometheus: one query per window, evaluated at the window's end."""
 
 from __future__ import annotations
 

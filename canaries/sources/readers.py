@@ -1,4 +1,4 @@
-"""Second sources are read by a thread each: a slow one holds up neither the alarms nor another source."""
+"""Reads each additional data source in its own thread, so that a slow one delays neither alarms nor other sources."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Readers:
             thread.start()
 
     def ask(self, span: Span) -> None:
-        """Have every source count a window; returns at once."""
+        """Ask every data source's reader thread for the request counts of a time window, without blocking."""
         for name, asked in self._asked.items():
             if asked.qsize() < BEHIND_MAX:
                 asked.put(span)

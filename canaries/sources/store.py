@@ -1,4 +1,4 @@
-"""``canaries/sources.sqlite``: each source's requests by five minutes and labels, and its newest window as it came.
+"""``canaries/sources.sqlite``: each data source's request counts per five minutes and labels, and its last reading.
 
 A live page wants :func:`read_newest`; :func:`read_breakdown` adds up any stretch of the last 35 days.
 """
@@ -60,7 +60,7 @@ class Store:
         self._pruned = 0.0
 
     def add(self, reading: SourceReading) -> None:
-        """Store one window of one source."""
+        """Store one data source's request counts for one time window."""
         block = block_of(reading.end)
         self._db.execute("BEGIN")
         with self._db as db:
@@ -83,7 +83,7 @@ class Store:
 
 
 def read_newest(path: Path) -> list[SourceReading]:
-    """The last window of every source, by name; empty where there is nothing to be read."""
+    """Read each data source's latest request counts, sorted by source name; empty if none can be read."""
     decode = msgspec.json.Decoder(list[tuple[Labels, Requests]]).decode
     return [
         SourceReading(source, end, window_s, Counts(decode(counts)), problem)

@@ -1,1 +1,1 @@
-"""The watch file: what canaries watch, and which other sources stand beside them."""
+"""The watch file, which lists the endpoints that canaries probe and any additional sources of availability data."""

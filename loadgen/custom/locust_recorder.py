@@ -1,4 +1,4 @@
-"""A second locustfile, beside the user's: it records every request that Locust is told of.
+"""A locustfile that is loaded alongside the user's and records every request reported to Locust.
 
 Such requests give availability and latency. What they mean is not known, so no checker judges them.
 
@@ -31,7 +31,7 @@ UNANSWERED = "no answer"
 
 
 class LocustRecorder:
-    """Records a user's Locust requests in a history. One overdue after ``timeout_s`` still counts as Locust reports."""
+    """Records Locust requests in a history. A request that ends after ``timeout_s`` keeps Locust's reported result."""
 
     def __init__(self, run: Path, timeout_s: float) -> None:
         self._recorder = Recorder(run, "locust")

@@ -77,7 +77,7 @@ class Recorder:
             self._windows[az].complete(op, outcome, boot_ns() - due_ns, unmet=error == CONDITION_FAILED)
 
     def skip(self, az: str, arrivals: int) -> None:
-        """Count arrivals that found no free user in time."""
+        """Count scheduled operations that were skipped because no simulated user was free in time."""
         with self._lock:
             self._windows[az].offered += arrivals
             self._windows[az].skipped += arrivals

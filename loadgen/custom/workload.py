@@ -1,4 +1,4 @@
-"""Which operation comes next. Pure."""
+"""Generates the random operations that a client plug-in performs as load. Pure."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ NEAREST = {"eget": "get", "update": "put", "delete": "put"}
 
 
 def mix_of(profile: str) -> Counter[str]:
-    """The weights of a profile's operations; empty if a plug-in cannot play it."""
+    """The operation weights of a load profile; empty if client plug-ins do not support the profile."""
     found = profile_named(profile)
     mix: Counter[str] = Counter()
     for op, weight in found.weights.items():
@@ -55,6 +55,6 @@ class PluginWorkload:
         return PluginCall("put" if op == "cput" and not expect else op, key, f"v{self._written}", expect or None)
 
     def learn(self, call: PluginCall, answer: PluginAnswer) -> None:
-        """Remember what the key probably holds, so that most conditions hold."""
+        """Remember a key's last seen value, so that most conditional writes succeed."""
         if answer.outcome == "ok":
             self._seen[call.key] = call.value or answer.value

@@ -1,4 +1,4 @@
-"""Makes a table global, and reads what each region has of it in the end: all through the API, as a customer would."""
+"""Makes a table global and reads its final contents in each region, using only the public API as a customer would."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Consumers of a table's stream: one for any purpose, and those whose records are evidence of a run."""
+"""Consumers of a table's change stream: a general-purpose one, and those that record the stream for checking."""

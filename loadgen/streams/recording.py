@@ -1,4 +1,4 @@
-"""The stream of the load's table, read twice for the record.
+"""Reads the change stream of the load's table twice, and records both readings for checking.
 
 One consumer follows it through all faults, and starts again from its checkpoints now and then. At the end the stream is
 disabled, so that it has an end to be read to, and a second consumer reads all of it from the beginning.

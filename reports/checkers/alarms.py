@@ -49,7 +49,7 @@ class RecordedRule(NamedTuple):
 
 
 class DueChange(NamedTuple):
-    """An alarm that fired or cleared at the end of a window (its number), or fired ``early``, before it."""
+    """An alarm's firing or clearing at the end of window number ``window``, or before that if it fired ``early``."""
 
     name: str
     state: str

@@ -1,4 +1,4 @@
-"""The order of an item's fragments.
+"""Searches for a linearizable order of the fragments (fixed sequences of operations) of one item's history.
 
 A fragment X can come before Y only if no operation of X was invoked after one of Y had ended, that is if
 ``X.last_start <= Y.first_end``. (These are Gibbons and Korach's zones, "Testing shared memories", 1997, with whole

@@ -1,4 +1,4 @@
-"""One item's history as fragments of its chain of values.
+"""Splits one item's history into fragments: sequences of operations ordered by which value each write replaced.
 
 Every load write has a value of its own and reports its predecessor, so an item's life is a chain: no item, a value
 put by one operation, the value that replaced it, ..., removed by a delete, no item again. With every answer known, the
@@ -68,7 +68,7 @@ class Fragment(NamedTuple):
 
 
 class FoldedReads(msgspec.Struct, gc=False):
-    """The reads of one value, folded to what matters: the latest invocation and the earliest end.
+    """A summary of all reads of one value: the read that was invoked last, and the one that ended first.
 
     Hundreds of thousands of them live at once and none is part of a cycle: the garbage collector need not look.
     """
@@ -165,7 +165,7 @@ def sort_operations(operations: Iterable[Operation]) -> Sorted:
 
 
 def _predecessor(write: Operation) -> str | None:
-    """What an acknowledged write replaced: as it was reported, or else as its condition implies."""
+    """The value that an acknowledged write replaced: from its response, or else as implied by its condition."""
     if write.observed != UNTOLD or write.expect in (None, ANY_ITEM):
         return write.observed
     return None if write.expect == NO_ITEM else write.expect
@@ -195,7 +195,7 @@ def _both_replaced(before: str, first: Operation, second: Operation) -> Contradi
 
 
 def resolve_unknown(into: Sorted) -> tuple[list[Operation], list[Operation]]:
-    """Decide which writes of unknown outcome happened: ``(floating heads, optional operations)``.
+    """Infer which unanswered writes happened. Returns (writes with unknown predecessor, writes still in doubt).
 
     Those with a predecessor they expected join the chain (``into.successor``, ``into.heads``). Acknowledged writes
     without a known predecessor are among the floating ones.

@@ -85,7 +85,7 @@ def faults_with_evidence(run: RunDir) -> list[PlannedFault]:
 
 
 def seconds(ns: int, start_ns: int) -> float | None:
-    """Seconds since the run began; None for "never"."""
+    """Convert a timestamp in nanoseconds to seconds since the run began; None for :data:`NEVER_NS`."""
     return None if ns == NEVER_NS else round((ns - start_ns) / 1e9, 6)
 
 

@@ -1,4 +1,4 @@
-"""Leftovers: is everything on the host that bears the run's marks as it was before the run?"""
+"""Checks that a run leaked no host resources, by comparing those marked as its own before and after the run."""
 
 from __future__ import annotations
 

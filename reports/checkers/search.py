@@ -133,14 +133,14 @@ class _Search(Generic[StateT, StepT]):
                     )
 
     def _eligible(self, opened: int, remaining: Sequence[int]) -> list[int]:
-        """The remaining steps that were invoked before every other one had ended."""
+        """The steps that may be linearized next: those invoked before any other remaining step had ended."""
         starts, ends, first = self.starts, self.ends, remaining[0]
         second_end = min(self.first_unopened_end[opened], ends[remaining[1]] if len(remaining) > 1 else NEVER_NS)
         return [number for number in remaining if starts[number] <= (second_end if number == first else ends[first])]
 
     def _settle(self, opened: int, remaining: list[int], used: tuple[int, ...], state: StateT) -> Position[StateT]:
-        """Open the steps that overlap the earliest end, and place the read-only ones that ``state`` accepts: in any
-        valid order they could be moved to the front."""
+        """Advance the linearization search: add the steps that overlap the earliest end as candidates, and place the
+        read-only ones that ``state`` accepts, since any valid order could have them first."""
         by_opening, opens, ends, read_only = self.by_opening, self.opens, self.ends, self.read_only
         while True:
             while opened < len(ends) and (not remaining or opens[by_opening[opened]] <= ends[remaining[0]]):

@@ -1,4 +1,4 @@
-"""Strict serializability of the load's transactions, by what their reads prove about who came before whom.
+"""Checks the load's transactions for strict serializability, using the order that their reads imply.
 
 Transactions of the ``list-append`` load make a graph of dependencies (:mod:`.isolation.lists`) in which a cycle is
 an anomaly (:mod:`.isolation.graph`). Those of the ``bank`` load are held to invariants (:mod:`.isolation.bank`).

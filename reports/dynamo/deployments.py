@@ -1,4 +1,4 @@
-"""The story of each deployment of a run, from its events and from what the clients recorded."""
+"""Reconstructs each deployment of a run from its events and the clients' histories."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ class Story:
 
     @property
     def runs(self) -> dict[str, list[str]]:
-        """By release: the nodes that ran it at the end."""
+        """Map each release to the nodes that were running it when the deployment ended."""
         found: dict[str, list[str]] = {}
         for node, release in self.last["runs"].items():
             found.setdefault(release, []).append(node)

@@ -1,4 +1,4 @@
-"""The links between a fault and the first write after it: when a leader was suspected, and another one elected."""
+"""Failover times after a fault: when a leader was suspected, and when its successor was elected."""
 
 from __future__ import annotations
 

@@ -154,7 +154,7 @@ class FaultWindow(NamedTuple):
     """When the first of the faults before it began; infinite where there was none."""
 
     def owns(self, stretch: RunSpan, slack_s: float = 0.0) -> bool:
-        """Whether an outage began in this window, or overlaps it and precedes all earlier faults."""
+        """Whether to blame an outage on this fault: it began in its window, or overlaps it and predates all faults."""
         if stretch.end <= self.begin or stretch.begin > self.until:
             return False
         return stretch.begin >= self.begin - slack_s or stretch.begin < self.earlier
@@ -217,7 +217,7 @@ def _lateness(step: Step) -> tuple[int, float]:
 
 
 def _stopped_s(worst: Chain, partitions: Iterable[RecordedPartition], window: FaultWindow) -> float | None:
-    """The longest time without writes; where they never came back, until the last that was due."""
+    """A fault's longest write outage in seconds; if writes never resumed, it lasts until the last scheduled one."""
     if worst.writes != NEVER:
         return worst.writes.after_s
     lost = [(it.due[-1], stopped.begin) for it in partitions if (stopped := _stopped(it, window)) is not None]
@@ -282,7 +282,7 @@ def _restored(lost: RunSpan | None, window: FaultWindow | None) -> Step:
 
 
 def _stopped(it: RecordedPartition, window: FaultWindow, short: RunSpan | None = None) -> RunSpan | None:
-    """The longest time without writes that a fault explains."""
+    """A partition's longest write outage that is attributed to a fault, or None."""
     # What stops writes once all copies are back is something else.
     until = window.until if short is None else min(window.until, short.end)
     owned = (s for s in it.stopped if window.owns(s, IN_FLIGHT_S) and s.begin < until)
@@ -352,7 +352,7 @@ def keys_of(operation: Operation) -> set[str]:
 def _writes(
     load: Iterable[Operation], known: Mapping[str, PartitionRange], start_ns: int
 ) -> dict[str, list[Operation]]:
-    """The load's writes by the group whose partition holds the item; a transaction is one of each of its groups."""
+    """Group the load's writes by replication group; a transaction is listed under each group that it touches."""
     place_of = place_finder(known)
     found: dict[str, list[Operation]] = {}
     for operation in load:
@@ -364,7 +364,7 @@ def _writes(
 
 
 def _stops(due: Sequence[float], good: Sequence[float]) -> list[RunSpan]:
-    """Times in which writes were due and none succeeded, from the first that was due. Both lists are in order."""
+    """Find write outages: periods from a scheduled write on in which none succeeded. Both lists must be sorted."""
     found = []
     for before, after in zip((-math.inf, *good), (*good, math.inf), strict=True):
         first = bisect_right(due, before)

@@ -1,4 +1,4 @@
-"""The splits of a run, from what its nodes said."""
+"""Extracts a run's partition splits from the nodes' event logs."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class SplitSeen(NamedTuple):
 
 
 def splits(said: Sequence[Event]) -> list[SplitSeen]:
-    """The splits in the node events ``said``, in order."""
+    """List the partition splits recorded in the node events ``said``, in order."""
     pauses = {event["group"]: float(event["pause_s"]) for event in said if event["event"] == DECIDED}
     first: dict[str, float] = {}
     found = []

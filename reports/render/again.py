@@ -1,4 +1,4 @@
-"""Commands that play a run again and judge it again, as they can be pasted into a shell on this machine."""
+"""Builds the shell commands that repeat or recheck a run, ready to paste on this machine."""
 
 from __future__ import annotations
 

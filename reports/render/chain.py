@@ -1,5 +1,5 @@
-"""Each fault as a chain that a person grasps at once: fault, detected, leader suspected, another elected, writes back,
-three durable copies, fully replicated.
+"""The report's diagram of the recovery steps after each fault: detected, leader suspected, new leader elected, writes
+resumed, three durable copies, fully replicated.
 
 A column is a step; the rows are the worst of each step, and the typical partition. On a narrow screen the style sheet
 lays the same cells out the other way round. What is shaded happened while the fault was active.

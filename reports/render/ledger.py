@@ -1,4 +1,4 @@
-"""The corruption ledger in the report: a row for each damage, and how long it lay there before anything found it."""
+"""The report's corruption section: a row for each injected corruption, and how long it went undetected."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``report.html``: one self-contained file that opens offline, for a meeting and for 3 a.m."""
+"""Renders a run's ``report.html``: one self-contained file that opens offline, for reviews and on-call debugging."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Partitions over time: born, split, moved, throttled.
+"""The report's chart of when partitions were created, split, moved and throttled.
 
 Time runs to the right, as in the report's first chart, and keys run downwards. Each partition that a table ends with
 has a row, and a parent spans the rows of its children.

@@ -91,7 +91,7 @@ def _disks(scrub: Scrub) -> str:
 
 
 def _notes(scrub: Scrub) -> list[str]:
-    """What nodes found and repaired by themselves during the run."""
+    """Describe the damage that the nodes' background checks found and repaired during the run, a sentence per event."""
     words = {
         "replica-damage": "found {node_damaged} to differ in {group} at slot {slot}",
         "healed": "repaired {node_healed} in {group}, {seconds} s",

@@ -1,4 +1,4 @@
-"""A playbook's runs over time: one HTML file that opens offline, and what the terminal shows of it.
+"""The trend report of a playbook's runs over time: one HTML file that opens offline, and a summary for the terminal.
 
 Everything is drawn so that less is better: seconds until the database had recovered, and the share of the load that got
 no good answer. Each runtime has a drawing of its own, because a simulated second is none of a container's.
@@ -102,7 +102,7 @@ def page(playbook: str, points: Sequence[Point]) -> str:
 
 
 def latest(points: Sequence[Point]) -> str:
-    """How the last run did against those before it on its runtime."""
+    """Describe whether the latest run regressed compared with earlier runs on the same runtime."""
     last = points[-1].verdict
     before = [point.verdict for point in points[:-1] if point.verdict.runtime == last.runtime]
     if not before:

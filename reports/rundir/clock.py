@@ -50,7 +50,7 @@ def boot_s() -> float:
 
 
 def wait_out_error() -> None:
-    """Sleep so that operations before and after this call, on different machines, do not overlap once widened. That
-    takes twice the clock error: a time may be off by it, and is then widened by it."""
+    """Sleep for twice the clock error, so that checkers can order operations before and after this call across
+    machines. Twice, because a timestamp may be off by the error, and its interval is then widened by it."""
     if HERE:
         time.sleep(2 * HERE.error_at(boot_ns()) / 1e9)

@@ -302,7 +302,7 @@ def read_records(data: bytes, file: str, problems: list[Problem]) -> Iterator[_R
 
 
 def _is_torn_tail(data: bytes, position: int) -> bool:
-    """Whether what follows ``position`` is the beginning of one frame and nothing more.
+    """Whether a history file's bytes from ``position`` on are only a partly written last record, not corruption.
 
     A flipped bit in a length field would otherwise pass for a torn tail and hide everything after it, so look for
     proof of the contrary: a checksum that fits the bytes that are there, or a whole frame further on.

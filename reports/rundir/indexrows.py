@@ -1,4 +1,4 @@
-"""``indexes.json``: what tables with secondary indexes and these indexes held once all was quiet, row by row.
+"""``indexes.json``: a dump of all rows of the secondary indexes and their tables, taken after writes stopped.
 
 Read from the storage nodes (a partition's leader, all of its rows as they are stored), not through the API, whose word
 is what is being judged.

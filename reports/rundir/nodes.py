@@ -1,4 +1,4 @@
-"""``nodes/``: what the nodes of a run said themselves, each in its own file, or a simulation's in one.
+"""``nodes/``: the event logs of a run's nodes, one file per node or a single file for a simulation.
 
 Lines have ``boot`` (boot-clock seconds), ``node`` and ``event``. The clocks of simulated nodes disagree on purpose, so
 their lines have the true second of the run besides, as ``t``.

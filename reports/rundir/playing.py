@@ -79,7 +79,7 @@ def _lease(descriptor: int) -> None:
 
 
 def _refused(path: Path, hold: Callable[[int], None]) -> bool:
-    """Whether ``hold`` fails because the file is in use. False on any other error."""
+    """Whether ``hold`` cannot lock or lease the file because it is in use. False on any other error."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     except OSError:

@@ -40,7 +40,7 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def good(self) -> bool:
-        """Whether the answer came and was right, or is excused; anything else counts against availability."""
+        """Whether the probe counts as available: it got a correct response, or its error is excused."""
         return self.outcome == "ok" or self.excused is True
 
 

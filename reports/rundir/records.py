@@ -1,4 +1,4 @@
-"""``plan.json``, ``scrub.json``, ``leftovers.json``: what was decided, what replicas held, what the host kept."""
+"""The formats of ``plan.json`` (the run's plan), ``scrub.json`` (replica digests) and ``leftovers.json`` (leaks)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``regions.json``: what each region had of the load's global table once all was quiet."""
+"""``regions.json``: each region's contents of the load's global table after writes stopped."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import msgspec
 
 
 class RegionItems(msgspec.Struct, frozen=True, kw_only=True):
-    """The file. ``regions``: the ids of the values by key; None for a region that could not be read. ``waited_s``: how
-    long they were given to become equal."""
+    """The contents of ``regions.json``. ``regions`` has each region's value IDs by key, or None if it could not be
+    read. ``waited_s`` is how long the regions were given to converge."""
 
     schema: int = 1
     table: str

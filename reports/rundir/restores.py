@@ -1,4 +1,4 @@
-"""``restores.json``: what each table held that was restored from the load's, and as of when it should be."""
+"""``restores.json``: the contents and restore time of each table that was restored from the load's table."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import msgspec
 
 
 class RestoredTable(msgspec.Struct, frozen=True, kw_only=True):
-    """One restore. Its moment lies between two times on the history's clock, which allow for the nodes' clocks."""
+    """A restored table's contents, and bounds on its restore time (history clock) that allow for node clock skew."""
 
     name: str
     source: str
@@ -27,7 +27,7 @@ class RestoredTable(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RestoredTables(msgspec.Struct, frozen=True, kw_only=True):
-    """The file."""
+    """The contents of ``restores.json``: all tables that were restored during a run."""
 
     schema: int = 1
     tables: list[RestoredTable] = []

@@ -6,7 +6,7 @@ import msgspec
 
 
 class Delivery(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """One record. ``t_ns`` is on the clock of the histories; ``old`` and ``new`` are ids of values, None: no item."""
+    """A stream record received at ``t_ns`` (history clock). ``old`` and ``new`` are value IDs, or None for no item."""
 
     t_ns: int
     shard: str
@@ -17,7 +17,7 @@ class Delivery(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Reading(msgspec.Struct, frozen=True, kw_only=True):
-    """One consumer's records. ``error`` is why they are incomplete."""
+    """The stream records that one consumer received. ``error``, if set, says why they are incomplete."""
 
     consumer: str
     records: list[Delivery]
@@ -25,7 +25,7 @@ class Reading(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class StreamReadings(msgspec.Struct, frozen=True, kw_only=True):
-    """The file."""
+    """The contents of ``stream.json``: the records that each consumer read from a table's change stream."""
 
     schema: int = 1
     table: str

@@ -1,4 +1,4 @@
-"""The archive agrees: the copy built from each group's archived log is what its replicas hold, at the same barrier.
+"""Checks that the data rebuilt from each group's archived log equals its replicas' data at the same log position.
 
 [P22 §5] calls this the most reliable guard of all: it finds what all three replicas got wrong alike, and what was lost
 on the way to the archive. A hole, a segment that is damaged, gone, or of another history is a failure; positions that
@@ -104,7 +104,7 @@ def _doubts(group: ScrubGroup) -> list[str]:
 
 
 def _late(problem: str) -> bool:
-    """Whether a problem only means that the archive was behind or ahead of the barrier."""
+    """Whether a scrub problem only means that the archive was behind or ahead of the log position being compared."""
     return problem.startswith(("the archive's segments end at slot", "the archive began anew with an image beyond"))
 
 

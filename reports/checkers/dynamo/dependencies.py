@@ -1,4 +1,4 @@
-"""The request path and the services that it depends on [P22 §6.5, §6.6]. Two rules, in windows of two seconds:
+"""Checks two rules on how requests depend on internal services [P22 §6.5, §6.6], in windows of two seconds:
 
 - **Constant work.** MemDS does about one look-up for each request, whether the routers are warm or cold. Its own
   counts are compared with the clients' histories and the canaries' probes.

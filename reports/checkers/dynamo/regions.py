@@ -1,4 +1,4 @@
-"""Regions: once all is quiet they hold the same items, and of each item the last write has won.
+"""Checks that all regions hold the same items once writes have stopped, and that each item's last write won.
 
 A write is *beaten* by an acknowledged one that replaced its very value, or that was sent after it had ended, by more
 than the regions' clocks may differ. No beaten write may be what an item ends with. Nor may a strong read, or a write

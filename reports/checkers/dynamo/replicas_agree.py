@@ -137,7 +137,7 @@ def missing_partitions(scrub: Scrub, planned: Mapping[str, int]) -> list[str]:
 
 
 def missing_replicas(group: ScrubGroup) -> list[str]:
-    """Why the digests of a group are not all there."""
+    """List the reasons why a scrub lacks a usable digest from some replicas of a replication group."""
     if group.error:
         return [f"partition {_label(group)} could not be scrubbed: {group.error}"]
     doubts = []

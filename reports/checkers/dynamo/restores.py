@@ -1,4 +1,4 @@
-"""Restores: does a restored table hold exactly what had been acknowledged at its moment?
+"""Checks that a restored table holds exactly the writes that had been acknowledged at its restore time.
 
 Judged from the load's history alone. A write is *in* if it was acknowledged before the moment, and *out* if it was
 refused or sent after it; only those in flight may be either. An item must be as a write left it that is not out, and

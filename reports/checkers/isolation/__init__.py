@@ -1,1 +1,1 @@
-"""The parts of the check ``transactions``."""
+"""The algorithms with which the ``transactions`` check finds isolation anomalies."""

@@ -1,4 +1,4 @@
-"""Histories of transfers between accounts.
+"""Checks histories of transfers between bank accounts for wrong totals and impossible balances.
 
 Balances do not identify the transfers behind them, so no order is recovered. Each read is held to three invariants:
 the total is the first one, no account is overdrawn, and each balance is one that the transfers can have produced.

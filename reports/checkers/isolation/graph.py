@@ -25,7 +25,7 @@ _VISITS_MIN = 2_000
 
 
 class CycleEdge(NamedTuple):
-    """An edge of a cycle: from, to, its kind and what it is about (a key; empty for time)."""
+    """An edge of a transaction dependency cycle: source, target, kind, and the key (empty for a real-time edge)."""
 
     source: int
     target: int
@@ -130,7 +130,7 @@ class Graph:
 
 
 def cycles(graph: Graph) -> list[Cycle]:
-    """For each strongly connected component a cycle of its gravest anomaly; real time is used only where needed."""
+    """Find the most severe dependency cycle of each strongly connected component; use real time only if needed."""
     everything = list(graph.components(range(len(graph.out)), {_ONWARD, WW, WR, RW, RT}))
     timeless = [part for nodes in everything for part in graph.components(nodes, {_ONWARD, WW, WR, RW})]
     also, suffix = ({_ONWARD}, "") if timeless else ({_ONWARD, RT}, "-realtime")

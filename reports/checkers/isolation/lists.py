@@ -93,7 +93,7 @@ class Dependencies:
                     history.writers[id_] = append
 
     def _external_reads(self, number: int, steps: list[Step]) -> dict[str, list[str]]:
-        """By key, the list as the transaction found it: what it read, less its own appends until then."""
+        """Return the lists that a transaction read, by key, without the transaction's own earlier appends."""
         own: dict[str, list[str]] = {}
         found: dict[str, list[str]] = {}
         for kind, key, value in steps:
@@ -177,7 +177,7 @@ class Dependencies:
             graph.add(reader, through, RW, key)
 
     def _order_writers(self, key: str, history: KeyHistory, appends: list[Append | None]) -> dict[int, int]:
-        """Add the ``ww`` edges of the longest read. Returns where in it each transaction's appends begin."""
+        """Add write-write edges in the order of a list's longest read; return each transaction's first index in it."""
         order, reader = history.longest, history.longest_reader
         shown: dict[int, int] = {}
         seen: set[str] = set()

@@ -1,4 +1,4 @@
-"""List histories in which an id is appended to a key twice: reads do not identify writers, so orders are tried."""
+"""Searches for a serial order of list-append transactions when duplicate IDs keep reads from identifying writers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Where storage nodes go that are added to a cluster, and what they are called. Pure."""
+"""Placement and naming of the storage nodes that are added to a cluster. Does no I/O."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster.topology import RACK_NODES_MAX
 
 
 class Located(Protocol):
-    """A node that is there."""
+    """The role, zone and rack of an existing node."""
 
     @property
     def role(self) -> str: ...
@@ -21,7 +21,7 @@ class Located(Protocol):
 
 
 class Added(NamedTuple):
-    """A node that is to come."""
+    """The name and location of a storage node that is to be added."""
 
     name: str
     az: str
@@ -30,7 +30,7 @@ class Added(NamedTuple):
 
 
 def plan_growth(nodes: Sequence[Located], places: Sequence[str]) -> list[Added]:
-    """One storage node in each of ``places``: a rack, or a zone's rack with the fewest of them. Raises ValueError."""
+    """Plan one new storage node per place: a rack, or a zone's rack with the fewest such nodes. Raises ValueError."""
     added: list[Added] = []
     for place in places:
         there = [node for node in (*nodes, *added) if node.rack and node.role != "client"]

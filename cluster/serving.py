@@ -1,4 +1,4 @@
-"""What a topology needs to serve tables, said before any of it is started.
+"""Checks, before anything is started, that a topology has the nodes needed to serve tables.
 
 The format itself allows less: a trial of a runtime, or a test of one role, starts a region of a few nodes on purpose.
 """

@@ -76,7 +76,7 @@ class Timing(Block):
     drift: float = setting(0.01, ge=0, le=0.5, description="how far two clocks may drift apart, as a fraction")
 
     def __post_init__(self) -> None:
-        """A lease must survive lost renewals. Nodes apply the same rule."""
+        """Check that the lease is long enough to survive lost renewals. Nodes apply the same rule."""
         if self.renewal * 3 > self.lease:
             raise ValueError(f"renewal ({self.renewal} s) must be at most a third of the lease ({self.lease} s)")
 
@@ -224,7 +224,7 @@ class NodeSpec(NamedTuple):
 
 
 def _fits(zones: dict[str, Zone], info: ValidationInfo) -> dict[str, Zone]:
-    """The places exist in the address plan, and the roles exist at all."""
+    """Check that zones and racks fit the address plan, that all roles exist, and that there is a storage node."""
     problems = [*_misnamed(zones), *_too_many(zones, 1 + len(info.data.get("regions", ())))]
     if not problems and not any(rack.get("storage") for zone in zones.values() for rack in zone.values()):
         problems.append("there is no storage node")
@@ -286,7 +286,7 @@ class Topology(Block):
         self._engines_fit()
 
     def _regions_fit(self) -> None:
-        """Each zone is in one region, and each link between two."""
+        """Check that each zone is in exactly one region, and that each link joins two regions."""
         if self.region in self.regions:
             raise ValueError(f"regions: {self.region} is the first region; name only the further ones")
         named = sorted(az for zones in self.regions.values() for az in zones)
@@ -300,7 +300,7 @@ class Topology(Block):
                 )
 
     def _weighs_storage_nodes(self) -> None:
-        """A weight is that of a storage node, which may be one that is added later."""
+        """Check that each capacity weight names a storage node, possibly one that is added later."""
         for name in self.capacity.weights if self.capacity is not None else ():
             if not re.fullmatch(rf"storage-[{''.join(self.azs)}][1-9]\d?", name):
                 raise ValueError(
@@ -308,7 +308,7 @@ class Topology(Block):
                 )
 
     def _engines_fit(self) -> None:
-        """Each zone has one, and nothing needs a file system that all share."""
+        """Check that, if Docker engines are given, each zone has one and nothing needs a shared file system."""
         if self.engines is not None and self.engines.zones.keys() != self.zones.keys():
             raise ValueError(f"engines.zones: name an engine for each of the zones {', '.join(self.azs)}, and no other")
         if self.engines is not None and self.archive.url.startswith("file:"):
@@ -316,17 +316,17 @@ class Topology(Block):
 
     @property
     def engine_places(self) -> list[str]:
-        """Its engines, each once; none for a cluster on this machine."""
+        """The topology's distinct Docker engines; empty for a cluster on this machine."""
         return list(dict.fromkeys(map(self.engine_of, self.azs))) if self.engines else []
 
     def engine_of(self, az: str) -> str:
-        """Nodes of no zone are on the first zone's engine."""
+        """The Docker engine that runs a zone. Nodes without a zone run on the first zone's engine."""
         assert self.engines is not None
         return self.engines.zones[az or self.azs[0]]
 
     @property
     def limits(self) -> Capacity:
-        """Its capacity, as nodes are told it."""
+        """The topology's capacity limits, in the form used in node configurations."""
         spec = self.capacity
         if spec is None:
             return Capacity()
@@ -340,7 +340,7 @@ class Topology(Block):
 
     @property
     def zones_by_region(self) -> dict[str, tuple[str, ...]]:
-        """The first region first."""
+        """The zone names of each region, starting with the topology's first region."""
         return {self.region: self.azs[:ZONES_MAX]} | {name: tuple(sorted(its)) for name, its in self.regions.items()}
 
     def region_of(self, az: str) -> str:
@@ -351,7 +351,7 @@ class Topology(Block):
         return self.region_of(other) != self.region_of(az), other != az
 
     def told_regions(self) -> list[dict[str, Any]]:
-        """The regions as nodes are told them; none where there is only one."""
+        """Each region's name, zones and latencies, for node configurations; empty if there is only one region."""
         given = {frozenset(link.between): link.latency for link in self.links}
         regions = self.zones_by_region if self.regions else {}
         far = {a: {b: given.get(frozenset((a, b)), LATENCY_S) for b in regions if b != a} for a in regions}
@@ -374,7 +374,7 @@ class Topology(Block):
         return (*zonal, *(NodeSpec(role, role, "", "", host) for host, role in wanted))
 
     def grown(self, racks: Sequence[str]) -> Topology:
-        """The same with one more storage node in each of these racks."""
+        """A copy of the topology with one more storage node in each of these racks."""
         return replace(self, added=[*self.added, *racks])
 
     @property
@@ -388,7 +388,7 @@ class Topology(Block):
         return range(first, first + self.block.part)
 
     def canary_hosts(self, az: str) -> range:
-        """Those of them that are the canaries': a dark zone takes their path away, and leaves the load's."""
+        """Last bytes of the zone's canary addresses. A zone outage cuts these off, but not the load generators."""
         return self.client_hosts(az)[-self.block.canaries :]
 
     def disk_bytes(self, role: str) -> int | None:
@@ -442,7 +442,7 @@ def _zone_nodes(az: str, index: int, zone: Zone, block: AddressBlock) -> Iterato
 
 
 def _added_node(nodes: list[NodeSpec], rack: str, block: AddressBlock) -> NodeSpec:
-    """It comes last in its zone and its rack, so that all others keep their names and addresses."""
+    """Name and place a new storage node, last in its zone and rack so that others keep their names and addresses."""
     beside = [node for node in nodes if node.rack == rack]
     if not 0 < len(beside) < block.part:
         raise ValueError(f"added: '{rack}' is no rack with 1 to {block.part - 1} nodes")
@@ -478,7 +478,7 @@ KIND = DocumentKind(
 
 
 def parse(text: str, file: str = "topology", variables: Variables | None = None) -> Topology:
-    """Check ``text``. Raises :class:`TopologyError` with everything that is wrong and where."""
+    """Parse and validate a topology's YAML. Raises :class:`TopologyError` with every problem and its location."""
     try:
         topology, document = KIND.read(text, file, variables)
     except DocumentError as error:
@@ -498,7 +498,7 @@ def find(name: str | Path, beside: Path | None = None) -> Path:
 
 
 def load(name: str | Path, *, beside: Path | None = None, variables: Variables | None = None) -> Topology:
-    """The topology that :func:`find` finds; its variables come from the environment where nothing else is said.
+    """Load the topology file that :func:`find` finds; its variables come from the environment by default.
 
     Raises :class:`TopologyError` where there is none, and where it is wrong.
     """

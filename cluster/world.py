@@ -1,4 +1,4 @@
-"""The only way out of a node.
+"""A node's only interface to clocks, randomness, the network and disks, whether real or simulated.
 
 A driver in ``cluster/node`` never imports ``time``, ``random``, ``socket`` or ``os``: it is handed a :class:`World`.
 In containers that is :mod:`cluster.real.world`; in the simulator it is ``cluster.sim.world``, where time is
@@ -50,7 +50,7 @@ class LogFile(Protocol):
         ...
 
     def read(self, offset: int, length: int) -> bytes:
-        """Bytes as they are on the disk, fewer where the file ends."""
+        """Read a range of the log file as it is on the disk; shorter at the end of the file."""
         ...
 
     def read_all(self) -> bytes:
@@ -65,7 +65,7 @@ class LogFile(Protocol):
 
 
 class Space(NamedTuple):
-    """Bytes of a file system that can still be written, and all that it has."""
+    """The free and total bytes of a file system."""
 
     free: int
     size: int
@@ -75,12 +75,12 @@ class LogDirectory(Protocol):
     """A flat directory of log files; creation and removal are durable on return (the directory is synced)."""
 
     def space(self) -> Space:
-        """How much room its file system has. Raises :class:`DiskFailed`."""
+        """The free and total space of the log directory's file system. Raises :class:`DiskFailed`."""
         ...
 
     def prove(self) -> Space:
-        """Write something, sync it, read it back from the disk and remove it; its :meth:`space`. Blocks. Raises
-        :class:`DiskFailed` where the disk does not do all of that."""
+        """Test the disk by writing, syncing, reading back and removing a file, and return its :meth:`space`. Blocks.
+        Raises :class:`DiskFailed` if any step fails."""
         ...
 
     def list(self) -> list[str]:
@@ -121,7 +121,7 @@ class PageFile(Protocol):
 
 
 class PageFiles(Protocol):
-    """A flat directory of page files. Names come, go and change durably, each in one step."""
+    """A flat directory of page files. Creating, removing and renaming a file are atomic and durable."""
 
     def open(self, name: str, *, create: bool) -> PageFile: ...
 
@@ -130,7 +130,7 @@ class PageFiles(Protocol):
     def remove(self, name: str) -> None: ...
 
     def rename(self, name: str, to: str) -> None:
-        """Give a file another name; whatever had that name is gone with the same step."""
+        """Rename a file, atomically replacing any file that has the new name."""
         ...
 
     def list(self) -> list[str]: ...
@@ -144,7 +144,7 @@ class ObjectStore(Protocol):
     """A flat store of immutable objects, as S3 is. Names are like paths; every call raises :class:`ObjectFailed`."""
 
     async def put(self, name: str, data: bytes) -> None:
-        """Store durably, replacing; returns only once the store has proved that it holds exactly these bytes."""
+        """Store or replace an object durably; returns only once the store has proved that it holds these bytes."""
         ...
 
     async def get(self, name: str) -> bytes | None:
@@ -161,7 +161,7 @@ class ObjectStore(Protocol):
 
 
 class StoredObject(NamedTuple):
-    """An object as a listing of its store tells it."""
+    """An entry in an object store's listing: key, size and time of upload."""
 
     key: str
     bytes: int
@@ -175,9 +175,9 @@ class ObjectFiles(Protocol):
     what it is asked; what was there before is there still."""
 
     def put(self, key: str, data: bytes, *, create: bool = False) -> bool:
-        """Store durably and in one step: at any time, and after any end, a key has all of one put or of another.
-        ``create``: only where there is no such object; False where there is one.
-        Raises ValueError for a key that is no path of plain names, or that another one forbids (``a`` and ``a/b``)."""
+        """Store an object durably and atomically: even after a crash, a key holds the complete data of one put. With
+        ``create``, return False instead of replacing an existing object. Raises ValueError for a key that is not a path
+        of plain names, or that conflicts with another (``a`` and ``a/b``)."""
         ...
 
     def get(self, key: str) -> tuple[bytes, float] | None:
@@ -185,7 +185,7 @@ class ObjectFiles(Protocol):
         ...
 
     def remove(self, key: str) -> None:
-        """Remove durably; a key that is not there is no error."""
+        """Remove an object durably; a missing key is not an error."""
         ...
 
     def list(self, prefix: str) -> list[StoredObject]:
@@ -239,7 +239,7 @@ class World(Protocol):
         ...
 
     def core_wait_s(self) -> float:
-        """How long this node has lately had to wait for a core each time it had work; 0.0 where nobody can say."""
+        """The node's recent mean wait for a CPU core each time it had work; 0.0 if unknown."""
         ...
 
     def call_at(self, when: float, callback: Callable[[], None]) -> Handle:
@@ -253,8 +253,8 @@ class World(Protocol):
     async def sleep(self, seconds: float) -> None: ...
 
     def spawn(self, coroutine: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
-        """Start a task owned by this node. An exception that escapes it ends the node: it is a bug, not weather.
-        :class:`DiskFailed` is weather: the task has ended, and :attr:`on_disk_failed` is told."""
+        """Start a task owned by this node. An uncaught exception is a bug and terminates the node, except for
+        :class:`DiskFailed`, which ends the task and calls :attr:`on_disk_failed`."""
         ...
 
     def send(self, peer: str, payload: bytes) -> None:
@@ -286,5 +286,5 @@ class World(Protocol):
         ...
 
     def restart(self, reason: str) -> None:
-        """End the node as :meth:`exit` does, and begin its next life at once, from nothing but what is on its disk."""
+        """Terminate the node as :meth:`exit` does, and restart it at once with only the state on its disk."""
         ...

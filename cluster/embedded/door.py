@@ -1,4 +1,4 @@
-"""The way in for controllers: the nodes' own protocol on one port of loopback, whichever node is meant.
+"""Controller access to an embedded cluster: one loopback port that serves the peer protocol for all nodes.
 
 A caller names the node in its first frame, and proves that it holds the cluster's key, as it would at the node's own
 port (:mod:`cluster.wire.frames`). From there its messages travel through the simulated network.
@@ -28,7 +28,7 @@ OPTIONS: Final = PeerOptions()
 
 
 class Door:
-    """Admits whoever holds ``key`` to the nodes of ``cluster``."""
+    """A loopback listener that connects callers who hold ``key`` to the simulated nodes of ``cluster``."""
 
     def __init__(self, sim: Simulation, pace: RealPace, cluster: str, key: bytes) -> None:
         self.sim = sim
@@ -39,7 +39,7 @@ class Door:
 
 
 class _Caller(asyncio.Protocol):
-    """A connection until it has said which node it wants; :class:`PeerConnection` goes on from there."""
+    """A controller's connection until its first frame names a node; :class:`PeerConnection` then takes over."""
 
     def __init__(self, door: Door) -> None:
         self._door = door
@@ -67,7 +67,7 @@ class _Caller(asyncio.Protocol):
 
 
 class _Hub:
-    """What the connection needs of a node's network. One for each connection."""
+    """Adapter between one controller connection and a node of the simulated network."""
 
     def __init__(self, door: Door, node: str) -> None:
         self.loop: asyncio.AbstractEventLoop = door.sim.loop
@@ -82,7 +82,7 @@ class _Hub:
         return 0.5
 
     def register(self, connection: PeerConnection) -> None:
-        """Called once when it opens, and again when the caller has proved itself."""
+        """Attach an authenticated caller to the simulated network. Called on connect and after the handshake."""
         if connection.peer is not None:
             # A caller may have one name for several nodes; each node's answers must find their own connection.
             self._caller = f"{connection.peer.name}@{self.me.name}"
@@ -93,7 +93,7 @@ class _Hub:
         self._network.forget(self._caller, self.me.name)
 
     def on_backlog(self) -> None:
-        """All nodes are one process here, so none takes a core from another."""
+        """Ignore a message backlog: embedded nodes share one process, so they do not compete for cores."""
 
     def deliver(self, sender: str, payload: bytes) -> None:
         self._network.send(self._caller, self.me.name, payload)

@@ -1,4 +1,4 @@
-"""Lets clients of the machine into the simulated network: a port of loopback for a port of a simulated node.
+"""Port forwarding from loopback to simulated nodes, so that real clients can reach the simulated network.
 
 A connection goes on from a place in the simulated network, so that whatever cuts that place off, or ends the node,
 does the same to the client: an answer that is held up, a connection that breaks, one that is refused. Where a port
@@ -18,14 +18,14 @@ from cluster.sim.streams import SimTransport
 
 
 class Way(NamedTuple):
-    """To a node, for clients that stand at a place."""
+    """A route through the simulated network, from the clients' location to a node."""
 
     place: str
     node: str
 
 
 class Gate:
-    """Publishes one port of the nodes at the end of ``ways``; the first that can be reached takes a connection."""
+    """Forwards a local port to simulated nodes; each connection goes to the first reachable one in ``ways``."""
 
     def __init__(
         self, sim: Simulation, pace: RealPace, ways: Sequence[Way], node_port: int, port: int, address: str
@@ -37,7 +37,7 @@ class Gate:
         self.port = self._listener.port
 
     def ways(self) -> list[Way]:
-        """In the order in which they are tried: to nodes that are off last, as their silence takes time."""
+        """The routes in the order to try them; nodes that are down come last, since they cost a timeout."""
         return sorted(self._ways, key=lambda way: self.sim.nodes[way.node].state != "running")
 
     def close(self) -> None:
@@ -87,7 +87,7 @@ class _Outside(asyncio.Protocol):
         self._inside.write(data)
 
     def eof_received(self) -> bool:
-        """Who asked and then closed its sending side still gets the answer."""
+        """Handle a client's half-close: keep the connection open if a response is still pending."""
         self._ended = True
         return self._asked
 

@@ -20,7 +20,7 @@ ASIDE: Final = ".aside"
 
 
 class KeptFiles:
-    """Implements :class:`cluster.store.memory.Copies` in one directory. Names of archived objects have slashes."""
+    """Persists simulated files in a directory (:class:`cluster.store.memory.Copies`). Archive names have slashes."""
 
     def __init__(self, path: Path) -> None:
         path.mkdir(parents=True, exist_ok=True)
@@ -42,8 +42,8 @@ class KeptFiles:
 
 
 class KeptFile:
-    """Implements :class:`cluster.store.memory.FileCopy`. A file is open only while it is written: there are
-    hundreds."""
+    """The persistent copy of a simulated file (:class:`cluster.store.memory.FileCopy`). It is open only during a write,
+    because there are hundreds."""
 
     def __init__(self, path: Path) -> None:
         self._path = path

@@ -28,15 +28,15 @@ HTTP_PORT: Final = 8000
 
 
 def client_of(az: str) -> str:
-    """Where the clients of a zone stand in the simulated network."""
+    """The name of the location of a zone's clients in the simulated network."""
     return f"client-{az}"
 
 
 class LiveSimulation(Simulation):
-    """Its time jumps, as any simulation's, until :meth:`go_live`."""
+    """A simulation that runs on virtual time until :meth:`go_live`, and in real time afterwards."""
 
     def __init__(self, seed: int, data: Path | None = None) -> None:
-        """``data`` is where the nodes' disks are kept, a directory for each."""
+        """Create the simulation. The nodes' disks are persisted under ``data``, one directory per node."""
         super().__init__(seed, epoch_s=time.time())
         self._data = data
         self.network.default = LINK
@@ -62,23 +62,23 @@ class LiveSimulation(Simulation):
         return KeptFiles(self._data / name / "log"), KeptFiles(self._data / name / "pages")
 
     def publish(self, place: str, node: str, port: int = 0, address: str = LOOPBACK) -> int:
-        """Let clients that stand at ``place`` reach a router's HTTP port; returns the port. Raises
-        ``OSError`` where it is taken."""
+        """Forward a local port to a router's HTTP port, from the simulated location ``place``, and return the local
+        port. Raises ``OSError`` if it is in use."""
         return self.publish_any([Way(place, node)], port, address)
 
     def publish_any(self, ways: Sequence[Way], port: int = 0, address: str = LOOPBACK) -> int:
-        """As :meth:`publish`, for several routers: the first that lives takes a connection."""
+        """Forward a local port to several routers and return it; each connection goes to the first reachable one."""
         gate = Gate(self, self.pace, ways, HTTP_PORT, port, address)
         self._gates.append(gate)
         return gate.port
 
     def go_live(self) -> None:
-        """From now on time passes as the machine's does."""
+        """Switch the simulation from virtual time to real time."""
         self.pace.begin()
         self._set_wall_clocks()
 
     def _set_wall_clocks(self, lost_s: float = 0.0) -> None:
-        """Time was skipped, or ran ahead: every wall clock is put right, and keeps its own small error."""
+        """Resynchronize the nodes' wall clocks after simulated time lagged or ran ahead; each keeps its own skew."""
         step = time.time() - self.epoch_s - self.now
         self.epoch_s += step
         for node in self.nodes.values():

@@ -1,4 +1,4 @@
-"""Lets a simulation's time pass as fast as the machine's, and lets sockets in meanwhile.
+"""Runs a simulation in real time, and polls real sockets while it waits for the next event.
 
 Simulated time follows the real one. Where the machine is too busy, or sleeps, the cluster does not see the time that it
 could not use: no node takes another for dead because a laptop's lid was closed. Wall clocks are set right again.
@@ -26,7 +26,7 @@ Watch = Callable[[int], None]
 
 
 class RealPace:
-    """What :attr:`cluster.sim.loop.SimLoop.pace` asks. ``on_lost(seconds)`` is told of time that was skipped."""
+    """Real-time pacing for :attr:`cluster.sim.loop.SimLoop.pace`. Calls ``on_lost(seconds)`` when it skips time."""
 
     def __init__(
         self, loop: SimLoop, on_lost: Callable[[float], None], clock: Callable[[], float] = time.monotonic
@@ -41,12 +41,12 @@ class RealPace:
         """Seconds skipped so far."""
 
     def begin(self) -> None:
-        """From now on time passes as the machine's does. What came before was no time of anybody's."""
+        """Start pacing the simulation by the real clock, disregarding the time that has passed so far."""
         self._zero = self._clock() - self._loop.now_s
         self._loop.pace = self.reached
 
     def reached(self, when: float) -> bool:
-        """Wait until ``when``; False as soon as a socket has something, which is scheduled by then."""
+        """Wait until simulated time ``when``. If a socket is ready first, schedule its callback and return False."""
         real = self._clock() - self._zero
         ahead = when - real
         if ahead < AHEAD_S:
@@ -71,14 +71,14 @@ class RealPace:
         self._on_lost(seconds)
 
     def watch(self, sock: socket.socket, events: int, told: Watch) -> None:
-        """Tell when the socket can be read or written, from now on and instead of what was asked before."""
+        """Register a callback for when the socket is readable or writable, replacing any earlier one."""
         if sock in self._selector.get_map():
             self._selector.modify(sock, events, told)
         else:
             self._selector.register(sock, events, told)
 
     def forget(self, sock: socket.socket) -> None:
-        """Before the socket is closed."""
+        """Stop polling a socket. Call this before closing it."""
         if sock in self._selector.get_map():
             self._selector.unregister(sock)
 

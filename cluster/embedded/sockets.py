@@ -30,7 +30,7 @@ Protocol = Any
 
 
 class SocketTransport(asyncio.Transport):
-    """One connection. The protocol is called in the context of the harness."""
+    """An asyncio transport for a real socket on the simulator's loop. Its protocol runs in the harness context."""
 
     def __init__(self, loop: SimLoop, pace: RealPace, sock: socket.socket, protocol: Protocol) -> None:
         super().__init__({"peername": sock.getpeername(), "sockname": sock.getsockname()})
@@ -49,7 +49,7 @@ class SocketTransport(asyncio.Transport):
         loop.call_soon(self._watch, context=loop.harness)
 
     def _watch(self) -> None:
-        """Ask for what we can use."""
+        """Poll the socket for just those read and write events that the transport can handle now."""
         if self._lost:
             return
         events = selectors.EVENT_READ if self._reading and not self._ended and not self._closing else 0
@@ -129,7 +129,7 @@ class SocketTransport(asyncio.Transport):
                 self._loop.call_soon(self._lose, None, context=self._loop.harness)
 
     def abort(self) -> None:
-        """End it so that the other side sees a reset: who waits for an answer must not take this for one."""
+        """Close the connection with a TCP reset, so that a waiting client cannot mistake it for a response."""
         if self._lost:
             return
         self._closing = True
@@ -164,7 +164,7 @@ class SocketTransport(asyncio.Transport):
         return len(self._outgoing)
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        """One limit suits all."""
+        """Ignore the requested write buffer limits: all connections use one fixed limit."""
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
         self._protocol = protocol
@@ -175,12 +175,12 @@ class SocketTransport(asyncio.Transport):
 
 
 class Listener:
-    """A port of this machine, by default only for itself. ``factory`` makes the protocol of each connection."""
+    """A TCP listener on the simulator's loop, by default on loopback. ``factory`` makes each connection's protocol."""
 
     def __init__(
         self, loop: SimLoop, pace: RealPace, port: int, factory: Callable[[], Protocol], address: str = LOOPBACK
     ) -> None:
-        """``port`` 0 takes a free one. Raises ``OSError`` where the port is taken."""
+        """Listen on ``port``, or on a free port if it is 0. Raises ``OSError`` if the port is in use."""
         self._loop = loop
         self._pace = pace
         self._factory = factory

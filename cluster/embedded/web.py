@@ -1,4 +1,4 @@
-"""Requests for the process itself, not for a node: JSON over HTTP on a port of loopback, for who has the token.
+"""The admin API of an embedded cluster's process (not of a node): token-authenticated JSON over HTTP on loopback.
 
 Requests wait until the process takes them (:meth:`Desk.take`): what they ask for may take simulated time, and so cannot
 be done while the simulation runs.
@@ -24,14 +24,14 @@ _encode = msgspec.json.Encoder(enc_hook=str).encode
 
 
 class Text(NamedTuple):
-    """An answer that is not to be written as JSON."""
+    """An HTTP response body that is sent as it is, not encoded as JSON."""
 
     content_type: str
     body: bytes
 
 
 class WaitingRequest(NamedTuple):
-    """A request that waits. ``answer(status, value)`` must be called once."""
+    """A queued HTTP request to the admin API. ``answer(status, value)`` must be called once."""
 
     method: str
     path: str
@@ -40,7 +40,7 @@ class WaitingRequest(NamedTuple):
 
 
 class Desk:
-    """Where requests come in. ``open_paths`` need no token."""
+    """An HTTP listener that authenticates and queues admin requests. ``open_paths`` need no token."""
 
     def __init__(
         self,
@@ -59,24 +59,24 @@ class Desk:
         self.port = self._listener.port
 
     def __bool__(self) -> bool:
-        """Whether somebody waits."""
+        """Whether any request is queued."""
         return bool(self._waiting)
 
     def take(self) -> WaitingRequest:
-        """The request that has waited longest."""
+        """Remove and return the oldest queued request."""
         return self._waiting.popleft()
 
     def put(self, asked: WaitingRequest) -> None:
         self._waiting.append(asked)
 
     def admits(self, headers: Mapping[str, str]) -> bool:
-        """Whether a request shows the token. Browsers send none by themselves, so no page can act for its reader."""
+        """Whether a request has the bearer token. Browsers never add one by themselves, which prevents CSRF."""
         given = headers.get("authorization", "").encode("latin-1", "replace")
         return hmac.compare_digest(given, f"Bearer {self.token}".encode())
 
 
 class _Visitor(asyncio.Protocol):
-    """A connection; its requests are answered in order because clients wait for each answer."""
+    """An HTTP connection to the admin API; responses are in order because clients wait for each one."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

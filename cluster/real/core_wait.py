@@ -11,7 +11,7 @@ WINDOW_S: Final = 0.1
 
 
 class CoreWait:
-    """Of the thread that makes it. The kernel is asked only by who asks here, so an idle node pays nothing."""
+    """Measures how long the creating thread waits for a CPU core. Samples on demand, so an idle node pays nothing."""
 
     def __init__(self, path: str = SCHEDSTAT) -> None:
         try:
@@ -23,7 +23,7 @@ class CoreWait:
         self._mean_s = 0.0
 
     def mean_s(self, now: float) -> float:
-        """The mean wait between the last two times that the kernel was asked, which are a window or more apart."""
+        """The mean wait for a CPU core between the last two samples, which are at least ``WINDOW_S`` apart."""
         if self._file is not None and now >= self._asked_at + WINDOW_S:
             _, waited_ns, runs = map(int, os.pread(self._file, 128, 0).split())
             self._mean_s = (waited_ns - self._waited_ns) / max(1, runs - self._runs) / 1e9

@@ -47,7 +47,7 @@ class KernelSync:
 
     @classmethod
     def open(cls, loop: asyncio.AbstractEventLoop) -> KernelSync | None:
-        """None where the kernel, or whoever filters its calls, does not offer this."""
+        """Create a Linux AIO context for syncs; None if the kernel or a system call filter does not allow it."""
         calls = _CALLS.get(platform.machine())
         if calls is None:
             return None
@@ -57,8 +57,8 @@ class KernelSync:
         return cls(loop, context.value, calls)
 
     def begin(self, fd: int, done: Done) -> bool:
-        """Begin to make everything written to ``fd`` durable; False where that is not possible this way, and nothing
-        was begun."""
+        """Start an asynchronous ``fdatasync`` of ``fd``. Returns False, having started nothing, if it cannot be
+        submitted."""
         if len(self._under_way) >= IN_FLIGHT_MAX:
             return False
         self._next = number = self._next + 1
@@ -81,12 +81,12 @@ class KernelSync:
             self.ended(number, result)
 
     def ended(self, number: int, result: int) -> None:
-        """The kernel's answer: 0, or an error's number below zero."""
+        """Pass the result of a finished sync to its callback; ``result`` is 0 or a negative errno."""
         done = self._under_way.pop(number)
         done(None if result == 0 else OSError(-result, os.strerror(-result)))
 
     def close(self) -> None:
-        """Forget what is under way; waits in the kernel until it has ended there."""
+        """Destroy the AIO context. Blocks until pending syncs finish, and drops their callbacks."""
         self._loop.remove_reader(self._eventfd)
         self._under_way.clear()
         self._syscall(self._destroy, self._context)

@@ -27,7 +27,7 @@ GC_YOUNG_MAX = 20_000
 
 @functools.cache
 def _memory_figures() -> int:
-    """Kept open: a node that has run out of descriptors must still tell its status."""
+    """A descriptor of ``/proc/self/statm``, kept open so that a node out of descriptors can still report status."""
     return os.open("/proc/self/statm", os.O_RDONLY)
 
 
@@ -38,7 +38,7 @@ def usage() -> dict[str, Any]:
 
 
 def install_plant(config: NodeConfig, node: Node) -> None:
-    """Load the planted bug that the configuration names; it lies outside the packages that a node's image has."""
+    """Load the seeded bug that the configuration names, from a file outside the packages of the node's image."""
     if config.plant is None:
         return
     directory, file = Path(config.plant_path or "/plants"), config.plant.replace("-", "_") + ".py"
@@ -54,7 +54,7 @@ def install_plant(config: NodeConfig, node: Node) -> None:
 
 
 async def start(node: Node) -> None:
-    """Start the node. Scrapes are answered meanwhile: one that waits for its disk has something to tell.
+    """Start the node, serving metrics during startup so that a node waiting for its disk can be observed.
 
     The peer port is open already, so nothing is awaited before the role begins: a heartbeat would find no leases.
     """
@@ -63,7 +63,7 @@ async def start(node: Node) -> None:
 
 
 async def serve(config: NodeConfig) -> None:
-    """Run until SIGTERM."""
+    """Run a node until SIGTERM."""
     world = RealWorld(config)
     world.on_backlog(BatchScheduling(world).backlog)
     node = Node(world, config, usage)
@@ -86,7 +86,7 @@ async def serve(config: NodeConfig) -> None:
 
 
 def main() -> int:
-    """Serve until SIGTERM; the exit status. The collector is expected to be off, see ``__main__``."""
+    """Run a node until SIGTERM; return the exit status. Expects garbage collection to be off, see ``__main__``."""
     parser = argparse.ArgumentParser(prog="python -m cluster.node", description="one node of a Blackstart cluster")
     parser.add_argument("--config", required=True, help="the node's configuration, JSON")
     arguments = parser.parse_args()

@@ -45,7 +45,7 @@ CONNECTIONS_MAX: Final = 1024
 
 @dataclass(frozen=True, slots=True)
 class PeerOptions:
-    """Times in seconds. The defaults suit one region and leases of one to two seconds."""
+    """Timeouts of peer connections, in seconds. The defaults suit one region and leases of one to two seconds."""
 
     connect_timeout_s: float = 0.5
     handshake_timeout_s: float = 5.0
@@ -58,7 +58,7 @@ class PeerOptions:
 
 @dataclass(slots=True)
 class PeerCounters:
-    """Totals since the node started."""
+    """Counts of peer messages and connections since the node started."""
 
     sent: int = 0
     received: int = 0
@@ -71,7 +71,7 @@ class PeerCounters:
 
 
 class Hub(Protocol):
-    """What links need of the network they belong to."""
+    """The interface that peer links and connections require of their node's network."""
 
     loop: asyncio.AbstractEventLoop
     me: PeerIdentity
@@ -80,7 +80,7 @@ class Hub(Protocol):
     counters: PeerCounters
 
     def jitter(self) -> float:
-        """A number in [0, 1)."""
+        """A number in [0, 1) that randomizes the reconnection backoff."""
         ...
 
     def deliver(self, sender: str, payload: bytes, /) -> None: ...
@@ -93,7 +93,7 @@ class Hub(Protocol):
 
 
 def tune_socket(sock: socket.socket, silence_timeout_s: float) -> None:
-    """Send at once, and notice a dead peer soon, both with data under way and with none."""
+    """Set TCP options that send without delay and detect a dead peer quickly, on busy and idle connections."""
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 5)
@@ -138,7 +138,7 @@ class SendQueue:
         self._counters.dropped += 1
 
     def attach(self, transport: asyncio.Transport, age_max_s: float) -> None:
-        """A connection is there: send what is young enough."""
+        """Attach a new connection and send the queued messages, dropping those older than ``age_max_s``."""
         self.drop_older(age_max_s)
         self._since.clear()
         self._transport = transport
@@ -155,7 +155,7 @@ class SendQueue:
         return len(self._frames)
 
     def detach(self, transport: asyncio.Transport | None) -> None:
-        """The connection is gone. What it had not taken waits from now on, as if just sent."""
+        """Detach a lost connection. Unsent messages stay queued, and their age is reset."""
         if transport is not self._transport:
             return
         self._transport = None
@@ -261,7 +261,7 @@ class PeerConnection(asyncio.Protocol):
             self.queue.attach(transport, hub.options.queue_age_s)
 
     def refuse(self, why: str) -> None:
-        """Close at once: what comes from here is no use, or worse."""
+        """Abort an invalid or unwanted peer connection, and record the reason."""
         self._hub.counters.refused += 1
         self._hub.counters.last_refusal = why
         if self.transport is not None:
@@ -327,7 +327,7 @@ class PeerLink:
             self._on_closed()
 
     def _on_closed(self) -> None:
-        """No connection, or no longer: try again after a pause, at once if someone is waiting by then."""
+        """After a failed or lost connection, back off, then reconnect if messages are queued by then."""
         self._connection = None
         if self._stopped or self._retry is not None:
             return
@@ -349,8 +349,8 @@ class PeerLink:
         self._connection = connection
 
     def called_by(self, peer: PeerIdentity) -> None:
-        """The peer has connected, and will want answers. A connection to its life before a power cut still looks open,
-        and would swallow the first of them."""
+        """Prepare to reply to a peer that has just connected: skip the backoff, or drop a connection to its previous
+        incarnation, which still looks open after a power cut and would lose the first replies."""
         earlier = self._connection
         if earlier is not None and earlier.peer != peer and earlier.transport is not None:
             self._queue.detach(earlier.transport)
@@ -395,7 +395,7 @@ class PeerNetwork:
 
     @property
     def connections(self) -> int:
-        """How many are open, in either direction, proved or not."""
+        """The number of open peer connections, inbound and outbound, authenticated or not."""
         return len(self._connections)
 
     def add_peer(self, name: str, address: str, port: int) -> None:
@@ -415,7 +415,7 @@ class PeerNetwork:
         return PeerConnection(self, None, None, None)
 
     def send(self, peer: str, payload: bytes) -> None:
-        """See :meth:`cluster.world.World.send`. Raises ``ValueError`` for a payload no frame can hold."""
+        """Send to a peer (:meth:`cluster.world.World.send`). Raises ``ValueError`` if the payload exceeds a frame."""
         link = self._links.get(peer)
         if link is not None:
             link.send(payload)
@@ -429,7 +429,7 @@ class PeerNetwork:
                 self.counters.dropped += 1
 
     def register(self, connection: PeerConnection) -> None:
-        """A connection was opened (no peer yet) or has proved who it is."""
+        """Track a peer connection. Called when it opens (no peer yet), and again once it is authenticated."""
         peer = connection.peer
         if peer is None:
             self._connections[connection] = None

@@ -17,14 +17,14 @@ CALM_S = 0.2
 
 
 class BatchScheduling:
-    """The scheduling class of the event loop's thread."""
+    """Switches the event loop's thread to ``SCHED_BATCH`` while the node has a message backlog."""
 
     def __init__(self, world: World) -> None:
         self._world = world
         self._until: float | None = None
 
     def backlog(self) -> None:
-        """Several messages were waiting at once."""
+        """Start or extend batch scheduling, because several messages were waiting at once."""
         calm = self._until is None
         self._until = self._world.now() + CALM_S
         if calm:
@@ -40,7 +40,7 @@ class BatchScheduling:
 
 
 def _change(before: int, after: int) -> None:
-    """Any other class was somebody's choice, and stays. A sandbox may refuse the calls."""
+    """Change the thread's scheduling class only if it is ``before``: any other was chosen. A sandbox may refuse."""
     with contextlib.suppress(OSError):
         if os.sched_getscheduler(0) == before:
             os.sched_setscheduler(0, after, os.sched_param(0))

@@ -1,4 +1,4 @@
-"""Threads for work that blocks, with as little between them and the event loop as can be.
+"""A low-overhead thread pool that runs blocking calls for the event loop.
 
 asyncio's own executors chain two futures and their callbacks for every call; here a call is one queue entry out and one
 callback back. A log sync is paid for on every commit, so what surrounds it counts.
@@ -48,7 +48,7 @@ class OffloadThreads:
         return future
 
     def stop(self) -> None:
-        """Drop what has not begun and let the threads end."""
+        """Discard the jobs that have not started, and let the worker threads exit."""
         self._stopped = True
         self._waiting.clear()
         while self._idle:

@@ -8,12 +8,12 @@ from pathlib import Path
 
 
 def clock_file(events: str | Path) -> Path:
-    """Where the node with this event file finds its offset, in seconds."""
+    """The path of the file that holds a node's clock offset in seconds, given its event file."""
     return Path(events).with_suffix(".clock")
 
 
 class WallClock:
-    """Reads its file at the start and when it is told to, so that telling the time costs no I/O."""
+    """A wall clock with an offset from a file, which is read only at start and on request to avoid I/O per call."""
 
     def __init__(self, events: str) -> None:
         self._file = clock_file(events)
@@ -24,7 +24,7 @@ class WallClock:
         return time.time() + self._offset_s
 
     def adjust(self) -> None:
-        """Take the offset from the file, if there is one, and show the time beside it: the fault's proof."""
+        """Reload the clock offset file, if any, and write the resulting time next to it as proof of the fault."""
         with contextlib.suppress(OSError, ValueError):
             self._offset_s = float(self._file.read_text())
             aside = Path(f"{self._file}.new")

@@ -54,7 +54,7 @@ _to_json = msgspec.json.Encoder(enc_hook=str).encode
 
 
 class EventFile:
-    """One JSON object a line, appended with a single write each, so that lines of a killed node are whole or absent."""
+    """A node's event log in JSON Lines. Each line is a single write, so a killed node leaves no partial line."""
 
     def __init__(self, path: str, node: str) -> None:
         Path(path).parent.mkdir(parents=True, exist_ok=True)
@@ -71,7 +71,7 @@ class EventFile:
 
 
 class RealHandle:
-    """A call to come. The loop's clock is not ours, and counts in milliseconds, so it looks again."""
+    """A timer on the boot clock. Rearms itself if the event loop, which has its own millisecond clock, fires early."""
 
     __slots__ = ("_callback", "_timer", "_when", "_world")
 
@@ -151,7 +151,7 @@ class RealWorld:
         return await self._network.start(self.config.listen, self._port)
 
     def stop(self) -> None:
-        """Close ports and connections and forget the tasks; for a clean end, and for tests."""
+        """Close the node's ports and connections and cancel its tasks; for a clean shutdown, and for tests."""
         self._network.stop()
         for task in list(self._tasks):
             task.cancel()
@@ -234,7 +234,7 @@ class RealWorld:
             self._crash(error, "timer")
 
     def _on_stray_error(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """An error in a protocol or a forgotten future. It has cost one connection; it is recorded, not fatal."""
+        """Log an unhandled error of a protocol or an unawaited future. It costs one connection, and is not fatal."""
         self._stray_errors += 1
         if self._stray_errors > STRAY_ERRORS_MAX:
             return
@@ -255,7 +255,7 @@ class RealWorld:
         self._end()
 
     def restart(self, reason: str) -> NoReturn:
-        """The same program with the same arguments takes this one's place: to whoever started it, it is still the same
+        """Restart the node by ``exec`` of the same program and arguments, so that its parent still sees the same
         process. The kernel closes all files and connections, and ends all threads."""
         self.event("restart", reason=reason)
         print(f"restart: {reason}", file=sys.stderr, flush=True)

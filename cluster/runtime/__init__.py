@@ -94,7 +94,7 @@ def choose(kind: str | None = None, topology: Topology | None = None) -> Runtime
 
 
 def why_embedded() -> str:
-    """Why nodes cannot have machines of their own here; what several runtimes lack is said once."""
+    """Explain why the docker and local runtimes are unusable here; a reason that they share is given once."""
     reasons: dict[str, str] = {}
     for kind in ON_MACHINES:
         reasons.setdefault(runtime_of_kind(kind).missing() or "usable by now", kind)
@@ -102,7 +102,7 @@ def why_embedded() -> str:
 
 
 def _home_of(record: ClusterState) -> Runtime:
-    """The runtime that has a cluster, on the engine that it was started on, whichever the current one is now."""
+    """The runtime that manages a cluster, using the Docker engine that it was started on, not the current one."""
     if record.kind != "docker" or not record.engine:
         return choose(record.kind, record.topology)
     from cluster.runtime.docker import DockerRuntime
@@ -120,7 +120,7 @@ def usable() -> list[Runtime]:
 
 
 def list_clusters() -> dict[str, str]:
-    """Cluster id to kind, for every cluster of which this machine has a trace; ``unknown`` for a damaged record."""
+    """Map the id of every cluster found on this machine to its runtime's name; ``unknown`` for a damaged record."""
     from cluster.runtime import state
 
     found = {cluster_id: runtime.kind for runtime in usable() for cluster_id in runtime.list_clusters()}
@@ -129,7 +129,7 @@ def list_clusters() -> dict[str, str]:
 
 
 def attach(cluster_id: str) -> Cluster:
-    """A cluster that another process started, of whichever kind. Raises :class:`NoSuchCluster`."""
+    """Attach to a cluster that another process started, in any runtime. Raises :class:`NoSuchCluster`."""
     from cluster.runtime import state
 
     record = state.load(cluster_id) if state.is_id(cluster_id) else None
@@ -141,7 +141,7 @@ def attach(cluster_id: str) -> Cluster:
 
 
 def remove(cluster_id: str) -> None:
-    """Remove everything that bears this id, of whichever kind, from whatever trace is left. Idempotent.
+    """Remove all resources of the cluster with this id, in any runtime, even if only remnants are left. Idempotent.
 
     Raises :class:`RuntimeFailed` where the runtime that made it cannot be used now (its engine is stopped, say).
     """

@@ -1,4 +1,4 @@
-"""What a runtime is to everyone above it: clusters of nodes that can be started, stopped, killed and looked into.
+"""The interface of all runtimes: clusters of nodes that can be started, stopped, killed and inspected.
 
 The ``docker`` and ``local`` runtimes reduce to one notion of a node: a process id, a cgroup, a network namespace, an
 address and a data volume. :class:`~cluster.runtime.host.Host` does what needs privileges.
@@ -53,7 +53,7 @@ class RuntimeFailed(Exception):
 
 
 class NetworkKept(RuntimeFailed):
-    """A container engine keeps a network that nothing is in: it has lost count of what was. All else is gone."""
+    """Docker cannot remove a cluster's empty network because its endpoint count is wrong. All else was removed."""
 
 
 class RuntimeUnusable(RuntimeFailed):
@@ -135,15 +135,15 @@ class ClientProgram(Protocol):
     def pid(self) -> int | None: ...
 
     def poll(self) -> int | None:
-        """Its exit code, or None while it runs."""
+        """The client program's exit code, or None while it runs."""
         ...
 
     def wait(self, timeout_s: float) -> int:
-        """Its exit code; raises ``TimeoutError``."""
+        """Wait for the client program to exit and return its exit code; raises ``TimeoutError``."""
         ...
 
     def terminate(self) -> None:
-        """SIGTERM; it may take a while to finish what it is doing."""
+        """Send SIGTERM to the client program, which may take a while to finish its work."""
         ...
 
     def kill(self) -> None: ...
@@ -203,7 +203,7 @@ class Cluster(ABC):
 
     @property
     def key(self) -> bytes:
-        """The cluster's own key, with which its nodes (and the controller) know each other."""
+        """The shared secret with which the cluster's nodes and the controller authenticate each other."""
         return bytes.fromhex(self.state.key)
 
     @property
@@ -226,22 +226,22 @@ class Cluster(ABC):
         return self.state.subnet
 
     def host_of(self, name: str) -> Host:
-        """The machine under a node."""
+        """The interface for privileged operations on the machine that runs a node."""
         return self.host
 
     def host_path(self, path: Path) -> str:
-        """A file of the state directory, as host operations find it."""
+        """Translate a path in the state directory to the path that host operations see."""
         return str(path)
 
     def by_host(self, names: Iterable[str]) -> dict[Host, list[str]]:
-        """These nodes, by the machine that they are on."""
+        """Group node names by the machine that runs them."""
         found: dict[Host, list[str]] = {}
         for name in names:
             found.setdefault(self.host_of(name), []).append(name)
         return found
 
     def on_bridges(self, operation: str, /, **args: Any) -> list[Any]:
-        """Carry out a host operation wherever a bridge carries the cluster's packets; the results."""
+        """Run a host operation on every machine with a network bridge of the cluster, and return the results."""
         return [self.host.call(operation, **args)]
 
     def freezer_of(self, name: str, pid: int) -> str | None:
@@ -253,7 +253,7 @@ class Cluster(ABC):
         return tuple(self.state.address(host) for host in self.topology.client_hosts(az))
 
     def canary_addresses(self, az: str) -> tuple[str, ...]:
-        """Those of them that are given to the zone's canaries, used or not."""
+        """The client addresses that are reserved for the zone's canaries, used or not."""
         return tuple(self.state.address(host) for host in self.topology.canary_hosts(az))
 
     def client_places(self, az: str, *, canary: bool) -> list[tuple[str, str]]:
@@ -302,21 +302,21 @@ class Cluster(ABC):
         """Remove everything the cluster has on this machine. Idempotent; works after the controller was killed."""
 
     def runnable(self, release: Release) -> Release:
-        """The release with whatever else this runtime needs to run it."""
+        """Return the release, completed with what this runtime needs to run it, such as an image."""
         return release
 
     def assign(self, changed: Mapping[str, Release | None]) -> None:
-        """Have these nodes, which are off, start with these releases from now on."""
+        """Set the release that each of these stopped nodes runs from its next start."""
         before = {name: releases.assigned(self.state_dir, name) for name in self.nodes}
         releases.assign(self.state_dir, {**before, **changed})
 
     def environment(self, name: str) -> dict[str, str]:
-        """The variables of a node's process; none while it is off."""
+        """The environment variables of a node's process; empty while the node is off."""
         process = self.process(name)
         return {} if process is None else processes.environment(process.pid)
 
     def figures(self, name: str, process: Process) -> dict[str, float]:
-        """What the kernel under a node says of its process."""
+        """The uptime and resident memory of a node's process, as its host's kernel reports them."""
         return processes.figures(process.pid, process.started)
 
     def begin_anew(
@@ -334,8 +334,8 @@ class Cluster(ABC):
         self.boot(names, progress=progress)
 
     def grow(self, racks: Sequence[str], format: int, introduce: Callable[[str], None]) -> list[str]:
-        """Start one more storage node in each of the racks, and those that an interrupted call left unstarted; their
-        names. ``introduce`` makes one known to the nodes that run."""
+        """Start a new storage node in each rack, and any that an interrupted call left unstarted; return their names.
+        ``introduce`` announces a new node to the running ones."""
         self.adopt(replace(add_nodes(self.id, racks, format), endpoints=self.state.endpoints))
         first = {spec.name for spec in replace(self.topology, added=[]).nodes()}
         names = [name for name, node in self.nodes.items() if name not in first and not says_ready(node.events, 0)]
@@ -345,7 +345,7 @@ class Cluster(ABC):
         return names
 
     def adopt(self, record: ClusterState) -> None:
-        """Go by a later record of this cluster."""
+        """Replace the cluster's state record with a newer one, and rebuild the node list from it."""
         self.state = record
         self.nodes = {name: self._node(name) for name in record.nodes}
 
@@ -353,8 +353,8 @@ class Cluster(ABC):
         raise RuntimeFailed(f"no node can be added to {self.kind} clusters")
 
     def _renewed(self, record: ClusterState, names: Sequence[str], format: int, progress: Progress) -> ClusterState:
-        """Make the new disks of these nodes, which are off, and have their next start use them and the record; the
-        record with the disks."""
+        """Create new disks for these stopped nodes, and configure their next start to use those disks and ``record``.
+        Return the record with the disks."""
         raise RuntimeFailed(f"nodes of {self.kind} clusters have no disks of their own")
 
     def kill(self, names: Sequence[str]) -> None:
@@ -393,7 +393,7 @@ class Cluster(ABC):
             host.call("kill", processes=[[it.pid, it.started] for it in running], signal=number)
 
     def events_mark(self, names: Sequence[str]) -> dict[str, int]:
-        """Where each node's event file ends now; what a later :meth:`wait_ready` starts from."""
+        """The current size of each node's event file: the offsets from which :meth:`wait_ready` reads."""
         return {name: _size(self.nodes[name].events) for name in names}
 
     def wait_ready(
@@ -451,19 +451,19 @@ class Runtime(ABC):
 
     @abstractmethod
     def attach(self, cluster_id: str) -> Cluster:
-        """A cluster that another process started. Raises :class:`NoSuchCluster`."""
+        """Attach to a cluster that another process started. Raises :class:`NoSuchCluster`."""
 
     @abstractmethod
     def list_clusters(self) -> list[str]:
-        """Ids of everything of this kind found here, also what only labels or cgroups still remember."""
+        """The ids of this runtime's clusters on this machine, including those left only as labels or cgroups."""
 
     def trace_of(self, cluster_id: str) -> Trace:
-        """What is known here of a cluster whose record another installation keeps."""
+        """Find the owner and state directory of a cluster that another Blackstart installation started."""
         return Trace()
 
     @abstractmethod
     def remove(self, cluster_id: str) -> None:
-        """Remove everything that bears this id, from whatever trace is left of it."""
+        """Remove all resources of the cluster with this id, even if only remnants are left."""
 
 
 def says_ready(path: Path, offset: int) -> bool:

@@ -1,4 +1,4 @@
-"""An archive elsewhere: where it is, and with which keys, region and proxy its nodes reach it.
+"""Resolves the URL, credentials, region and proxy with which nodes reach an external log archive.
 
 What the topology says comes first, then what the tools of AWS would take: the environment, and the shared files of the
 profile. It is settled once, when the cluster is started, and written into the nodes' configurations; temporary keys
@@ -57,7 +57,7 @@ def settings(spec: ArchiveSpec) -> dict[str, str]:
 
 
 def _located(spec: ArchiveSpec, region: str) -> str:
-    """``s3://bucket`` as the URL of its server."""
+    """Convert ``s3://bucket`` to the bucket's HTTP URL at its S3 endpoint."""
     bucket = spec.url.removeprefix("s3://").strip("/")
     suffix = ".cn" if region.startswith("cn-") else ""
     endpoint = (

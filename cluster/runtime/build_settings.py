@@ -20,7 +20,7 @@ CARRIER = "ftp_proxy"
 
 
 def arguments() -> dict[str, str]:
-    """Build arguments that stay out of the image."""
+    """Docker build arguments with the host's proxy and pip settings, which are not recorded in the image."""
     found: dict[str, str] = {}
     for name in PROXIES:
         value = os.environ.get(name) or os.environ.get(name.upper())

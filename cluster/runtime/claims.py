@@ -1,4 +1,4 @@
-"""Whose a cluster is, and who works with it at the moment.
+"""Records who owns a cluster, and which processes are using it.
 
 The labels of a cluster's record name who started it, for what and when. Whatever works with a cluster for a while (a
 game day, a load, canaries, a scrub) keeps a file in ``uses/`` of its state directory. That file is a letter box, too:
@@ -34,7 +34,7 @@ USER, FOR, SINCE, PROCESS, RUN = (f"blackstart.{name}" for name in ("user", "for
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """Somebody's claim on a cluster. ``pid`` and ``started`` name one process for ever; 0 where it is not known."""
+    """The owner or a user of a cluster. ``pid`` and ``started`` identify the process uniquely; 0 if unknown."""
 
     user: str
     what: str
@@ -49,7 +49,7 @@ class Claim:
         return self.pid, self.started
 
     def active(self) -> bool:
-        """Whether the program still runs. A game day of an earlier version, which left no process, may."""
+        """Whether the owning or using process still runs. Assumed for older versions' game days, which have no pid."""
         return start_time(self.pid) == self.started if self.pid else bool(self.run)
 
     def __str__(self) -> str:
@@ -60,13 +60,13 @@ class Claim:
         return f"{what} (user {self.user}, since {time.strftime(f'{day}%H:%M:%S', then)})"
 
     def to_json(self) -> dict[str, Any]:
-        """For programs."""
+        """The cluster's owner or user as a JSON object, for machine-readable output."""
         since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self.since_s))
         return {"user": self.user, "for": self.what, "run": self.run, "since": since, "running": self.active()}
 
 
 def current_user() -> str:
-    """Who types: with sudo, the person behind it."""
+    """The name of the current user; under sudo, of the user who invoked it."""
     return os.environ.get("SUDO_USER") or user_named(os.geteuid())
 
 
@@ -79,13 +79,13 @@ def user_named(uid: int) -> str:
 
 
 def claim_now(what: str, run: str = "") -> Claim:
-    """The claim of this process."""
+    """Describe the current process as an owner or user of a cluster, starting now."""
     me = os.getpid()
     return Claim(current_user(), what, time.time(), me, start_time(me) or 0, run)
 
 
 def with_owner(labels: Mapping[str, str]) -> dict[str, str]:
-    """The labels of a new cluster: what its maker says of it, and who that is."""
+    """Add ownership labels (user, purpose, time, process) to the caller's labels for a new cluster."""
     what = GAME_DAY if RUN in labels else Path(sys.argv[0]).stem
     mine = claim_now(what)
     named = {USER: mine.user, FOR: mine.what, SINCE: f"{mine.since_s:.0f}", PROCESS: f"{mine.pid}/{mine.started}"}
@@ -93,7 +93,7 @@ def with_owner(labels: Mapping[str, str]) -> dict[str, str]:
 
 
 def owner_of(labels: Mapping[str, str], directory: Path) -> Claim:
-    """Who started the cluster. What an earlier version did not write down is told by the directory."""
+    """The owner of a cluster, from its labels or, if an older version wrote none, from its state directory."""
     run = labels.get(RUN, "")
     if USER not in labels:
         made = directory.stat()
@@ -103,7 +103,7 @@ def owner_of(labels: Mapping[str, str], directory: Path) -> Claim:
 
 
 class Use:
-    """This process works with a cluster, and says so until :meth:`close`. A context manager."""
+    """A context manager that registers this process as a user of a cluster until :meth:`close`."""
 
     def __init__(self, directory: Path, what: str, run: str = "") -> None:
         self._cluster = directory.name
@@ -128,18 +128,18 @@ class Use:
         os.close(self._file)
 
     def told(self) -> str | None:
-        """What somebody who took the cluster away said of it; None while it is there."""
+        """The message left by whoever removed the cluster; None while the cluster exists."""
         letter = os.pread(self._file, 4096, self._read).decode(errors="replace").strip()
         return letter or (None if self._path.exists() else f"cluster {self._cluster} was removed externally")
 
 
 def uses(directory: Path) -> list[Claim]:
-    """Who works with the cluster now, the first to come first."""
+    """The processes that are using the cluster now, oldest first."""
     return sorted((claim for _, claim in _files(directory)), key=lambda claim: claim.since_s)
 
 
 def tell(directory: Path, text: str) -> None:
-    """Say something to everybody who works with the cluster."""
+    """Leave a message for every process that is using the cluster."""
     for path, _ in _files(directory):
         with path.open("a") as file:
             file.write(text + "\n")

@@ -45,7 +45,7 @@ class Unreachable(ControlError):
 
 
 class RemoteError(ControlError):
-    """The node refused. ``code`` is its word for why, ``detail`` whatever came with it."""
+    """A node answered a call with an error. ``code`` is the error code, ``detail`` any accompanying data."""
 
     def __init__(self, node: str, method: str, code: str, detail: Any) -> None:
         super().__init__(f"{node} refused {method}: {code}" + (f": {detail}" if detail is not None else ""))
@@ -77,7 +77,7 @@ class _Connection:
         self._socket.close()
 
     def is_dead(self) -> bool:
-        """Whether the node has closed it since the last call (it restarted, say)."""
+        """Whether the node has closed the connection since the last call, for example by restarting."""
         try:
             self._socket.setblocking(False)
             return self._socket.recv(1, socket.MSG_PEEK) == b""
@@ -87,7 +87,7 @@ class _Connection:
             return True
 
     def call(self, method: str, params: Any, deadline: float) -> tuple[str, Any]:
-        """The node's error code (empty for success) and result. Answers to earlier calls are passed over."""
+        """Call the node; return its error code (empty for success) and result. Skips replies to earlier calls."""
         self._last_id += 1
         try:
             self._send(encode(MESSAGE, _encode((REQUEST, self._last_id, method, params))), deadline)
@@ -136,7 +136,7 @@ class Control:
         self.add(peers)
 
     def add(self, peers: Mapping[str, str | tuple[str, int]]) -> None:
-        """Know these nodes, too."""
+        """Register the addresses of more nodes, so that they can be called."""
         for node, address in peers.items():
             self._addresses[node] = (address, PEER_PORT) if isinstance(address, str) else address
 

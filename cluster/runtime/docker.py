@@ -65,12 +65,12 @@ NETWORK_TRIES = 5
 
 
 def user() -> str:
-    """Nodes and clients run as whoever started them, so that what they write on the host is theirs."""
+    """The caller's ``uid:gid``, as which node and client containers run so that their files belong to the caller."""
     return f"{os.getuid()}:{os.getgid()}"
 
 
 def scratch(disk: Disk | None) -> dict[str, str]:
-    """What a node without a disk has for one: memory that is its user's, and gone with its power."""
+    """The tmpfs mount for a diskless node's data directory: owned by the node's user, and lost on power-off."""
     return {} if disk is not None else {DATA: f"size={SCRATCH},mode=0700,uid={os.getuid()},gid={os.getgid()}"}
 
 
@@ -193,7 +193,7 @@ class DockerCluster(Cluster):
             raise NodeFailed(f"{name} cannot be started: {error.explanation}") from error
 
     def kill(self, names: Sequence[str]) -> None:
-        """All stand still at once, and end one after the other: see :mod:`cluster.runtime.docker_network`."""
+        """Pause all given nodes at once, then kill them one by one: see :mod:`cluster.runtime.docker_network`."""
         self.check_names(names)
         running = [name for name in names if self.process(name) is not None]
         self.signal(running, signal.SIGSTOP)
@@ -205,7 +205,7 @@ class DockerCluster(Cluster):
             super().kill(running)
 
     def _wait_stopped(self, name: str) -> None:
-        """Until the engine has noticed that the node is dead: before that, a start would do nothing at all."""
+        """Wait until Docker reports the node's container as stopped; starting it earlier would do nothing."""
         import docker.errors
 
         deadline = time.monotonic() + STOPPED_TIMEOUT_S
@@ -387,12 +387,12 @@ class DockerCluster(Cluster):
 
 
 class DockerRuntime(Runtime):
-    """Containers of a Docker engine on this machine; wants root or membership in the docker group."""
+    """The runtime that runs nodes in local Docker containers; requires root or membership in the docker group."""
 
     kind = "docker"
 
     def __init__(self, api: Any = None, *, engine_url: str | None = None, node_image: str | None = None) -> None:
-        """``engine_url``: of another engine than the current one. ``node_image``: instead of one built of our code."""
+        """``engine_url`` overrides the current Docker engine, and ``node_image`` the image built from our code."""
         self._api = api
         self._engine_url = engine_url
         self._node_image = node_image

@@ -1,4 +1,4 @@
-"""The low-level Docker client, whose silence is an error that a user can read. Slow to import."""
+"""The low-level Docker client, with readable errors for timeouts. Slow to import."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from cluster.runtime.base import RuntimeFailed
 
 
 class Engine(docker.APIClient):
-    """A client that says which request was not answered. One with a time-out of its own keeps its own error.
+    """A Docker client whose timeout errors name the request. Requests with a custom timeout keep their own error.
 
     ``~/.docker/config.json`` may name proxies, and the Docker client hands them to every container. A node speaks to
     its peers alone, and a proxy would stand between them.

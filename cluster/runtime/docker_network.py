@@ -21,7 +21,7 @@ class SubnetTaken(RuntimeFailed):
 
 
 def make(api: Any, record: ClusterState) -> None:
-    """The network has the cluster's id for its name."""
+    """Create the cluster's Docker bridge network, named after the cluster id."""
     import docker.errors
     import docker.types
 
@@ -50,7 +50,7 @@ def leave(api: Any, cluster_id: str, containers: Iterable[str]) -> None:
 
 
 def remove(api: Any, cluster_id: str, network: str) -> None:
-    """Raises :class:`NetworkKept` where the engine has lost count."""
+    """Remove a cluster's Docker network. Raises :class:`NetworkKept` if Docker has miscounted its endpoints."""
     try:
         engine.remove(api.remove_network, network)
     except RuntimeFailed as error:

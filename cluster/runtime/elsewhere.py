@@ -1,4 +1,4 @@
-"""Whom to ask about a cluster whose record another installation keeps.
+"""Identifies the owner of a cluster that another Blackstart installation started on this machine.
 
 Its containers or processes are on this machine all the same. They have its labels, or name the directory of its record.
 """
@@ -16,7 +16,7 @@ from cluster.runtime import claims, processes, state
 
 
 class Trace(NamedTuple):
-    """What is found of such a cluster."""
+    """The labels, state directory and a process id found for a cluster of another installation."""
 
     labels: Mapping[str, str] = MappingProxyType({})
     directory: Path | None = None
@@ -25,7 +25,7 @@ class Trace(NamedTuple):
     """One of its processes."""
 
     def __str__(self) -> str:
-        """For a person; empty where nothing is known."""
+        """Describe the cluster's owner and state directory for display; empty if neither is known."""
         told = []
         if claims.USER in self.labels:
             told.append(str(claims.owner_of(self.labels, Path())))
@@ -37,13 +37,13 @@ class Trace(NamedTuple):
 
 
 def directory_in(paths: Iterable[str], cluster_id: str) -> Path | None:
-    """The state directory of a cluster, which one of ``paths`` leads through."""
+    """Extract a cluster's state directory from the first of ``paths`` that lies inside it."""
     mark = f"/{state.clusters().name}/{cluster_id}/"
     return next((Path(path[: path.index(mark) + len(mark)]) for path in paths if mark in path), None)
 
 
 def labels_in(directory: Path | None) -> dict[str, str]:
-    """The labels of the record there; none where this user may not read it."""
+    """The labels of the cluster record in ``directory``; empty if this user cannot read it."""
     if directory is None:
         return {}
     try:

@@ -46,8 +46,8 @@ POLL_S: Final = 0.02
 
 
 class Ways(msgspec.Struct, frozen=True):
-    """How a cluster's process is reached, all on loopback: ``desk`` takes requests over HTTP from who has the token,
-    ``door`` leads controllers to any node."""
+    """Connection details of an embedded cluster's process, all on loopback: ``desk`` is the port of the HTTP admin API,
+    which requires the token; ``door`` is the port through which controllers call any node."""
 
     pid: int
     started: str
@@ -62,12 +62,12 @@ class Ways(msgspec.Struct, frozen=True):
 
 
 def ways_of(record: ClusterState) -> Path:
-    """Where the process leaves word."""
+    """The path of the file in which an embedded cluster's process publishes its connection details."""
     return record.directory / WAYS
 
 
 def ways_in(record: ClusterState) -> Ways | None:
-    """How the process is reached; None before it serves."""
+    """Read an embedded cluster's connection details; None until its process is serving."""
     try:
         return msgspec.json.decode(ways_of(record).read_bytes(), type=Ways)
     except (FileNotFoundError, msgspec.MsgspecError):  # or written by another release, which can end its own
@@ -75,7 +75,7 @@ def ways_in(record: ClusterState) -> Ways | None:
 
 
 class ServerRefused(RuntimeFailed):
-    """The process would not do what it was asked; the text is its own. ``status`` is that of its answer over HTTP."""
+    """An embedded cluster's process rejected an admin request; carries its message and the HTTP ``status``."""
 
     exit_code = 2
 
@@ -86,7 +86,7 @@ class ServerRefused(RuntimeFailed):
 
 
 class NoHost:
-    """Implements :class:`cluster.runtime.host.Host`: an embedded cluster has nothing on the machine under it."""
+    """A :class:`cluster.runtime.host.Host` that rejects all operations: an embedded cluster has no host resources."""
 
     def call(self, operation: str, /, **args: Any) -> Any:
         raise RuntimeFailed(f"an embedded cluster has no '{operation}': its machines are simulated")
@@ -96,7 +96,7 @@ class NoHost:
 
 
 class OwnProcess:
-    """A program of ours beside an embedded cluster. It reaches routers by their ports on loopback."""
+    """A client subprocess (load driver, canary) of an embedded cluster. It reaches routers on their loopback ports."""
 
     address = LOOPBACK
 
@@ -144,8 +144,8 @@ class EmbeddedCluster(Cluster):
         return dict.fromkeys(self.nodes, (LOOPBACK, port))
 
     def ask(self, method: str, path: str, body: Any = None) -> Any:
-        """Have the process do something. Raises :class:`ServerRefused` with its words, :class:`RuntimeFailed` where it
-        does not answer."""
+        """Send a request to the embedded cluster's admin API. Raises :class:`ServerRefused` with the server's message,
+        or :class:`RuntimeFailed` if there is no response."""
         import http.client  # which the process that serves never needs
 
         if self.ways is None:
@@ -168,7 +168,7 @@ class EmbeddedCluster(Cluster):
         return told
 
     def process(self, name: str) -> Process | None:
-        """All nodes have one process; a node that is off has none."""
+        """The process that all embedded nodes share, or None if the named node is off."""
         self.check_names([name])
         running = alive(self.ways)
         if running is None or self.ask("GET", "/")["nodes"].get(name, "off") in ("off", "exited"):
@@ -213,7 +213,7 @@ def alive(ways: Ways | None) -> Process | None:
 
 
 class EmbeddedRuntime(Runtime):
-    """Needs nothing but Python."""
+    """The runtime that runs all nodes of a cluster in one process; requires only Python."""
 
     kind = "embedded"
 
@@ -231,14 +231,14 @@ class EmbeddedRuntime(Runtime):
         labels: Mapping[str, str] | None = None,
         command: Sequence[str] | None = None,
     ) -> EmbeddedCluster:
-        """``command`` is the program that serves; it is given the cluster's id."""
+        """Create and start an embedded cluster. ``command`` is the server program; it is given the cluster's id."""
         if command is None:
             raise ValueError("an embedded cluster needs a program that serves it")
         record = create(topology, cluster_id=cluster_id, plant=plant, plant_path=plant_path, labels=labels)
         return self.start(record, command)
 
     def start(self, record: ClusterState, command: Sequence[str]) -> EmbeddedCluster:
-        """Have ``command`` serve a record of :func:`create`; the record goes where that fails."""
+        """Run ``command`` to serve a cluster recorded by :func:`create`; delete the record if that fails."""
         try:
             with (record.events / PROGRAM_LOG).open("ab") as log:
                 child = subprocess.Popen(
@@ -266,7 +266,7 @@ class EmbeddedRuntime(Runtime):
         return EmbeddedCluster(record, ways_in(record))
 
     def list_clusters(self) -> list[str]:
-        """Those that are served. Of one whose process was killed nothing is left but its record, which goes."""
+        """List the ids of live embedded clusters, and delete the records of those whose process has died."""
         found = []
         for known in state.known_ids():
             record = state.load(known) if state.kind_of(known) == self.kind else None
@@ -290,14 +290,14 @@ class EmbeddedRuntime(Runtime):
 
 
 def started_at(pid: int) -> str:
-    """When a process began, which with its id names it for ever; empty where there is none."""
+    """A process's start time, which with its pid identifies it uniquely; empty if there is no such process."""
     if Path("/proc/self/stat").exists():
         return str(processes.start_time(pid) or "")
     return subprocess.run(["ps", "-o", "lstart=", "-p", str(pid)], capture_output=True, text=True).stdout.strip()
 
 
 def end_process(pid: int, ended: Callable[[], bool], patience_s: float = END_S) -> None:
-    """Ask a process to end, give it a moment, then insist."""
+    """Send SIGTERM to a process, then SIGKILL if it has not exited after ``patience_s``."""
     with contextlib.suppress(ProcessLookupError):
         os.kill(pid, signal.SIGTERM)
         deadline = time.monotonic() + patience_s
@@ -327,8 +327,8 @@ def create(
     labels: Mapping[str, str] | None = None,
     settled: Mapping[str, Any] | None = None,
 ) -> ClusterState:
-    """The record and the nodes' configurations of a cluster that a process is about to serve. ``settled`` are fields of
-    the record that are not to be made up: its keys, its endpoints."""
+    """Write the state record and node configurations of a new embedded cluster. ``settled`` gives record fields, such
+    as keys and endpoints, to use instead of generated ones."""
     if cluster_id is None:  # what was kept of an earlier one opens all the same
         refuse_archive_elsewhere(topology)
     record = state.create(

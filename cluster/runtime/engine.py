@@ -1,4 +1,4 @@
-"""Talking to a Docker engine on this machine: which one, whether it can carry nodes, and the client that all here use.
+"""Finds the local Docker engine, checks that it can run nodes, and creates the client for it.
 
 Importing ``docker`` takes up to 1.4 s, so all that is found out with a few plain HTTP requests first.
 """
@@ -35,7 +35,7 @@ SYSTEMS_ENGINE = "docker context use default chooses the system's engine; as roo
 
 @dataclass(frozen=True, slots=True)
 class EngineAddress:
-    """Where an engine is to be found, and whose word that is (a subject for a sentence)."""
+    """A Docker engine's URL, and the setting that it came from (worded as the subject of an error message)."""
 
     url: str
     named_by: str
@@ -87,7 +87,7 @@ def socket_path(url: str | None = None) -> str:
 
 
 def labels(cluster_id: str) -> dict[str, str]:
-    """What everything bears that belongs to a cluster."""
+    """The Docker labels that mark a resource as belonging to a cluster and to the current user."""
     return {LABEL: cluster_id, OWNER: str(os.getuid())}
 
 
@@ -110,7 +110,7 @@ def missing(url: str | None = None) -> str | None:
 
 
 def ask(path: str, what: str) -> dict[str, Any]:
-    """One GET from the engine at a socket. Raises OSError, HTTPException or ValueError where no object comes back."""
+    """GET a JSON object from the Docker engine's Unix socket. Raises OSError, HTTPException or ValueError."""
     connection = http.client.HTTPConnection("localhost", timeout=ASK_TIMEOUT_S)
     connection.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     connection.sock.settimeout(ASK_TIMEOUT_S)
@@ -130,7 +130,7 @@ def ask(path: str, what: str) -> dict[str, Any]:
 
 
 def unsuitable(info: Mapping[str, Any]) -> str | None:
-    """Why an engine that says this of itself (``/info``) cannot carry nodes; None where nothing speaks against it."""
+    """Why a Docker engine cannot run nodes, judging by its ``/info`` response; None if it looks suitable."""
     options = {option.split(",")[0] for option in info.get("SecurityOptions") or []}
     kernel = str(info.get("KernelVersion") or "")
     if "name=rootless" in options or info.get("Rootless"):
@@ -147,7 +147,7 @@ def unsuitable(info: Mapping[str, Any]) -> str | None:
 
 
 def connect(url: str | None = None) -> Any:
-    """A low-level client of an engine, by default the current one. Raises :class:`RuntimeFailed` where it is no use."""
+    """Create a low-level client of a Docker engine (default: current). Raises :class:`RuntimeFailed` if unusable."""
     why = missing(url)
     if why is not None:
         raise RuntimeFailed(why)
@@ -157,7 +157,7 @@ def connect(url: str | None = None) -> Any:
 
 
 def remove(how: Callable[..., Any], name: str, **options: Any) -> None:
-    """Remove something, waiting where somebody else is just doing the same; no error where it does not exist."""
+    """Remove a Docker resource, retrying while it is busy or being removed; a missing one is not an error."""
     import docker.errors
 
     deadline = time.monotonic() + STOPPED_TIMEOUT_S
@@ -175,7 +175,7 @@ def remove(how: Callable[..., Any], name: str, **options: Any) -> None:
 
 
 def at_once(function: Any, items: Any) -> list[Any]:
-    """``function`` of every item, in threads; the first failure is raised once all have ended."""
+    """Apply ``function`` to every item in parallel threads; the first failure is raised once all have ended."""
     listed = list(items)
     if not listed:
         return []

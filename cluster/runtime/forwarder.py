@@ -1,4 +1,4 @@
-"""Stands behind a cluster's endpoints, as a load balancer would, so that they stay open while a router is replaced.
+"""A TCP proxy that, like a load balancer, keeps a cluster's endpoints open while a router is replaced.
 
 ``forwarder.py ADDRESS '{"18000": ["198.18.7.17", 8000]}' DIVERSIONS`` prints a line once it listens and forwards until
 it is killed. ``DIVERSIONS`` is the file in which a deployment names another router for one that it restarts. Nothing
@@ -31,13 +31,13 @@ REQUEST_LINE_END = b" HTTP/1.1\r\n"
 
 
 def routers_of(record: ClusterState, http_port: int) -> dict[int, Place]:
-    """For whoever starts this program: the router behind each port."""
+    """Map each published port to its router's address, for the forwarder's command line."""
     found = [(record.port_of(az), record.published_router(az)) for az in record.endpoints]
     return {port: (router.address, http_port) for port, router in found if port and router}
 
 
 class DiversionFile:
-    """The file, read again when it is needed and may have changed."""
+    """A cache of the file that redirects traffic from one router to another; reread on demand once it is stale."""
 
     def __init__(self, path: str) -> None:
         self._path = Path(path)
@@ -55,7 +55,7 @@ class DiversionFile:
 
 
 class Relay:
-    """One client's connection. SDKs keep theirs open, so it follows a diversion between two requests."""
+    """Proxies one client connection. SDKs keep connections open, so a redirect takes effect between two requests."""
 
     def __init__(self, router: Callable[[], Place], reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._router = router
@@ -65,8 +65,8 @@ class Relay:
         """Never falls again once it is above 1: answers are not parsed, so a client that pipelines is not moved."""
 
     async def carry(self, first: bytes) -> bytes:
-        """To and from the router of the moment, until the client ends or begins a request that is for another one.
-        Returns that beginning. Raises :class:`OSError`."""
+        """Relay data to and from the current router, until the client closes or starts a request that must go to
+        another router. Returns the first bytes of that request. Raises :class:`OSError`."""
         place = self._router()
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
             there, to_there = await asyncio.open_connection(*place)

@@ -25,7 +25,7 @@ DEVICES = ["b 7:* rmw", "c 10:237 rmw"]
 
 
 def host_for(api: Any, cluster_id: str, image: Any) -> Host:
-    """Direct operations for root; else those of the cluster's helper, started if it is not there.
+    """Return the executor of privileged operations: direct for root, else the helper container, started if needed.
 
     ``image`` is called for the helper image's tag only where one has to be started.
     """
@@ -41,7 +41,7 @@ def host_for(api: Any, cluster_id: str, image: Any) -> Host:
 
 
 def answers(host: Host) -> bool:
-    """Whether the helper is there."""
+    """Whether the privileged helper container responds to a call."""
     try:
         host.call("hello")
     except HostError:
@@ -87,7 +87,7 @@ def privileges(api: Any, mounts: dict[str, str], **more: Any) -> Any:
 
 
 def wait_for(api: Any, container: str, host: Host) -> None:
-    """Until the helper answers; raises :class:`RuntimeFailed` with its last words."""
+    """Wait until the helper container responds; raises :class:`RuntimeFailed` with the end of its log."""
     deadline = time.monotonic() + START_TIMEOUT_S
     while not answers(host):
         running = api.inspect_container(container)["State"]["Running"]

@@ -1,4 +1,4 @@
-"""The controller's way to :mod:`cluster.runtime.hostops`: in-process where it is root, else through a socket."""
+"""Clients for the privileged :mod:`cluster.runtime.hostops`: in-process for root, otherwise through a socket."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ class Host(Protocol):
         ...
 
     def close(self) -> None:
-        """Let go of the connection; whatever was done stays done."""
+        """Close the connection to the host, without reverting any operation."""
         ...
 
 
 class DirectHost:
-    """For root: the operations are function calls."""
+    """Runs privileged host operations as function calls in this process; requires root."""
 
     def call(self, operation: str, /, **args: Any) -> Any:
         try:
@@ -54,7 +54,7 @@ class DirectHost:
 
 
 class SocketHost:
-    """For everyone else: a helper container listens on a Unix socket in the cluster's state directory.
+    """Sends a non-root user's privileged operations to a helper container, by a Unix socket in the state directory.
 
     Any number of processes and threads may use it at once; each thread has a connection of its own.
     """
@@ -100,7 +100,7 @@ class SocketHost:
 
 
 class Several:
-    """In the place of a cluster's one host: an operation that does not say where it belongs runs nowhere."""
+    """The placeholder host of a multi-machine cluster: rejects every operation, as the caller must pick a machine."""
 
     def __init__(self, machines: Mapping[str, Host]) -> None:
         self._machines = machines

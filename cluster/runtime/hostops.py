@@ -53,7 +53,7 @@ class OpFailed(Exception):
 
 
 def op(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Register a function under its own name."""
+    """Register a function as a privileged host operation, under its own name."""
     OPS[function.__name__] = function
     return function
 
@@ -64,7 +64,7 @@ def boot_clock() -> float:
 
 
 def start_time(pid: int) -> int | None:
-    """When a process started, in ticks; None where it is gone or a zombie. (As in processes.py: this file is alone.)"""
+    """A process's start time in ticks; None if gone or a zombie. (Duplicates processes.py: this file is standalone.)"""
     try:
         text = Path(f"/proc/{pid}/stat").read_bytes()
     except OSError:
@@ -74,7 +74,7 @@ def start_time(pid: int) -> int | None:
 
 
 def each(function: Callable[[Any], Any], items: Sequence[Any]) -> list[Any]:
-    """``function`` of every item at once; the first exception is raised after all have ended."""
+    """Apply ``function`` to every item in parallel; the first exception is raised after all have ended."""
     if len(items) <= 1:
         return [function(item) for item in items]
     with ThreadPoolExecutor(min(WORKERS, len(items))) as pool:
@@ -116,7 +116,7 @@ def make_disks(disks: Sequence[dict[str, Any]]) -> dict[str, str]:
 
 
 def attach_loop(image: str) -> str:
-    """A free loop device over the image. Direct I/O where the file system below has it: no second page cache."""
+    """Attach a disk image to a free loop device, with direct I/O if supported, to avoid a second page cache."""
     file = os.open(image, os.O_RDWR | os.O_CLOEXEC)
     control = os.open("/dev/loop-control", os.O_RDWR | os.O_CLOEXEC)
     try:
@@ -136,7 +136,7 @@ def attach_loop(image: str) -> str:
 
 
 def configure_loop(device: str, file: int, flags: int, image: str) -> bool:
-    """Bind the device to the file; False where someone else was quicker or direct I/O cannot be had."""
+    """Bind a loop device to the file; False if another process took it first or direct I/O is unavailable."""
     # struct loop_config: fd, block size, loop_info64 (integers, two names of 64, a key of 32, two words), reserved.
     info = struct.pack("<QQQQQIIII", 0, 0, 0, 0, 0, 0, 0, 0, flags) + image.encode()[-63:].ljust(64, b"\0") + bytes(112)
     with contextlib.suppress(FileNotFoundError):
@@ -273,7 +273,7 @@ def fingerprint(data: bytes) -> str:
 
 @op
 def damage(places: Sequence[dict[str, Any]]) -> list[str]:
-    """Rot: put other bytes into files that are in use; the fingerprints of what is read back from the disk.
+    """Corrupt byte ranges of files that are in use, as bit rot does; return their fingerprints as read from disk.
 
     Each place is ``{"path", "offset", "length", "old", "data": base64}``; empty data ends the file at the offset. All
     are held against their ``old`` fingerprint first, and nothing is changed where one has moved on (``changed:``).
@@ -353,7 +353,7 @@ def set_frozen(cgroup: str, frozen: bool) -> None:
 
 @op
 def is_frozen(cgroup: str) -> bool:
-    """Whether everything in the cgroup stands still."""
+    """Whether all processes in the cgroup are frozen."""
     v1 = Path(cgroup, "freezer.state")
     try:
         if v1.exists():
@@ -365,7 +365,7 @@ def is_frozen(cgroup: str) -> bool:
 
 @op
 def freeze(cgroups: Sequence[str], timeout_s: float = 5.0) -> list[float]:
-    """Freeze the cgroups; the boot time at which each was seen to stand still. On a timeout all are thawed again."""
+    """Freeze the cgroups; return the boot time at which each was seen frozen. On a timeout all are thawed again."""
     for cgroup in cgroups:
         if not os.path.isdir(cgroup):
             raise OpFailed(f"{cgroup} does not exist: the process has ended")
@@ -432,7 +432,7 @@ def power_off(nodes: Sequence[dict[str, Any]], flag: int = EXT4_GOING_FLAGS_NOLO
 
 @op
 def make_bridge(name: str, address: str, comment: str) -> None:
-    """A bridge with an address (``198.18.7.1/24``), forwarding between its ports even where the host's firewall drops.
+    """Create a bridge with an address (``198.18.7.1/24``) that forwards between its ports despite the host firewall.
 
     Where bridged packets pass iptables (Docker turns that on for the whole host) an accept rule marked with ``comment``
     is needed; :func:`remove_bridge` takes it out again.
@@ -457,7 +457,7 @@ def bridge_rule(name: str, comment: str) -> list[str]:
 
 
 def remove_ports(pattern: str) -> None:
-    """The interfaces of dead processes go by themselves, but only after a while, which may be just now."""
+    """Delete the matching network interfaces. Those of dead processes linger, and may vanish during the call."""
     for port in Path("/sys/class/net").glob(pattern):
         with contextlib.suppress(OpFailed):
             command(["ip", "link", "del", port.name])
@@ -539,7 +539,7 @@ def connect_inside(pid: int, address: str, port: int, timeout_s: float) -> dict[
 
 @op
 def hello() -> dict[str, Any]:
-    """Proof of life, and which privileges there are."""
+    """Answer a liveness check with this process's pid, uid and effective capabilities."""
     status = Path("/proc/self/status").read_text()
     capabilities = re.search(r"CapEff:\s*(\w+)", status)
     return {"pid": os.getpid(), "uid": os.getuid(), "capabilities": capabilities[1] if capabilities else ""}
@@ -549,7 +549,7 @@ def hello() -> dict[str, Any]:
 
 
 def answer(line: bytes) -> bytes:
-    """The answer to one request line; never raises."""
+    """Run the host operation in one JSON request line and return the response line; never raises."""
     try:
         request = json.loads(line)
         name = request["op"]

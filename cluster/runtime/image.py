@@ -95,7 +95,7 @@ class Images:
         raise RuntimeFailed("\n".join([f"the {target} image cannot be built", *failures]))
 
     def _ways(self, target: str, failures: list[str]) -> Iterator[dict[str, Any]]:
-        """Settings of builds to try, best first."""
+        """Yield the Docker build settings to try for an image, best first."""
         asked = os.environ.get("BLACKSTART_BASE")
         local = local_base.tag(target)
         if asked is None and self._present(local):
@@ -117,7 +117,7 @@ class Images:
                 yield on_local_base(local)
 
     def _pull(self, base: str) -> str | None:
-        """Pull; why it cannot be done, or None. A network that swallows packets is given up on early."""
+        """Pull the base image; return the reason for failure, or None. Gives up early if there is no response."""
         outcome: list[str | None] = []
         begun = threading.Event()
 
@@ -155,7 +155,7 @@ class Images:
             raise RuntimeFailed(f"{error.explanation}") from error
 
     def _prune(self, target: str, keep: str) -> None:
-        """Remove the oldest unused images of the target; those in use refuse by themselves."""
+        """Remove the oldest images of the build target; Docker refuses to remove those in use."""
         import docker.errors
 
         found = self.api.images(name=f"blackstart-{target}")
@@ -188,7 +188,7 @@ def on_local_base(base: str) -> dict[str, Any]:
 
 
 def context_files(target: str) -> dict[str, bytes]:
-    """Path to content of everything the target's build sees."""
+    """The files of the target image's Docker build context, as a map from path to content."""
     files = {recipe.name: recipe.read_bytes() for recipe in (RECIPE, LOCAL_RECIPE)}
     files["pyproject.toml"] = dependencies().encode()
     # The stages before the target copy something too: always the same there, so that they stay cached.

@@ -100,7 +100,7 @@ def mac_of(address: str) -> str:
 
 
 def veth_of(cluster_id: str, address: str) -> str:
-    """The name of an address's port on the bridge: the same in every life, so that the one before is removed.
+    """The name of the veth interface for an address; stable across restarts, so that a stale one gets removed.
 
     A namespace outlives its process while a socket there waits for an answer. Each time that tried again, the bridge
     would send it the packets of its successor.
@@ -205,7 +205,7 @@ class LocalCluster(Cluster):
         return Launch(name, node.address, argv, node.errors, node.disk.device, node.data, MOUNT_OPTIONS, env)
 
     def spawn(self, launches: Sequence[Launch]) -> dict[str, subprocess.Popen[bytes]]:
-        """Start the processes at once, plug them in and let them go."""
+        """Start the processes together in new namespaces, attach them to the bridge, then let them run."""
         cgroups = {item.name: cgroup_of(self.id, item.name) for item in launches}
         self.host.call("make_cgroups", paths=[str(path) for path in cgroups.values()])
         children = {item.name: self._fork(item, cgroups[item.name]) for item in launches}
@@ -249,7 +249,7 @@ class LocalCluster(Cluster):
         return child
 
     def _wait_unshared(self, children: Mapping[str, subprocess.Popen[bytes]], logs: Mapping[str, Path]) -> None:
-        """Until every child has left our network namespace: an interface given to it earlier would land in ours."""
+        """Wait until every child has its own network namespace; an interface added earlier would land in ours."""
         own = Path("/proc/self/ns/net").readlink()
         deadline = time.monotonic() + SPAWN_TIMEOUT_S
         for name, child in children.items():
@@ -320,7 +320,7 @@ class LocalCluster(Cluster):
 
 
 class LocalRuntime(Runtime):
-    """Namespaces, loop devices and a bridge: wants root, and nothing that is not in Debian's base packages."""
+    """Runs nodes with namespaces, loop devices and a bridge; requires root and only Debian's base packages."""
 
     kind = "local"
 

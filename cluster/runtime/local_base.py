@@ -67,11 +67,11 @@ LOADED_AT_RUN_TIME = ("libgcc_s.so.1",)
 
 
 class BaseFailed(Exception):
-    """A base cannot be made of this machine; the text says what is missing."""
+    """A base image cannot be built from this machine's files; the message says what is missing."""
 
 
 def tag(target: str) -> str:
-    """The name of the base for a target; changes with the interpreter and every version of what is in it."""
+    """The tag of a target's base image; changes with the interpreter and with the version of any package in it."""
     versions = [f"{d.name} {d.version}" for d in distributions(target)] if target != "helper" else list(TOOLS)
     text = "\n".join([sys.version, sys.base_prefix, "7", *versions])
     return f"blackstart-base-{target}:{hashlib.sha256(text.encode()).hexdigest()[:12]}"
@@ -89,7 +89,7 @@ def distributions(target: str) -> tuple[importlib.metadata.Distribution, ...]:
 
 
 def _follow(wanted: Requirement, found: dict[str, importlib.metadata.Distribution], site: Sequence[str]) -> None:
-    """Add what ``wanted`` names, and everything that this requires in turn."""
+    """Add the installed distribution for ``wanted``, and its transitive dependencies, to ``found``."""
     extras = ["", *sorted(wanted.extras)]
     if wanted.marker is not None and not wanted.marker.evaluate({"extra": ""}):
         return
@@ -109,7 +109,7 @@ def _follow(wanted: Requirement, found: dict[str, importlib.metadata.Distributio
 
 
 def site_of(extra: str) -> list[str]:
-    """Where the distributions of ``extra`` are that are not installed here: fetched once, beside the environment.
+    """The search path for packages of ``extra`` that are not installed; fetched once, outside the environment.
 
     Its user chose what is in the environment; an image needs more.
     """
@@ -135,7 +135,7 @@ def site_of(extra: str) -> list[str]:
 
 
 def _pip(scratch: str) -> list[str]:
-    """The command. Environments of uv and pipx have no pip, but Python can make one that has."""
+    """The command that runs pip, from a temporary venv if this environment has none (as with uv and pipx)."""
     if importlib.util.find_spec("pip") is not None:
         return [sys.executable, "-m", "pip"]
     if subprocess.run([sys.executable, "-m", "venv", f"{scratch}/venv"], capture_output=True, check=False).returncode:
@@ -144,7 +144,7 @@ def _pip(scratch: str) -> list[str]:
 
 
 def make(api: Any, target: str) -> str:
-    """Make the base and import it into the engine; its tag. Raises :class:`BaseFailed`."""
+    """Build the base image, import it into Docker and return its tag. Raises :class:`BaseFailed`."""
     name = tag(target)
     with tempfile.TemporaryFile() as file:
         with tarfile.open(fileobj=file, mode="w", format=tarfile.PAX_FORMAT) as tar:
@@ -186,7 +186,7 @@ class _Packer:
         self.binaries: list[Path] = []
 
     def root(self) -> None:
-        """What every container expects to be there."""
+        """Add the standard directories and account files that every container expects to the image."""
         self.directory("/tmp", mode=0o1777)
         for name in ("/proc", "/sys", "/dev", "/etc", "/data", "/run", "/var/log/blackstart", "/etc/blackstart"):
             self.directory(name)
@@ -194,7 +194,7 @@ class _Packer:
         self.text("/etc/group", "root:x:0:\n")
 
     def libraries(self) -> None:
-        """What the programs packed so far load."""
+        """Add to the image the shared libraries that the binaries packed so far load."""
         for library in needed(self.binaries):
             self.file(library, follow=True)
 
@@ -211,7 +211,7 @@ class _Packer:
         self.libraries()
 
     def directory(self, name: str, mode: int = 0o755) -> None:
-        """A directory and its parents. Readable by all: nodes need not run as the user that made the image."""
+        """Add a directory and its parents to the image, world-readable because nodes may run as another user."""
         parts = Path(name).parts[1:]
         for index in range(1, len(parts) + 1):
             path = "/".join(parts[:index])
@@ -235,7 +235,7 @@ class _Packer:
         self.tar.addfile(entry)
 
     def file(self, path: Path, name: str | None = None, *, follow: bool = False) -> None:
-        """A file under its own path or ``name``; what it links to under the path of the link where ``follow``."""
+        """Add a file to the image, at its own path or ``name``. With ``follow``, store a symlink's target there."""
         name = name or str(path)
         if name in self.seen or not path.exists():
             return
@@ -263,7 +263,7 @@ class _Packer:
         self.file(shell, "/bin/sh")
 
     def library(self) -> None:
-        """The standard library, and what it loads."""
+        """Add Python's standard library, including its extension modules, to the image."""
         root = Path(sysconfig.get_path("stdlib"))
         for directory, names, files in os.walk(root):
             names[:] = [n for n in names if n not in SKIPPED and not n.startswith("config-")]
@@ -271,7 +271,7 @@ class _Packer:
                 self.file(Path(directory, name), follow=True)
 
     def environment(self, interpreter: Path, target: str) -> None:
-        """``/opt/venv`` with the target's distributions."""
+        """Add the virtual environment ``/opt/venv``, with the target's distributions, to the image."""
         version = f"python{sys.version_info.major}.{sys.version_info.minor}"
         for name in ("python", "python3", version):
             self.link(f"/opt/venv/bin/{name}", str(interpreter))
@@ -299,7 +299,7 @@ class _Packer:
 
 
 def extensions_of_iptables(root: str = "/") -> list[str]:
-    """Where this machine keeps what iptables loads by name, whatever its architecture."""
+    """The directories that hold this machine's iptables extensions, on any architecture."""
     return [name for pattern in EXTENSIONS_OF_IPTABLES for name in sorted(glob.glob(root + pattern.lstrip("/")))]
 
 

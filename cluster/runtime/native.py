@@ -1,4 +1,4 @@
-"""Python's files of an image as a plain directory of this machine, where the engine reads images slowly.
+"""Caches an image's Python files on the host for bind mounting, if Docker's storage driver reads images slowly.
 
 Some engines have no native overlay file system and serve every container's root through a FUSE process of its own
 (``fuse-overlayfs``): nothing is cached between containers, and twenty Pythons that start together spend most of a
@@ -41,17 +41,17 @@ LIST = (
 
 
 def cache() -> Path:
-    """What may be deleted while no cluster runs, and is then made or fetched again."""
+    """Blackstart's cache directory. It may be deleted while no cluster runs; its contents are then recreated."""
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "blackstart"
 
 
 def root() -> Path:
-    """Where the copies live."""
+    """The cache directory for files copied out of Docker images."""
     return cache() / "image-files"
 
 
 def binds(api: Any, tag: str) -> dict[str, dict[str, str]]:
-    """What to mount into a container of image ``tag``, in docker's form; empty where the engine is quick by itself."""
+    """Docker bind mounts of the cached Python files of image ``tag``; empty if the storage driver is fast."""
     if tag.startswith(SHELL_ONLY):
         return {}
     home = root() / tag.replace("/", "_").replace(":", "_")
@@ -65,7 +65,7 @@ def binds(api: Any, tag: str) -> dict[str, dict[str, str]]:
 
 
 def _copy_out(api: Any, tag: str, home: Path) -> None:
-    """Make the copy aside and put it in place in one step, so that a killed or concurrent one does no harm."""
+    """Copy an image's Python files to the cache atomically, so that a killed or concurrent copy does no harm."""
     home.parent.mkdir(parents=True, exist_ok=True)
     aside = Path(tempfile.mkdtemp(dir=home.parent, prefix=".making-"))
     shared = api.inspect_image(tag)["RootFS"]["Layers"][:-CODE_LAYERS]
@@ -89,7 +89,7 @@ def _copy_out(api: Any, tag: str, home: Path) -> None:
 
 
 def _paths(api: Any, tag: str, container: Any) -> list[str]:
-    """What the image's Python itself says that it reads."""
+    """Run the image's Python to list the directories from which it loads code."""
     api.start(container)
     if api.wait(container)["StatusCode"] != 0:
         raise RuntimeFailed(f"image {tag} cannot run Python: {api.logs(container).decode(errors='replace')[-500:]}")
@@ -97,7 +97,7 @@ def _paths(api: Any, tag: str, container: Any) -> list[str]:
 
 
 def _twin(copies: Path, shared: list[str]) -> dict[str, Path]:
-    """Path to copy, of an image that differs in its code alone; empty where there is none."""
+    """Find a cached image that differs only in our code, and map its paths to their copies; empty if none."""
     for home in sorted(copies.iterdir()):
         with contextlib.suppress(OSError, ValueError):  # none of ours, or just being removed
             if shared and not home.name.startswith(".") and json.loads((home / LAYERS).read_text()) == shared:
@@ -106,7 +106,7 @@ def _twin(copies: Path, shared: list[str]) -> dict[str, Path]:
 
 
 def _link(copy: Path, into: Path) -> bool:
-    """The same files under another name (nobody writes to them); False where the copy goes away meanwhile."""
+    """Duplicate a read-only directory tree with hard links; False if the source disappears meanwhile."""
     try:
         shutil.copytree(copy, into, symlinks=True, copy_function=os.link)
     except (OSError, shutil.Error):
@@ -116,7 +116,7 @@ def _link(copy: Path, into: Path) -> bool:
 
 
 def _extract(api: Any, container: Any, path: str, into: Path) -> None:
-    """The directory ``path`` of a container as the directory ``into``."""
+    """Copy the directory ``path`` out of a container to the host directory ``into``."""
     chunks, _ = api.get_archive(container, path, chunk_size=COPY_BYTES)
     try:
         into.mkdir()
@@ -136,7 +136,7 @@ def _extract(api: Any, container: Any, path: str, into: Path) -> None:
 
 
 def _as_it_is(member: tarfile.TarInfo, path: str) -> tarfile.TarInfo:
-    """The filter that trusts: what is unpacked is an image that we have built."""
+    """A tar extraction filter that accepts every member unchanged, since we built the image ourselves."""
     return member
 
 
@@ -162,7 +162,7 @@ class _Stream:
 
 
 def _prune(api: Any) -> None:
-    """Remove copies whose image is gone: an image that is in use cannot be."""
+    """Delete the cached files of images that no longer exist; an image that is in use always exists."""
     there = {tag.replace("/", "_").replace(":", "_") for image in api.images() for tag in image["RepoTags"] or []}
     for home in root().iterdir():
         if home.name not in there and not home.name.startswith("."):

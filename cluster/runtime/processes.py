@@ -41,7 +41,7 @@ def figures(pid: int, started: int) -> dict[str, float]:
 
 
 def arguments(pid: int) -> list[str]:
-    """What the process was started with, its program first; empty where there is none."""
+    """A process's command-line arguments, program first; empty if there is no such process."""
     try:
         return Path(f"/proc/{pid}/cmdline").read_bytes().decode(errors="replace").removesuffix("\0").split("\0")
     except OSError:
@@ -49,7 +49,7 @@ def arguments(pid: int) -> list[str]:
 
 
 def command_line(pid: int, longest: int = 80) -> str:
-    """The same for a person: on one line, without the program's directory, cut where it is long."""
+    """A process's command line for display: on one line, without the program's directory, truncated if long."""
     words = arguments(pid)
     if len(words) > 1 and Path(words[0]).name.startswith("python") and not words[1].startswith("-"):
         del words[0]  # a script's name says more than its interpreter's

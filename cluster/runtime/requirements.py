@@ -1,4 +1,4 @@
-"""What the installed distribution says that a node, a load driver and a canary need."""
+"""The Python dependencies of nodes, load drivers and canaries, read from the installed package metadata."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ NODE = ("apsw", "cryptography", "google-crc32c", "httptools", "msgspec", "obstor
 
 
 def requirements(target: str) -> list[Requirement]:
-    """For ``node`` those of :data:`NODE` and what is installed of the extra ``formats``, for ``load`` those of that
-    extra alone: in order, without their marks."""
+    """The Python requirements of an image, sorted and without markers: for ``node``, :data:`NODE` and the installed
+    packages of the extra ``formats``; for ``load``, only that extra."""
     found = []
     for line in importlib.metadata.requires("blackstart") or []:
         requirement = Requirement(line)

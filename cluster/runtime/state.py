@@ -66,7 +66,7 @@ class Disk:
 
 @dataclass(frozen=True, slots=True)
 class NodeRecord:
-    """A node as the record has it."""
+    """A node's entry in the saved state of its cluster."""
 
     name: str
     role: str
@@ -77,7 +77,7 @@ class NodeRecord:
     disk: Disk | None = None
 
     def as_added_peer(self) -> dict[str, Any]:
-        """As nodes are told of it that were there before it."""
+        """The peer entry that announces this newly added node to the existing nodes."""
         return {name: getattr(self, name) for name in ("name", "role", "az", "rack", "address")} | {"added": True}
 
 
@@ -121,12 +121,12 @@ class ClusterState:
 
     @property
     def on_engines(self) -> bool:
-        """Whether its zones are on the engines of its topology, which an embedded cluster takes no notice of."""
+        """Whether the cluster runs on Docker engines named in its topology; an embedded cluster ignores those."""
         return self.kind == "docker" and self.topology.engines is not None
 
     def way_to(self, name: str, port: int) -> tuple[str, int]:
-        """Where this machine reaches a port of a node. On other engines that is through the cluster's link
-        (:mod:`cluster.runtime.swarm.link`), which has a part of loopback by the cluster's id."""
+        """The address and port at which this machine reaches a node's port. For remote engines that is the cluster's
+        proxy (:mod:`cluster.runtime.swarm.link`), on a loopback range derived from the cluster id."""
         address = self.nodes[name].address
         if not self.on_engines:
             return address, port
@@ -160,7 +160,7 @@ class ClusterState:
         return min(routers, key=lambda n: n.name, default=None)
 
     def with_disks(self, devices: Mapping[str, str]) -> ClusterState:
-        """The same with the loop device of each node that has a disk."""
+        """A copy of the cluster record with the loop devices of the nodes' disks filled in."""
         nodes = dict(self.nodes)
         for name, device in devices.items():
             disk = nodes[name].disk
@@ -169,8 +169,8 @@ class ClusterState:
         return replace(self, nodes=nodes)
 
     def on_new_disks(self, roles: Sequence[str], generation: int) -> ClusterState:
-        """The same with the next generation of these roles, on disks that are still to be made. The old ones stay
-        beside them, for who wants to look into them, until the cluster goes."""
+        """A copy of the cluster record with these roles at a new generation, on disks yet to be created. The old disk
+        images are kept for inspection until the cluster is removed."""
         nodes = dict(self.nodes)
         for name, node in self.nodes.items():
             if node.role in roles and node.disk is not None:
@@ -179,7 +179,7 @@ class ClusterState:
         return replace(self, nodes=nodes, generations=self.generations | dict.fromkeys(roles, generation))
 
     def save(self) -> None:
-        """Write the record durably, replacing the last."""
+        """Write the cluster's state record durably, replacing the previous one."""
         value: dict[str, Any] = {k: v for k, v in self._fields() if k not in {"directory", "topology", "nodes"}}
         if not self.generations:
             del value["generations"]  # the first release could not read it
@@ -193,7 +193,7 @@ class ClusterState:
             yield name, getattr(self, name)
 
     def remove(self) -> None:
-        """Forget the cluster: the directory goes. Disks must have been released before."""
+        """Delete the cluster's state directory. Its disks must have been released first."""
         shutil.rmtree(self.directory, ignore_errors=True)
 
 
@@ -222,7 +222,7 @@ def clusters() -> Path:
 
 @contextlib.contextmanager
 def lock() -> Iterator[None]:
-    """Held while an id and an address range are chosen. Waits for other processes; freed by the kernel if we die.
+    """Hold the blocking file lock for choosing a cluster id and address range. The kernel frees it if we die.
 
     Raises :class:`StateError` where this user can keep nothing.
     """
@@ -244,7 +244,7 @@ def is_id(text: str) -> bool:
 
 
 def known_ids() -> list[str]:
-    """Ids with a state directory, whatever is in it. Where this user may not look, he has none."""
+    """The ids of all clusters with a state directory, valid or not; empty if this user cannot list them."""
     try:
         return sorted(name for name in os.listdir(clusters()) if is_id(name))
     except OSError:
@@ -313,7 +313,7 @@ def choose_subnet(taken: Iterable[str]) -> str:
 
 
 def choose_ports(subnet: str, count: int = ZONES_MAX) -> list[int]:
-    """Free ports of loopback, by rule from the address range, so that clusters do not meet.
+    """Choose free loopback ports, derived from the cluster's subnet so that clusters do not collide.
 
     They are fixed for the cluster's life: an endpoint must not move because its router was restarted.
     """
@@ -496,8 +496,8 @@ def add_nodes(cluster_id: str, racks: Sequence[str], format: int) -> ClusterStat
 
 
 def archive_of(state: ClusterState, *, from_here: bool = False) -> dict[str, Any] | None:
-    """Where the cluster's log is archived, with keys; None where it is not. A node of its own gets keys of its own,
-    from the cluster's; for a bucket elsewhere they are the deployer's. ``from_here``: as this machine reaches it."""
+    """The URL and keys of the cluster's log archive, or None. An archive node's keys are derived from the cluster key;
+    an external bucket uses the deployer's. With ``from_here``, the URL is the one that this machine reaches."""
     spec = state.topology.archive
     limits = {"hold_bytes": spec.hold, "spool_share": spec.spool}
     if spec.url:
@@ -518,6 +518,6 @@ def archive_of(state: ClusterState, *, from_here: bool = False) -> dict[str, Any
 
 
 def kind_of(cluster_id: str) -> str | None:
-    """The kind in a cluster's record; None where there is no record, or none that can be read."""
+    """The name of the runtime in a cluster's record; None if the record is missing or unreadable."""
     record = _load_or_none(cluster_id)
     return None if record is None else record.kind

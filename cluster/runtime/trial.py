@@ -1,4 +1,4 @@
-"""A runtime tried out: a cluster of one node, which is a shell, started, cut off from power and removed again.
+"""A smoke test for a runtime: start a cluster whose only node is a shell, cut its power, and remove it.
 
 What an engine says of itself is not always what it does: the files that it mounts may be others, ids may be mapped, a
 security module may refuse a mount. So this goes the way of every cluster, with an image of a few megabytes that holds
@@ -38,7 +38,7 @@ PROGRAM = ("/bin/sh", "-c", SCRIPT, "trial")
 
 
 def attempt(runtime: Runtime, progress: Progress | None = None) -> str | None:
-    """Why a cluster cannot live in a runtime that takes itself to be usable; None where one just did."""
+    """Smoke-test a seemingly usable runtime with a one-node cluster; return the reason for failure, or None."""
     try:
         if runtime.kind == "docker":
             _in_containers(runtime, progress)
@@ -64,7 +64,7 @@ def _live(runtime: Runtime, progress: Progress | None) -> None:
 
 
 def _in_containers(runtime: Any, progress: Progress | None) -> None:
-    """The same with an image of its own, which goes again."""
+    """Run the one-node smoke test on Docker with a temporary image, which is removed afterwards."""
     from cluster.runtime.docker import DockerRuntime
 
     tag = f"{SHELL_ONLY}{os.getpid()}"

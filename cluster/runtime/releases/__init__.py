@@ -22,8 +22,8 @@ ORIGINAL = "original"
 
 
 class Release(msgspec.Struct, frozen=True):
-    """``reads`` is its newest format. ``code`` is a directory with the package ``cluster``, which in a container takes
-    the place of the ``image``'s own. A simulated release has neither, but may have a ``flaw``."""
+    """A version of the node software; ``reads`` is its newest format. ``code`` is a directory with the package
+    ``cluster``, which in a container replaces the ``image``'s. Simulated ones have neither, but may have a ``flaw``."""
 
     name: str
     reads: int
@@ -33,7 +33,7 @@ class Release(msgspec.Struct, frozen=True):
 
 
 def assignments(directory: Path) -> dict[str, Release | None]:
-    """By node; None for one that runs what the cluster was started with. Empty before the first deployment."""
+    """Each node's assigned release; None stands for the cluster's original one. Empty before the first deployment."""
     try:
         return msgspec.json.decode((directory / "releases.json").read_bytes(), type=dict[str, Release | None])
     except FileNotFoundError:
@@ -47,15 +47,15 @@ def assigned(directory: Path, node: str) -> Release | None:
 
 
 def assign(directory: Path, releases: Mapping[str, Release | None]) -> None:
-    """Say it for all nodes."""
+    """Save the release assignments of all nodes, replacing the previous ones."""
     write_private(directory / "releases.json", msgspec.json.encode(releases))
 
 
 def diversions_of(directory: Path) -> Path:
-    """Beside the nodes' events, which every client of the cluster can read (:mod:`loadgen.address`)."""
+    """The path of the router redirect file, in the events directory that all clients read (:mod:`loadgen.address`)."""
     return directory / "events" / "diversions.json"
 
 
 def divert(directory: Path, addresses: Mapping[str, str]) -> None:
-    """Send whoever wants one of these addresses to the other one, as a change of DNS records would."""
+    """Redirect clients from each router address to its replacement, as a change of DNS records would."""
     write_private(diversions_of(directory), msgspec.json.encode(addresses))

@@ -7,14 +7,14 @@ from typing import NamedTuple
 
 
 class Measurement(NamedTuple):
-    """What :mod:`reports.rundir.clock` takes from the environment, in its order."""
+    """A remote clock's measured offset, in the field order that :mod:`reports.rundir.clock` reads from its variable."""
 
     measured_ns: int
     ahead_ns: int
     error_ns: int
 
     def environment(self) -> dict[str, str]:
-        """What puts a program of that machine on the controller's clock."""
+        """The environment variable with which a remote program converts its times to the controller's clock."""
         return {"BLACKSTART_CLOCK_OFFSET": ",".join(map(str, self))}
 
 

@@ -18,7 +18,7 @@ from cluster.runtime.swarm.share import OutpostHost, Share
 
 
 class SwarmCluster(Cluster):
-    """An engine is dialled when it is first needed, so one that is away does not keep us from the others."""
+    """A cluster on several Docker engines. Each is connected on first use, so one that is down blocks no other."""
 
     kind = "docker"
     poll_s = Share.poll_s
@@ -96,7 +96,7 @@ class SwarmCluster(Cluster):
         self.state.remove()
 
     def _clear(self, place: str) -> None:
-        """Loop devices go with the outpost, and the bridge with its rules when the last container leaves it."""
+        """Remove the cluster's containers and volumes on one engine; loop devices, bridge and rules go with them."""
         with closing(connect(place)) as api, naming(place):
             containers, volumes = things_of(api, self.id)
             at_once(lambda name: remove(api.remove_container, name, force=True), containers)

@@ -1,5 +1,5 @@
-"""The way to an engine. Docker's own program dials, so contexts, SSH settings and certificates mean what they mean
-to it; the ``docker`` package has readers of its own for each, which differ."""
+"""Connects to remote Docker engines through the Docker CLI, so that contexts, SSH settings and certificates work as
+they do there; the ``docker`` Python package interprets each of them differently."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ GREETING_S = 30
 
 
 def docker_at(place: str) -> list[str]:
-    """The beginning of a command for the engine that a topology calls so."""
+    """The ``docker`` command prefix that selects an engine, given its context name or URL from the topology."""
     if "://" not in place:
         return ["docker", "--context", place]
     return ["docker", *(["--tlsverify"] if place.startswith("tcp:") else []), "--host", place]
 
 
 class Dialer(requests.adapters.HTTPAdapter):
-    """Each connection is a ``docker system dial-stdio``, which ends with it."""
+    """An HTTP adapter that runs one ``docker system dial-stdio`` process for the lifetime of each connection."""
 
     def __init__(self, place: str) -> None:
         super().__init__()
@@ -77,7 +77,7 @@ class Dialer(requests.adapters.HTTPAdapter):
 
 
 def connect(place: str) -> Any:
-    """A client that speaks the engine's own version of the API. Raises :class:`RuntimeFailed`."""
+    """Create a client for a remote Docker engine, using that engine's API version. Raises :class:`RuntimeFailed`."""
     api: Any = Engine(base_url="unix:///dev/null", version="1.41", timeout=GREETING_S)
     api.trust_env = False
     api.mount("http+docker://", Dialer(place))
@@ -89,7 +89,7 @@ def connect(place: str) -> Any:
 
 @contextmanager
 def naming(place: str) -> Iterator[None]:
-    """Say which engine it is that refuses."""
+    """Convert Docker API errors in the block to :class:`RuntimeFailed` errors that name the engine."""
     try:
         yield
     except docker.errors.APIError as error:

@@ -47,7 +47,7 @@ def running(record: ClusterState) -> Process | None:
 
 
 def ensure(record: ClusterState) -> None:
-    """Return once the cluster's link listens. Raises :class:`RuntimeFailed`."""
+    """Start the proxy to the cluster's engines if needed, and wait until it listens. Raises :class:`RuntimeFailed`."""
     with (record.directory / LOG).open("ab") as log, (record.directory / LOG).open("rb") as turn:
         fcntl.flock(turn, fcntl.LOCK_EX)
         if running(record):
@@ -63,7 +63,7 @@ def ensure(record: ClusterState) -> None:
 
 
 def end(record: ClusterState) -> None:
-    """With the programs that it has dialled through."""
+    """Kill the proxy process for the cluster's remote engines, together with its ``docker`` subprocesses."""
     if process := running(record):
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
@@ -72,7 +72,7 @@ def end(record: ClusterState) -> None:
 
 
 class Line:
-    """All that goes to one engine."""
+    """The tunnel, forwarded ports and event mirroring for one remote Docker engine."""
 
     def __init__(self, record: ClusterState, place: str) -> None:
         self._record = record
@@ -90,7 +90,7 @@ class Line:
         threading.Thread(target=self._follow_events, args=(asyncio.get_running_loop(),), daemon=True).start()
 
     async def keep(self) -> None:
-        """Dial again whenever the connection ends, as long as there is a cluster."""
+        """Run the tunnel to the engine, and reconnect whenever it ends, for as long as the cluster exists."""
         while True:
             await self._tunnel.run()
             self._hang_up()

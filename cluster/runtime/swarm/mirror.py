@@ -1,4 +1,4 @@
-"""Files between this machine and an engine's, so that programs on both read and write as if they shared a disk."""
+"""Synchronizes files with a remote Docker engine's machine, so that programs on both work as if sharing a disk."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class Mirror:
         self._known: dict[str, tuple[str, int]] = {}
 
     def push(self, paths: Iterable[Path]) -> None:
-        """Have these files there, and none that was pushed before and is gone. One that was touched is sent again."""
+        """Upload those of the files that are new or touched, and delete the remote copies of files that are gone."""
         before, now = self._sent or {}, {}
         files: dict[str, str | None] = {}
         for path in (it for it in paths if it.suffix not in (*outpost.GROWING, ".new")):
@@ -49,7 +49,7 @@ class Mirror:
         self._sent = now
 
     def pull(self) -> None:
-        """Append here all that was appended there."""
+        """Fetch the data appended to the remote files, and append it to their local copies."""
         more = True
         while more:
             more = False
@@ -70,15 +70,15 @@ class Mirror:
         return path
 
     def _append(self, path: Path, data: bytes) -> int:
-        """How much of it was taken."""
+        """Append fetched data to a local file, and return the number of bytes consumed."""
         path.parent.mkdir(exist_ok=True)
         with path.open("ab") as file:
             return file.write(data)
 
 
 class EventMirror(Mirror):
-    """Nodes' events, put on the controller's clock as they come. ``memory`` is the file from which a later process
-    goes on."""
+    """Mirrors remote nodes' event logs, converting timestamps to the controller's clock. ``memory`` is the progress
+    file from which a later process resumes."""
 
     def __init__(self, host: Host, root: str, here: Path, memory: Path) -> None:
         super().__init__(host, root, here)

@@ -49,7 +49,7 @@ def boot_ns() -> int:
 
 @op
 def hold_disk(name: str, size: int, owner: Sequence[int]) -> str:
-    """A loop device with a new file system. The kernel frees it once we and the node are gone, however that comes."""
+    """Create a node's file system on a loop device, which the kernel frees once agent and node exit for any reason."""
     (device,) = hostops.make_disks([{"image": DISKS / f"{name}.img", "size": size, "owner": owner}]).values()
     os.open(device, os.O_RDONLY)
     with open(device, "rb") as second:
@@ -89,7 +89,7 @@ def ask_engine(method: str, path: str) -> Any:
 
 @op
 def start_container(name: str, devices: Sequence[str]) -> None:
-    """One that runs is left alone. The engine notices a death late, and takes no notice of a start before that."""
+    """Start a container unless it runs. First wait for Docker to notice its exit, or the start would be ignored."""
     deadline = time.monotonic() + ENGINE_TIMEOUT_S
     while (found := ask_engine("GET", f"/containers/{name}/json")["State"])["Running"]:
         if processes.start_time(found["Pid"]) is not None:
@@ -125,7 +125,7 @@ def remove_files(directory: str) -> None:
 
 @op
 def grown_files(directory: str, known: Mapping[str, tuple[str, int]]) -> list[tuple[str, str, int, str]]:
-    """What is new below a directory: inode, name, offset, base64. ``known`` has name and length by inode."""
+    """New log data below a directory, as (inode, name, offset, base64). ``known`` maps inode to name and length."""
     found = []
     for path in Path(directory).rglob("*"):
         if path.suffix in GROWING and not path.is_symlink():

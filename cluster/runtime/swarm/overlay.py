@@ -1,5 +1,5 @@
-"""Whether the engines have a network that can carry a cluster. We only look: a Swarm opens ports and changes a
-machine's firewall, so the commands that make one are the user's to run."""
+"""Checks that the Docker engines share an overlay network fit for a cluster. Read-only: creating a Swarm opens ports
+and changes a machine's firewall, so the user must run those commands."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Overlay(NamedTuple):
 
 
 def find(name: str, engines: Mapping[str, Any], *, internal: bool) -> Overlay:
-    """The overlay of that name. ``engines`` are clients by place; ``internal``: nodes need no way out.
+    """Find and validate an overlay network. ``engines`` maps names to clients; ``internal``: no egress is needed.
 
     Raises :class:`RuntimeUnusable` with the commands that are missing.
     """
@@ -55,7 +55,7 @@ def find(name: str, engines: Mapping[str, Any], *, internal: bool) -> Overlay:
 
 
 def refuse_taken(name: str, engines: Mapping[str, Any]) -> None:
-    """Addresses follow from the topology, so an overlay has room for one cluster."""
+    """Raise if another cluster uses the overlay network: the topology fixes the addresses, so only one fits."""
     for api in engines.values():
         for outpost in api.containers(all=True, filters={"label": f"{ON_NETWORK}={name}"}):
             other = outpost["Labels"][LABEL]

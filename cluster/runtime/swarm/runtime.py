@@ -29,7 +29,7 @@ OUTPOST_LAST = 254
 
 @contextlib.contextmanager
 def engines_of(topology: Topology) -> Iterator[dict[str, Any]]:
-    """Clients by place. Raises :class:`RuntimeUnusable`."""
+    """Connect to the topology's Docker engines and yield their clients by name. Raises :class:`RuntimeUnusable`."""
     try:
         engines = dict(zip(topology.engine_places, at_once(connect, topology.engine_places), strict=True))
     except RuntimeFailed as error:

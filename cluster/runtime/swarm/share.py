@@ -1,4 +1,4 @@
-"""What one engine has of a cluster: the same containers as on this machine, over copies of their files."""
+"""The part of a cluster on one remote Docker engine: the same containers as locally, using copies of their files."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ VOLUME = "files"
 
 
 class OutpostHost(SocketHost):
-    """Its errors say which engine it is."""
+    """Runs privileged operations through the agent on a remote Docker engine; errors name the engine."""
 
     def __init__(self, record: ClusterState, place: str) -> None:
         super().__init__(link.socket_of(record, place))
@@ -55,7 +55,7 @@ class Share(DockerCluster):
 
     @cached_property
     def _files(self) -> str:
-        """Where the engine keeps what its outpost sees at :data:`FILES`."""
+        """The path on the engine's host of the volume that the agent container mounts at :data:`FILES`."""
         return str(self.api.inspect_volume(container_of(self.id, VOLUME))["Mountpoint"])
 
     def _image_files(self, image: str) -> dict[str, dict[str, str]]:
@@ -66,7 +66,7 @@ class Share(DockerCluster):
         return super()._host_config(binds=binds, **settings)
 
     def create_nodes(self) -> None:
-        """Send what they read, and make their containers."""
+        """Upload the nodes' configurations and any seeded bugs to the engine, and create their containers."""
         record = self.state
         Mirror(self.host, FILES, record.events).push(map(record.config_of, self.nodes))
         if record.plant_path is not None:
@@ -109,8 +109,8 @@ class Share(DockerCluster):
 
 
 class ClientFiles:
-    """A client's copy of its mounts. It is told things by files beside its log, and what it records anywhere in that
-    mount comes back. Other mounts are copied once."""
+    """Remote copies of a client program's mounts. Control files next to its log are uploaded continuously, and its
+    records anywhere in that mount are downloaded. Other mounts are copied once."""
 
     def __init__(self, host: Host, root: str, mounts: Sequence[Path], log: Path) -> None:
         self._host = host
@@ -133,7 +133,7 @@ class ClientFiles:
         self._host.close()
 
     def close(self) -> None:
-        """Fetch the rest, and remove the copy. Raises :class:`HostError`: evidence must not end early unnoticed."""
+        """Fetch the client's last output; delete the remote copy. Raises :class:`HostError`, so no loss is silent."""
         with self._turn:
             if not self._closed:
                 self._mirror.pull()
@@ -142,7 +142,7 @@ class ClientFiles:
 
 
 class FarClient(DockerClient):
-    """It has ended only when all that it wrote is here."""
+    """A client container on a remote engine. It counts as exited only once all its output has been fetched."""
 
     def __init__(self, files: ClientFiles, *container: Any) -> None:
         super().__init__(*container)

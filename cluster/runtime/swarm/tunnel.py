@@ -25,7 +25,7 @@ Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 class Tunnel:
-    """``connect`` is given to the end that lets the other open connections."""
+    """One end of a connection multiplexer over two pipes. With ``connect``, the other end may open connections."""
 
     def __init__(self, pipes: Streams, connect: Callable[[str], Awaitable[Streams]] | None = None) -> None:
         self._reader, self._writer = pipes
@@ -35,7 +35,7 @@ class Tunnel:
         """None stands for a reset."""
 
     async def run(self) -> None:
-        """Until the pipes end; every connection ends with them."""
+        """Dispatch incoming frames until the tunnel's pipes close, then end every connection."""
         async with asyncio.TaskGroup() as opened:
             with contextlib.suppress(asyncio.IncompleteReadError, OSError):
                 while True:
@@ -51,7 +51,7 @@ class Tunnel:
                 queue.put_nowait(None)
 
     async def carry(self, target: str, streams: Streams) -> None:
-        """Join a connection of this end to ``target`` at the other."""
+        """Forward a local connection through the tunnel to ``target`` at the other end."""
         if self._writer.is_closing():
             streams[1].transport.abort()
             return

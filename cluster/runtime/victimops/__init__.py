@@ -1,4 +1,4 @@
-"""Privileged operations on one victim: its network, control groups, disk and clock.
+"""Privileged operations on one fault target: its network, control groups, disk and clock.
 
 They join those of :mod:`cluster.runtime.hostops` and run where those do: in a controller that is root, in the helper
 container, and on hosts over SSH, to which they travel as source. So they use the standard library of Python 3.10 only.

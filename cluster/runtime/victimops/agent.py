@@ -1,4 +1,4 @@
-"""The program at the far end of an SSH connection: it carries out operations, and is the host's own reaper.
+"""The agent at the remote end of an SSH connection: it runs operations, and reverts its host's abandoned faults.
 
 A fault is *armed* here, with the steps that undo it, before it is injected. Those are carried out when the connection
 ends, when the agent is told to end, or when the fault's lease runs out, as it does behind a connection that has only
@@ -41,7 +41,7 @@ _armed: dict[str, PendingUndo] = {}
 
 
 def sign(tag: str) -> Path:
-    """There while the fault is in, with its agent's pid: it may be lifted over another connection."""
+    """The path of an active fault's marker file. It holds the agent's pid, as another agent may revert the fault."""
     return Path(f"/run/blackstart-{tag}")
 
 
@@ -53,7 +53,7 @@ def is_ours(tag: str) -> bool:
 
 @op
 def leave_unattended() -> None:
-    """The controller is about to go on purpose: what is armed now stays until its lease ends."""
+    """Keep the current faults active until their leases expire; called before the controller exits on purpose."""
     for fault in list(_armed.values()):
         fault.unattended = True
 
@@ -67,7 +67,7 @@ def arm(tag: str, undo: Sequence[tuple[str, dict[str, Any]]], lease_s: float) ->
 
 @op
 def extend(tag: str, lease_s: float) -> bool:
-    """Begin a lease again; False where it is too late."""
+    """Renew a fault's lease; False if the fault is already reverted or being reverted."""
     if (fault := _armed.get(tag)) is None:
         return sign(tag).exists()
     if not fault.attempts:
@@ -84,7 +84,7 @@ def disarm(tag: str) -> None:
 
 @op
 def lift(undo: Sequence[tuple[str, dict[str, Any]]]) -> list[Any]:
-    """Carry out all steps, also behind one that fails; their results."""
+    """Run all undo steps of a fault, continuing after a failed one, and return their results."""
     results, errors = [], []
     for operation, args in undo:
         try:
@@ -97,7 +97,7 @@ def lift(undo: Sequence[tuple[str, dict[str, Any]]]) -> list[Any]:
 
 
 def reap() -> None:
-    """Lift what is due, last in, first out."""
+    """Revert the faults whose leases have expired, newest first."""
     for tag, fault in reversed(list(_armed.items())):
         if not is_ours(tag):
             _armed.pop(tag, None)
@@ -121,7 +121,7 @@ def connection() -> dict[str, Any]:
 
 @op
 def serve_controller() -> None:
-    """Answer on the standard streams until they end, then lift everything."""
+    """Serve the controller's requests on stdin and stdout until they close, then revert all faults."""
     # Programs that we run must not read our requests.
     requests = os.fdopen(os.dup(0), "rb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)

@@ -1,4 +1,4 @@
-"""A victim's wall clock. The machine's is never set: the victim reads an offset in seconds from a file.
+"""Skews a target's wall clock. The machine's is never set: the target reads an offset in seconds from a file.
 
 Others' programs do so through libfaketime. Our own nodes do when they are signalled (:mod:`cluster.real.wall_clock`),
 and ``ours`` says that the victim is one.
@@ -27,7 +27,7 @@ GO_NOTE = b"\4\0\0\0Go\0\0"
 
 @op
 def clock_readers(process: Process) -> list[dict[str, Any]]:
-    """For each process of a victim: its ``name``, whether it is ``go``, and its libfaketime: ``library``, ``env``."""
+    """List each target process's ``name``, whether it is a ``go`` binary, and its libfaketime ``library``, ``env``."""
     found = []
     for pid, _ in family(process):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(f"/proc/{pid}/exe", "rb") as program:
@@ -47,7 +47,7 @@ def clock_readers(process: Process) -> list[dict[str, Any]]:
 
 @op
 def set_clock(process: Process, file: str, ours: bool, offset_s: float) -> None:
-    """Put the victim's clock so far ahead of the machine's."""
+    """Set the target's wall clock ``offset_s`` seconds ahead of the machine's."""
     if ours:
         write_offset(file, offset_s)
         kill([process], signal.SIGURG)
@@ -56,8 +56,8 @@ def set_clock(process: Process, file: str, ours: bool, offset_s: float) -> None:
 
 
 def write_offset(file: str, offset_s: float) -> None:
-    """A program that finds the file empty is ended by libfaketime. So a new file gets its name when it is written,
-    and one that is there, which may be a mount, is written over in place."""
+    """Write the clock offset file without ever leaving it empty, which makes libfaketime end the program. A new file is
+    written and then renamed; an existing one, which may be a mount, is overwritten in place."""
     written = file if os.path.lexists(file) else f"{file}.first"
     with open(os.open(written, os.O_WRONLY | os.O_CREAT | os.O_NONBLOCK | os.O_NOFOLLOW, 0o644), "wb") as out:
         out.write(f"{offset_s:+016.6f}\n".encode() if offset_s else b"+0\n")
@@ -68,7 +68,7 @@ def write_offset(file: str, offset_s: float) -> None:
 
 @op
 def drift_clock(process: Process, file: str, ours: bool, gain: float, lease_s: float) -> None:
-    """Let the clock gain so many seconds a second, detached; for ``apart``.
+    """Make the target's clock gain ``gain`` seconds per second, in the background. Run through ``apart``.
 
     In small steps: libfaketime counts a rate from the start of the process, so that setting one is a jump.
     """
@@ -85,7 +85,7 @@ def drift_clock(process: Process, file: str, ours: bool, gain: float, lease_s: f
 
 @op
 def node_offset(process: Process, file: str) -> list[float] | None:
-    """Bounds of how far ahead one of our nodes is, by the time that it tells; None where it tells none."""
+    """Lower and upper bounds of a Blackstart node's clock offset, from the time it reports; None if it is silent."""
     shown = Path(f"{file}.shown")
     before = time.time()
     shown.unlink(missing_ok=True)
@@ -98,7 +98,7 @@ def node_offset(process: Process, file: str) -> list[float] | None:
 
 @op
 def date_offset(process: Process, env: dict[str, str]) -> list[float] | None:
-    """The same by the victim's ``date``, with its library and settings; None where it has none. For ``apart``.
+    """Bound the target's clock offset by running its ``date`` with its libfaketime; None if absent. For ``apart``.
 
     The program is the victim's, so it runs without any privilege.
     """

@@ -1,4 +1,4 @@
-"""A victim's disk. Nothing here acts on a file system before :func:`own_disk` has found it to be the victim's alone."""
+"""Disk faults. No file system is changed before :func:`own_disk` has verified that it is the target's alone."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def mounts(pid: int | str) -> list[dict[str, str]]:
 
 @op
 def own_disk(process: Process, path: str) -> dict[str, Any]:
-    """The mount at ``path``, if that is a whole ext4 file system on which neither machine nor container stands."""
+    """Describe the target's mount at ``path``; raise unless it is an entire ext4 file system and no system volume."""
     seen = mounts(pid_of(process))
     mount = next((one for one in reversed(seen) if one["path"] == os.path.normpath(path)), None)
     if mount is None or mount["root"] != "/":
@@ -52,7 +52,7 @@ def own_disk(process: Process, path: str) -> dict[str, Any]:
 
 @op
 def shut_disk(process: Process, path: str, flag: int = 0) -> None:
-    """From now on everything ends with EIO, until it is mounted again. With flag 0 nothing that was written is lost."""
+    """Shut down the target's file system: all I/O fails with EIO until it is mounted again. Flag 0 loses no writes."""
     number = own_disk(process, path)["number"]
     descriptor = os.open(f"/proc/{process[0]}/root{path}", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
@@ -65,7 +65,7 @@ def shut_disk(process: Process, path: str, flag: int = 0) -> None:
 
 @op
 def abort_disk(process: Process, path: str) -> None:
-    """Turn read-only as ext4 does after an error. A plain remount is refused while any file is open for writing."""
+    """Make the target's ext4 read-only, as after an error. A plain remount fails while files are open for writing."""
     own_disk(process, path)
 
     def remount() -> None:
@@ -86,7 +86,7 @@ def loop_status(device: str) -> dict[str, Any]:
 
 @op
 def limit_loop(device: str, file: str, limit: int) -> None:
-    """Let a loop device refuse what lies beyond ``limit`` bytes, unless it serves another file by now; 0 for none."""
+    """Limit a loop device to ``limit`` bytes (0: no limit), unless its backing file is no longer ``file``."""
     try:
         with open(device, "r+b", buffering=0) as loop:
             info = bytearray(fcntl.ioctl(loop, LOOP_GET_STATUS64, bytes(LOOP_INFO_BYTES)))
@@ -99,7 +99,7 @@ def limit_loop(device: str, file: str, limit: int) -> None:
 
 
 def write_and_sync(directory: str, times: int = 1) -> str:
-    """The name of the error with which that ends; empty for none. The file has no name, and cannot be left behind."""
+    """Write and sync an unnamed file, which cannot be left behind; return the errno name, or empty on success."""
     try:
         with open(os.open(directory, os.O_TMPFILE | os.O_WRONLY, 0o600), "wb", buffering=0) as file:
             for _ in range(times):
@@ -112,7 +112,7 @@ def write_and_sync(directory: str, times: int = 1) -> str:
 
 @op
 def try_disk(process: Process, path: str) -> str:
-    """:func:`write_and_sync` on the victim's own mount; ``ended`` where the victim is gone."""
+    """Probe the target's mount with :func:`write_and_sync`; return ``ended`` if the target has exited."""
     with contextlib.suppress(OpFailed):
         error = write_and_sync(f"/proc/{pid_of(process)}/root{path}")
         if error not in ("ENOENT", "ESRCH"):

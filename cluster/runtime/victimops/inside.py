@@ -1,4 +1,4 @@
-"""A victim's processes, and the world as they see it."""
+"""Finds and signals a fault target's processes, and runs code inside their namespaces."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def family(process: Process) -> list[list[int]]:
 
 
 def wait_until(condition: Callable[[], bool], timeout_s: float) -> bool:
-    """Whether it came true in time."""
+    """Poll ``condition`` and return whether it became true before the timeout."""
     deadline = boot_clock() + timeout_s
     while not condition():
         if boot_clock() > deadline:
@@ -99,7 +99,7 @@ def is_stopped(process: Process, timeout_s: float = 2.0) -> bool:
 
 
 def in_thread(work: Callable[[], T]) -> T:
-    """Namespaces belong to a thread; this one ends with its work, and so never has to find its way back."""
+    """Run ``work`` in a temporary thread, so that namespaces that it enters never have to be left again."""
     with ThreadPoolExecutor(1) as pool:
         return pool.submit(work).result()
 
@@ -113,7 +113,7 @@ def enter(process: Process, namespace: str) -> None:
 
 
 def in_network(network: Process | None, work: Callable[[], T]) -> T:
-    """Do something in a process's network namespace. None is this machine's own, which is never reached by accident."""
+    """Run ``work`` in a process's network namespace. The host's is refused, unless requested by passing None."""
     if network is None:
         return work()
     if os.readlink(f"/proc/{pid_of(network)}/ns/net") == os.readlink("/proc/self/ns/net"):
@@ -127,7 +127,7 @@ def in_network(network: Process | None, work: Callable[[], T]) -> T:
 
 
 def in_files(process: Process, work: Callable[[], T]) -> T:
-    """Do something among the files of a process, as its user: no link of its making leads anywhere else."""
+    """Run ``work`` in a process's mount namespace and as its user, so that its symlinks cannot lead outside."""
     pid = pid_of(process)
     uid, gid = int(status(pid, "Uid")[3]), int(status(pid, "Gid")[3])
 

@@ -1,4 +1,4 @@
-"""Less processor, memory, disk and file descriptors for a victim. Limits are lowered: nothing is taken from others.
+"""Limits a target's CPU, memory, disk I/O and file descriptors. Nothing is taken from other processes.
 
 With cgroup v1 the victim's processes move into a new group below their own, which goes with the fault. With v2 a
 process is in one group for everything, so the limit is set on that group, which must hold the victim alone.
@@ -21,15 +21,15 @@ from cluster.runtime.victimops.inside import Process, family, pid_of, status, wa
 
 
 def groups_of(pid: int) -> dict[str, str]:
-    """A process's group by controller; that of v2 has the empty name."""
+    """A process's cgroup paths by controller; the key for cgroup v2 is the empty string."""
     lines = (line.split(":", 2) for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines())
     return {name: path for _, names, path in lines for name in names.split(",")}
 
 
 @op
 def group_for(process: Process, own: str | None, controller: str, tag: str) -> dict[str, Any]:
-    """Where cpu, memory or io of a victim can be limited: ``path`` and ``v1``. ``own`` is the group that holds the
-    victim alone, if there is one. Limits nothing yet."""
+    """Choose the cgroup in which to limit a target's cpu, memory or io; return its ``path`` and ``v1``. ``own`` is the
+    cgroup that holds only the target, if there is one. Sets no limit yet."""
     groups, old_name = groups_of(pid_of(process)), controller.replace("io", "blkio")
     if old_name in groups:
         return {"path": str(Path(f"{CGROUPS}/{old_name}{groups[old_name]}", tag)), "v1": True}
@@ -46,7 +46,7 @@ def group_for(process: Process, own: str | None, controller: str, tag: str) -> d
 
 @op
 def read_setting(path: str, name: str) -> str:
-    """A file of a control group."""
+    """Read a setting from a cgroup's control file."""
     return Path(path, name).read_text().strip()
 
 
@@ -58,7 +58,7 @@ def move(pids: list[int], group: Path) -> None:
 
 @op
 def confine(process: Process, path: str, v1: bool, settings: dict[str, str]) -> None:
-    """Put the victim under the settings, in the group of :func:`group_for`."""
+    """Apply resource limits to the target, in the cgroup chosen by :func:`group_for`."""
     if v1:
         os.mkdir(path)
     for name, value in settings.items():
@@ -69,7 +69,7 @@ def confine(process: Process, path: str, v1: bool, settings: dict[str, str]) -> 
 
 @op
 def release(path: str, v1: bool, settings: dict[str, str]) -> None:
-    """Undo :func:`confine`; ``settings`` are those from before."""
+    """Revert the cgroup limits of :func:`confine`; ``settings`` are the original values."""
 
     def removed() -> bool:
         move(cgroup_pids(path), Path(path).parent)
@@ -86,7 +86,7 @@ def release(path: str, v1: bool, settings: dict[str, str]) -> None:
 
 @op
 def remove_groups(prefix: str) -> None:
-    """Remove the empty groups of v1 that faults leave when their victims are taken down under them."""
+    """Remove the empty v1 cgroups that are left behind when a target is removed while a fault is active."""
     for controller in ("cpu", "memory", "blkio"):
         for path, _, _ in os.walk(CGROUPS / controller, topdown=False):
             if os.path.basename(path).startswith(prefix):
@@ -109,7 +109,7 @@ def figure(file: Path, name: str) -> int:
 
 @op
 def try_cpu(process: Process, seconds: float) -> dict[str, float]:
-    """The ``share`` of a core that a busy loop gets, and how often the group was ``throttled`` meanwhile."""
+    """Run a busy loop in the target's cgroup; return its ``share`` of a core and the group's ``throttled`` count."""
     stat = join(process, "cpu") / "cpu.stat"
     throttled, begun, used = figure(stat, "nr_throttled"), boot_clock(), time.process_time()
     while boot_clock() - begun < seconds:
@@ -120,7 +120,7 @@ def try_cpu(process: Process, seconds: float) -> dict[str, float]:
 
 @op
 def try_memory(process: Process, size: int) -> int:
-    """How often the group runs into its limit while ``size`` bytes are read into the page cache.
+    """Count how often the target's cgroup hits its memory limit while ``size`` bytes are read into the page cache.
 
     Such pages can be taken back at once, so the probe gets nobody killed.
     """
@@ -154,8 +154,8 @@ def try_syncs(process: Process, path: str, times: int) -> float:
 
 @op
 def descriptors(process: Process, left: int = 0) -> list[dict[str, Any]]:
-    """For each ``process`` of a victim: its ``limit``, how many more it can open (``free``), and the ``tight`` limit
-    under which that would be ``left``. A limit bounds the numbers of descriptors, not their count."""
+    """For each target ``process``: its file descriptor ``limit``, how many more it can open (``free``), and the
+    ``tight`` limit that would leave ``left`` free. A limit bounds descriptor numbers, not their count."""
     found = []
     for member in family(process):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
@@ -169,8 +169,8 @@ def descriptors(process: Process, left: int = 0) -> list[dict[str, Any]]:
 
 @op
 def limit_descriptors(process: Process, limits: dict[str, int]) -> None:
-    """Set soft limits by pid; a process that was born since gets that of the first. For ``apart``: it takes on each
-    one's real user, which spares it CAP_SYS_RESOURCE."""
+    """Set the target's soft file descriptor limits by pid; newer processes get the main one's. Run through ``apart``:
+    it assumes each process's real user, to avoid needing CAP_SYS_RESOURCE."""
     for pid, _ in family(process):
         with contextlib.suppress(ProcessLookupError, IndexError):
             os.setresgid(int(status(pid, "Gid")[0]), -1, -1)

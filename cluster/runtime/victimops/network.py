@@ -1,4 +1,4 @@
-"""A victim's network: tables of rules in it, and probes from within it. ``network`` is as in ``in_network``."""
+"""nftables rules and connectivity probes in a target's network namespace. ``network`` is as in ``in_network``."""
 
 from __future__ import annotations
 
@@ -24,20 +24,20 @@ TRIAL_RESOLVER = ("127.53.53.53", 53)
 
 @op
 def run_in(network: Process | None, argv: Sequence[str], stdin: str | None = None) -> str:
-    """Run one of this machine's programs in the victim's network; its stdout."""
+    """Run one of the host's programs in the target's network namespace, and return its stdout."""
     return in_network(network, lambda: command(argv, stdin=stdin))
 
 
 @op
 def undo_in(network: Process | None, argv: Sequence[str], stdin: str | None = None) -> None:
-    """As :func:`run_in`, unless the network has gone with its victim."""
+    """Run an undo command in the target's network namespace, unless that has vanished with the target."""
     if network is None or alive(network):
         run_in(network, argv, stdin)
 
 
 @op
 def try_out(argv: Sequence[str], stdin: str | None = None) -> str | None:
-    """Run a program in an empty network that vanishes with it; why it failed, or None."""
+    """Run a program in a temporary, empty network namespace; return the reason for failure, or None."""
 
     def attempt() -> None:
         libc("unshare", CLONE_NEWNET)
@@ -52,7 +52,7 @@ def try_out(argv: Sequence[str], stdin: str | None = None) -> str | None:
 
 @op
 def renew_table(network: Process | None, table: str, lease_s: float) -> None:
-    """A table's rules hold for the protocols in its set ``lease``, which the kernel lets expire."""
+    """Renew an nftables table's ``lease`` set: its rules apply to those protocols until the kernel expires them."""
     elements = ", ".join(f"{protocol} timeout {math.ceil(lease_s)}s" for protocol in PROTOCOLS)
     text = f"flush set {table} lease\nadd element {table} lease {{ {elements} }}\n"
     run_in(network, ["nft", "-f", "-"], text)
@@ -60,7 +60,7 @@ def renew_table(network: Process | None, table: str, lease_s: float) -> None:
 
 @op
 def delete_table(network: Process | None, table: str) -> None:
-    """``table`` is family and name."""
+    """Delete an nftables table from the target's network, if it exists. ``table`` is family and name."""
     undo_in(network, ["nft", "-f", "-"], f"add table {table}\ndelete table {table}\n")
 
 
@@ -87,7 +87,7 @@ def stream_to(address: str) -> socket.socket:
 def reach(
     network: Process | None, address: str, port: int, timeout_s: float = 1.0, behind: int = 0, talk: bool = False
 ) -> dict[str, Any]:
-    """Connect from the victim: ``result`` is connected, refused, reset or silent, after ``seconds``.
+    """Probe a TCP port from the target: ``result`` is connected, refused, reset or silent, after ``seconds``.
 
     ``behind`` so many bytes to the discard port; ``talk`` sends an empty line and waits for what comes of it.
     """
@@ -114,7 +114,7 @@ def reach(
 
 @op
 def knock(network: Process | None, address: str, times: int) -> None:
-    """Make traffic in both directions that bothers no program: the peer's kernel refuses each connection."""
+    """Generate harmless two-way traffic from the target, with TCP connections that the peer's kernel refuses."""
 
     def attempt() -> None:
         for _ in range(times):
@@ -172,7 +172,7 @@ def resolve(process: Process, network: Process | None, name: str) -> list[str]:
 
 @op
 def try_dns(network: Process | None, timeout_s: float = 0.5) -> str:
-    """Ask a name server that is made for the purpose on the victim's loopback: answered, refused or silent."""
+    """Probe DNS with a temporary name server on the target's loopback; return answered, refused or silent."""
 
     def attempt() -> str:
         with socket.socket(type=socket.SOCK_DGRAM) as server, socket.socket(type=socket.SOCK_DGRAM) as client:

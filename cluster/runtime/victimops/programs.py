@@ -1,4 +1,4 @@
-"""Operations in processes of their own: those that change who they are, and those that last as long as a fault.
+"""Runs host operations in separate processes: those that change user or cgroup, or last as long as a fault.
 
 Such a process gets our source on its standard input, so that nothing has to be installed where it runs.
 """
@@ -35,7 +35,7 @@ RENEWAL = signal.SIGURG
 
 
 def first_line(operation: str, **args: Any) -> bytes:
-    """What :data:`BOOTSTRAP` reads."""
+    """The JSON line with our modules' source and one request, which :data:`BOOTSTRAP` reads from stdin."""
     modules = {name: vars(sys.modules[name]) for name in MODULES}
     sources = {name: it.get("SOURCE") or Path(it["__file__"]).read_text("utf-8") for name, it in modules.items()}
     return json.dumps([sources, {"op": operation, "args": args}]).encode() + b"\n"
@@ -70,7 +70,7 @@ def apart(call: str, tag: str = "blackstart", **args: Any) -> Any:
 
 
 def detach(lease_s: float) -> None:
-    """Go on in the background. SystemExit is raised there when the program is ended, or its lease is not renewed."""
+    """Fork into the background. The child raises SystemExit on SIGTERM, or when its lease is not renewed."""
     signal.signal(RENEWAL, lambda *_: signal.setitimer(signal.ITIMER_REAL, lease_s))
     for ending in (signal.SIGALRM, signal.SIGTERM):
         signal.signal(ending, lambda *_: sys.exit())
@@ -95,7 +95,7 @@ def running(tag: str) -> list[list[int]]:
 
 @op
 def renew_program(tag: str, lease_s: float) -> None:
-    """Begin the lease of a detached program again, which has known its length from the start."""
+    """Renew the lease of a fault's background process, for the duration that it was started with."""
     if not any(kill(running(tag), RENEWAL)):
         raise OpFailed("the program that kept the fault active has exited")
 

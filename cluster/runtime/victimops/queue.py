@@ -44,7 +44,7 @@ class ShapedLink:
         self._busy_until = self._last = 0.0
 
     def departure(self, now: float, length: int) -> float | None:
-        """None for a packet that finds the buffer full."""
+        """Schedule a packet and return the time at which it leaves the link; None if the buffer is full."""
         if self._bytes_per_s:
             if self._busy_until - now > BACKLOG_MAX_S:
                 return None
@@ -80,7 +80,7 @@ class PacketQueue:
         self.socket.send(struct.pack("=IHHII", 16 + len(body), kind, flags, 0, 0) + body)
 
     def arrived(self) -> Iterator[tuple[int, int]]:
-        """Numbers and lengths of new packets; a few only, so that those which are due do not wait."""
+        """Yield the ids and lengths of newly queued packets; only a few, so that due packets are not delayed."""
         with contextlib.suppress(BlockingIOError):
             for _ in range(64):
                 message, at, words = self.socket.recv(4096), 20, {}
@@ -108,7 +108,7 @@ def hold_packets(
     jitter_s: float = 0,
     bytes_per_s: float = 0,
 ) -> None:
-    """Be the link behind a queue, detached; for ``apart``."""
+    """Delay and rate-limit the packets of an NFQUEUE queue, in the background. Run through ``apart``."""
     queue = in_network(network, lambda: PacketQueue(number, whole=not bytes_per_s))
     link = ShapedLink(delay_s, jitter_s, bytes_per_s, random.Random())
     held: deque[tuple[float, int]] = deque()
@@ -136,7 +136,7 @@ def hold_packets(
 
 @op
 def absent_hook(network: Process | None, table: str, hook: str) -> list[str]:
-    """What iptables would create to hold a rule there, and never remove, in nft's words; empty for nothing."""
+    """The table or chain that iptables would create for a rule and never remove, as nft arguments; empty if none."""
     for thing in (["table", "ip", table], ["chain", "ip", table, hook]):
         try:
             run_in(network, ["nft", "list", *thing])

@@ -29,7 +29,7 @@ def shown(unit: str, name: str) -> str:
 
 @op
 def service_process(service: Service) -> list[int] | None:
-    """Its first process; None while it is off."""
+    """The service's main process as ``[pid, start time]``; None while the service is stopped."""
     try:
         pid = int(shown(service["unit"], "MainPID") if "unit" in service else first_line_of(service["pidfile"]))
         if pid <= 1 or (started := start_time(pid)) is None:
@@ -44,21 +44,21 @@ def first_line_of(path: str) -> str:
 
 
 def wrote(pid: int, started: int, pidfile: str) -> bool:
-    """Whether the file can be about this process: not one that took the pid over later, nor another user's."""
+    """Whether a pidfile can refer to this process: the pid was not reused since, and root or its user owns the file."""
     file, age_s = os.stat(pidfile), boot_clock() - started / os.sysconf("SC_CLK_TCK")
     return time.time() - age_s <= file.st_mtime + CLOCK_SLACK_S and str(file.st_uid) in ("0", *status(pid, "Uid"))
 
 
 @op
 def service_cgroup(service: Service) -> str | None:
-    """The control group that holds it alone: a unit's, with cgroup v2."""
+    """The cgroup that holds only this service; None unless it is a systemd unit under cgroup v2."""
     group = shown(service["unit"], "ControlGroup") if "unit" in service else ""
     return f"{CGROUPS}{group}" if group and Path(f"{CGROUPS}{group}/cgroup.freeze").exists() else None
 
 
 @op
 def service_disk(process: Process, path: str) -> dict[str, Any]:
-    """As ``own_disk``, if it can be unmounted once the service has ended: nobody else may be using it."""
+    """Check a service's disk as ``own_disk`` does, and that no other process or mount would block unmounting it."""
     disk, own = own_disk(process, path), {os.getpid(), *(pid for pid, _ in family(process))}
     here = [one for one in mounts("self") if one["number"] == disk["number"] or one["path"].startswith(f"{path}/")]
     if [one["path"] for one in here] != [path]:
@@ -72,7 +72,7 @@ def service_disk(process: Process, path: str) -> dict[str, Any]:
 
 
 def as_login() -> dict[str, Any]:
-    """For :mod:`subprocess`: the commands of a target file run as who logged in, not as who sudo made of them."""
+    """:mod:`subprocess` arguments that run a target file's commands as the login user, not as sudo's user."""
     if "SUDO_UID" not in os.environ:
         return {}
     user = pwd.getpwuid(int(os.environ["SUDO_UID"]))
@@ -94,7 +94,7 @@ def execute(argv: Sequence[str], timeout_s: float) -> tuple[int, str] | None:
 
 @op
 def stop_service(service: Service, timeout_s: float = 30.0) -> None:
-    """Stop it in an orderly way. A unit stays stopped, whatever its ``Restart=`` says."""
+    """Stop a service gracefully. A systemd unit stays stopped, whatever its ``Restart=`` says."""
     if "unit" in service:
         command(["systemctl", "stop", "--", service["unit"]], timeout_s=timeout_s)
     elif (process := service_process(service)) is not None:
@@ -105,7 +105,7 @@ def stop_service(service: Service, timeout_s: float = 30.0) -> None:
 
 @op
 def revive(service: Service, disk: Mapping[str, str] | None = None) -> None:
-    """Have the service run. ``disk`` is mounted again first, unless the service runs on it and it works."""
+    """Start the service if it is down. ``disk`` is remounted first, unless the service is running and it works."""
     lock = os.open("/run", os.O_RDONLY)  # this host's reaper and a controller may come at the same moment
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -151,7 +151,7 @@ def start(service: Service) -> None:
 
 @op
 def leave_mark(path: str) -> None:
-    """A few bytes, in the page cache only."""
+    """Write a small marker file without syncing it, so that a power-off should lose it."""
     with open(path, "x") as file:
         file.write("not synced: must not survive\n")
 
@@ -170,7 +170,7 @@ def take_file(path: str) -> int:
 
 @op
 def sync_directory(path: str) -> None:
-    """Make a removal durable, or a later power-off would bring the file back. A broken disk is left as it is."""
+    """Sync a directory, so that a power-off cannot bring a removed file back. Disk errors are ignored."""
     with contextlib.suppress(OSError):
         directory = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
         try:

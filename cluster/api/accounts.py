@@ -43,7 +43,7 @@ def catalog_name(account: str, name: str) -> str:
 
 
 class Caller(NamedTuple):
-    """Who asks, and for what."""
+    """The account that sent a request, and the operation that it called."""
 
     account: str
     operation: str
@@ -70,13 +70,13 @@ class Caller(NamedTuple):
         return name
 
     def address(self, request: dict[str, Any]) -> dict[str, Any]:
-        """A checked request as the control plane takes it."""
+        """Qualify a validated request with the account that it applies to, for the control plane."""
         if "name" in request:
             return {**request, "name": self.find(request["name"])}
         return request if self.account == ACCOUNT else {**request, "account": self.account}
 
     def token(self, given: str) -> str:
-        """A client's token as the ledger of transactions has it, in which two accounts may use the same one."""
+        """Scope a client token to its account for the transaction ledger, so two accounts can use the same one."""
         if not given or self.account == ACCOUNT:
             return given
         return sha256(f"{self.account}:{given}".encode()).hexdigest()  # longer than any token of a client's

@@ -15,7 +15,7 @@ from cluster.wire.json import encode
 
 
 def fail_if_refused(outcome: Outcome) -> None:
-    """Raise what the leader refused, with the item where the caller asked to see it."""
+    """Raise the error in the leader's outcome, if any, with the item attached if the caller asked for it."""
     if outcome.error is None:
         return
     extra = {"Item": msgspec.Raw(outcome.attributes)} if outcome.attributes is not None else None
@@ -23,7 +23,7 @@ def fail_if_refused(outcome: Outcome) -> None:
 
 
 def answer(member: str, command: Command, outcome: Outcome, attributes: bytes | None) -> bytes:
-    """``{"Attributes": ...}`` or ``{"Item": ...}`` with the consumed capacity and metrics if they were asked for."""
+    """Encode a response with ``Attributes`` or ``Item``, plus consumed capacity and metrics if requested."""
     if command.capacity == "NONE" and command.collection is None:
         return b"{}" if attributes is None else b'{"%s":%s}' % (member.encode(), attributes)
     parts: list[bytes] = []
@@ -68,12 +68,12 @@ def collection_of(schema: TableSchema, content: Mapping[str, Any], body: Mapping
 
 
 def packed_collection(schema: TableSchema, content: Mapping[str, Any], body: Mapping[str, Any]) -> bytes | None:
-    """The same as JSON, for :attr:`Command.collection`."""
+    """A written item's ``ItemCollectionMetrics``, if any, as JSON for :attr:`Command.collection`."""
     found = collection_of(schema, content, body)
     return encode(found) if found is not None else None
 
 
 def add_collection(metrics: list[Any], collection: dict[str, Any]) -> None:
-    """Each collection is told of once."""
+    """Append an item collection's metrics to the list, unless they are already in it."""
     if collection not in metrics:
         metrics.append(collection)

@@ -1,4 +1,4 @@
-"""The auto scaling of a global table for callers: the settings of one capacity, and the description of all."""
+"""Auto scaling of global tables in the API: validating capacity settings, and describing them for all replicas."""
 
 from __future__ import annotations
 
@@ -43,17 +43,17 @@ _NEEDED = ("MaximumUnits", _POLICY.name, "MinimumUnits")
 
 
 def failed(table: str) -> str:
-    """How most refusals of an update begin."""
+    """The common prefix of most error messages for a rejected auto scaling update."""
     return f"Failed to update settings for global table with name: ‘{table}’"
 
 
 def not_global(table: str) -> ApiError:
-    """There is no such table, or it has no replicas."""
+    """The error for a global table operation on a table that does not exist or has no replicas."""
     return ApiError("ResourceNotFoundException", f"Global table with name: '{table}' does not exist.")
 
 
 def checked(table: str, given: Json, kind: str) -> str:
-    """The settings for ``Read`` or ``Write`` as a :class:`Scaling` keeps them. Raises :class:`ApiError`."""
+    """Validate Read or Write auto scaling settings and encode them for :class:`Scaling`. Raises :class:`ApiError`."""
     settings = _known(given, SETTINGS)
     if settings.pop("AutoScalingDisabled", False):
         if needless := ", ".join(repr(name) for name in _NEEDED if name in settings):
@@ -80,7 +80,7 @@ def _known(given: Json, fields: Iterable[Field]) -> Json:
 
 
 def policy_of(kept: str) -> Policy:
-    """Of settings that are switched on."""
+    """Parse stored auto scaling settings, which must be enabled, into a scaling policy."""
     settings = json.loads(kept)
     tracking = settings[_POLICY.name][_TRACKING.name]
     return Policy(
@@ -94,7 +94,7 @@ def policy_of(kept: str) -> Policy:
 
 
 def describe(table: Json, own_region: str, scaling: Iterable[Scaling]) -> Json:
-    """The answer of both operations, from DescribeTable's."""
+    """Build ``TableAutoScalingDescription`` from a table's description and its auto scaling settings."""
     kept, name = {each[:2]: each.settings for each in scaling}, table["TableName"]
 
     def capacities(prefix: str, index: str, region: str) -> Json:
@@ -125,7 +125,7 @@ def _shown(kept: str | None, kind: str, resource: str) -> Json:
 
 
 async def plan(operation: str, request: Json, services: Services) -> bytes:
-    """Either operation. Only a control plane that has global tables serves them, so the table is looked at first."""
+    """Describe or update replica auto scaling. Check the table first: the control plane may lack global tables."""
     try:
         table = (await services.control("DescribeTable", {"name": request["name"]}))["description"]
     except ApiError as error:

@@ -22,7 +22,7 @@ _JOB_ARN = re.compile(rf"({ARN.pattern})/(backup|export|import)/([0-9]{{14}}-[0-
 
 
 def read_arn(arn: str, kind: str) -> dict[str, Any]:
-    """``{"name", "job", "arn"}`` of a backup's, an export's or an import's ARN; the name is its table's ARN."""
+    """Parse a backup, export or import ARN into ``{"name", "job", "arn"}``; the name is its table's ARN."""
     found = _JOB_ARN.fullmatch(arn)
     if found is None or found[4] != kind:
         raise invalid(f"Invalid {kind.capitalize()} ARN")
@@ -38,7 +38,7 @@ def table_not_found(name: str) -> ApiError:
 
 
 def details(job: Job) -> dict[str, Any]:
-    """``BackupDetails``. DynamoDB has no status for one that failed: it is DELETED."""
+    """Build a backup's ``BackupDetails``. A failed backup shows as DELETED, as DynamoDB has no status for it."""
     assert job.origin is not None
     shown = {
         "BackupArn": f"{job.origin.description['TableArn']}/backup/{job.id}",
@@ -55,12 +55,12 @@ def _source(job: Job) -> dict[str, Any]:
 
 
 def summary(job: Job) -> dict[str, Any]:
-    """``BackupSummary``."""
+    """Build a backup's ``BackupSummary``: its details and the identity of its source table."""
     return _source(job) | details(job)
 
 
 def description(job: Job) -> dict[str, Any]:
-    """``BackupDescription``."""
+    """Build a backup's ``BackupDescription``: its details and the definition of its source table."""
     assert job.origin is not None
     table = job.origin.description
     defined = definition(table)

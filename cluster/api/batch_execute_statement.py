@@ -46,7 +46,7 @@ _BEFORE = ("ValidationException", "ResourceNotFoundException")
 
 
 class BatchMember(NamedTuple):
-    """One statement, or why it cannot be one."""
+    """One entry of a PartiQL batch: the parsed statement, or the error that rejected it."""
 
     statement: Statement | None
     options: StatementOptions
@@ -54,7 +54,7 @@ class BatchMember(NamedTuple):
 
 
 def check_request(body: dict[str, Any]) -> list[BatchMember]:
-    """Everything that needs no table. A statement that cannot be read fails alone."""
+    """Validate a BatchExecuteStatement request without table schemas. An unparsable statement fails alone."""
     FIELDS.check(body)
     members = [_member(entry, body.get("ReturnConsumedCapacity") or "NONE") for entry in body["Statements"]]
     reads = {isinstance(member.statement, Select) for member in members if member.statement is not None}

@@ -50,7 +50,7 @@ FIELDS = FieldTable(
 
 
 class TableKeys(NamedTuple):
-    """What is wanted of one table."""
+    """The keys and the projection that a BatchGetItem request gives for one table."""
 
     name: str
     """As the request calls it."""
@@ -60,14 +60,14 @@ class TableKeys(NamedTuple):
 
 
 class BatchGet(NamedTuple):
-    """A checked request."""
+    """A validated BatchGetItem request."""
 
     body: dict[str, Any]
     tables: list[TableKeys]
 
 
 def check_request(body: dict[str, Any]) -> BatchGet:
-    """Everything that needs no table."""
+    """Validate a BatchGetItem request as far as possible without the tables' schemas."""
     FIELDS.check(body)
     tables = []
     total = 0
@@ -86,14 +86,14 @@ def check_request(body: dict[str, Any]) -> BatchGet:
 
 
 def _check_together(requests: dict[str, Any]) -> None:
-    """Expressions and what they replace cannot be mixed between tables either."""
+    """Reject a batch that uses both ``ProjectionExpression`` and ``AttributesToGet``, even for different tables."""
     names = ("AttributesToGet", "ProjectionExpression")
     used = {name: True for entry in requests.values() for name in names if entry.get(name) is not None}
     check_mixture(used, ("ProjectionExpression",), ("AttributesToGet",))
 
 
 async def plan(batch: BatchGet, services: Services) -> bytes:
-    """Read every key that the tables' budgets allow, beside each other."""
+    """Execute BatchGetItem: concurrently read every key that the tables' capacity allows."""
     commands: list[tuple[ServedTable, Command]] = []
     for wanted in batch.tables:
         table = await services.table(wanted.name)

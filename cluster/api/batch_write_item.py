@@ -52,7 +52,7 @@ FIELDS = FieldTable(
 
 
 class Write(NamedTuple):
-    """One put or delete."""
+    """One put or delete in a BatchWriteItem request."""
 
     table: str
     """As the request calls it."""
@@ -63,14 +63,14 @@ class Write(NamedTuple):
 
 
 class BatchWrite(NamedTuple):
-    """A checked request."""
+    """A validated BatchWriteItem request."""
 
     body: dict[str, Any]
     writes: list[Write]
 
 
 def check_request(body: dict[str, Any]) -> BatchWrite:
-    """Everything that needs no table."""
+    """Validate a BatchWriteItem request as far as possible without the tables' schemas."""
     FIELDS.check(body)
     requests = body["RequestItems"]
     if not all(map(is_table, requests)):
@@ -94,7 +94,7 @@ def _refused(requests: Mapping[str, Sequence[Any]], constraint: str) -> ApiError
 
 
 def _shown(entry: Mapping[str, Any] | None) -> str:
-    """A request as the service prints it, without values."""
+    """Format a ``WriteRequest`` as DynamoDB prints it in error messages, without attribute values."""
     parts = []
     for member, content in (("PutRequest", "Item"), ("DeleteRequest", "Key")):
         given = (entry or {}).get(member)
@@ -124,7 +124,7 @@ def _read(table: str, entry: dict[str, Any]) -> Write:
 
 
 async def plan(batch: BatchWrite, services: Services) -> bytes:
-    """Carry out every write that the tables' budgets allow, beside each other."""
+    """Execute BatchWriteItem: concurrently perform every write that the tables' capacity allows."""
     tables = {name: await services.table(name) for name in batch.body["RequestItems"]}
     commands = [
         (tables[write.table], _command(write, tables[write.table].schema, batch.body)) for write in batch.writes

@@ -1,4 +1,4 @@
-"""What BatchGetItem and BatchWriteItem have in common: requests by table, and what could not be done now.
+"""Code shared by BatchGetItem and BatchWriteItem: requests grouped by table, and unprocessed entries.
 
 A batch is many requests that know nothing of each other. What was throttled, could not be reached, or was never heard
 of again is handed back for the caller to send again: *unprocessed* is what is not known to be done. A batch of which
@@ -26,7 +26,7 @@ UNDONE = (
 
 
 def settle(results: Sequence[Outcome | ApiError | None]) -> list[Outcome | None]:
-    """Outcomes by request, None for what is not known to be done; ``results`` has None for what was throttled here.
+    """The outcome of each batch entry, or None if not known to be done. In ``results``, None means throttled here.
 
     Raises a refusal of the request, which nobody can make good, and, where nothing at all is known to be done, the
     first failure: one that leaves open what happened before any that does not.

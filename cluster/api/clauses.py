@@ -46,9 +46,9 @@ def read_clauses(
     key_condition: bool = False,
     older: bool = False,
 ) -> Clauses:
-    """The expressions an operation allows, from its request, whose parameters go together
-    (:func:`cluster.api.legacy.check_mixture`). Raises ``ValidationException`` as AWS words it; ``older``: as the older
-    of its two layers words refusals of values."""
+    """Parse and validate the expressions that an operation allows, from a request that has passed
+    :func:`cluster.api.legacy.check_mixture`. Raises ``ValidationException`` in AWS's wording; with ``older``, invalid
+    values are reported as the older of AWS's two validation layers does."""
     update_text = body.get("UpdateExpression") if update else None
     condition_text = body.get("ConditionExpression") if condition else None
     projection_text = body.get("ProjectionExpression") if projection else None

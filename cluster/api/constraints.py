@@ -1,4 +1,4 @@
-"""The constraints of single members: which of them a request breaks, in AWS's words.
+"""Checks request members against their constraints and reports violations in AWS's wording.
 
 AWS gathers all violations of a request, up to ten, into one ``ValidationException``, in the order of the members. Only
 a request without any is held against rules that concern several members.
@@ -24,7 +24,7 @@ TABLES_CONSTRAINT = (
 
 
 class MemberRule:
-    """A member's constraints and those inside it, without what has none: most of a large request is never looked at."""
+    """A request member's constraint tree. It omits unconstrained members, so most of a large request is skipped."""
 
     __slots__ = ("bound", "element", "field", "members", "name", "names_table")
 
@@ -56,14 +56,14 @@ def is_constrained(field: Field) -> bool:
 
 
 class _Place(NamedTuple):
-    """Where a member is: its own name, or an element's number or key, and what it is in."""
+    """The location of a member in a request: its name, list index or map key, and its parent's location."""
 
     parent: _Place | None
     step: str | int
     element: bool = False
 
     def shown(self, as_given: bool) -> str:
-        """The way there, in the service's spelling or the request's."""
+        """Format the member's dotted path for an error message, in DynamoDB's spelling or the request's."""
         step = f"{self.step}.member" if self.element else str(self.step) if as_given else _lower_first(str(self.step))
         return step if self.parent is None else f"{self.parent.shown(as_given)}.{step}"
 
@@ -83,7 +83,7 @@ class _Violation(NamedTuple):
         return f"Value {shown} at '{self.place.shown(False)}' failed to satisfy constraint: {self.constraint}"
 
     def _is_out_of_bounds(self) -> bool:
-        """Whether it is about a length or a number; of texts, only an empty one's length."""
+        """Whether a length or value bound was violated; for strings, only an empty string counts."""
         return self.constraint.startswith("Member must have") and (self.field.kind != "str" or not self.value)
 
 
@@ -143,7 +143,7 @@ def broken_by(field: Field, value: Any) -> list[str]:
 
 
 def _broken_name(field: Field, name: str) -> list[str]:
-    """The same for a table's name. An empty one is told for that alone."""
+    """The constraints that a table name violates. For an empty name, only its length is reported."""
     if not name and field.length is not None:
         return _out_of_range(field.length, "length", 0)
     length = _out_of_range(TABLE_NAME_LENGTH, "length", len(name))
@@ -153,7 +153,7 @@ def _broken_name(field: Field, name: str) -> list[str]:
 
 
 def is_table(given: str) -> bool:
-    """Whether it can be what a request calls a table: a name or an ARN."""
+    """Whether a string is a valid table name or table ARN."""
     name = table_name(given)
     return TABLE_NAME_LENGTH[0] <= len(name) <= TABLE_NAME_LENGTH[1] and matches(TABLE_NAME_PATTERN, name)
 

@@ -13,7 +13,7 @@ FIELDS = FieldTable(TABLE_NAME, Field("BackupName", "str", required=True, patter
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "backup"}``."""
+    """Validate a CreateBackup request and return ``{"name", "backup"}``."""
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     return {"name": body["TableName"], "backup": body["BackupName"]}

@@ -36,8 +36,8 @@ FIELDS = FieldTable(
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "partitions", "tags", "protected", "description"}``; the description lacks what :func:`describe`
-    adds."""
+    """Validate a CreateTable request and return a dict with ``name``, ``partitions``, ``tags``, ``protected``,
+    ``encryption``, any policy, and a ``description`` that :func:`describe` completes."""
     check_control_name(body, FIELDS, measured=False)
     FIELDS.check(body)
     _check_billing(body)
@@ -58,7 +58,7 @@ def check_request(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def _policy(text: str | None) -> dict[str, str]:
-    """Only the control plane knows whether the cluster's format has policies, and so whether a bad one matters."""
+    """A new table's policy or its validation error: only the control plane knows if policies are supported."""
     try:
         return {"policy": checked_policy(text)} if text else {}
     except ApiError as error:
@@ -134,7 +134,7 @@ def tagged_partitions(tags: dict[str, str]) -> int:
 
 
 def partitions_of(units: dict[str, Any] | None) -> int:
-    """Partitions of a table or a global index with these provisioned units; None or zeros: on demand."""
+    """The partition count for a table or global index with these provisioned units; None or zeros: on demand."""
     if units is None or not units["WriteCapacityUnits"]:
         return PARTITIONS_ON_DEMAND
     return partitions_for(units["ReadCapacityUnits"], units["WriteCapacityUnits"])
@@ -167,7 +167,7 @@ def _skeleton(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def describe(request: dict[str, Any], *, table_id: str, region: str, now: float) -> dict[str, Any]:
-    """The description of a table that begins to exist: what :func:`check_request` gave, its identity and its date.
+    """Complete a new table's description from :func:`check_request` with its id, ARN and creation time.
 
     ``now`` is wall time in seconds; ``table_id`` a UUID in text. The request's name is the catalog's, the description's
     the account's own.
@@ -189,7 +189,7 @@ def describe(request: dict[str, Any], *, table_id: str, region: str, now: float)
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """From ``{"description"}``."""
+    """Encode the CreateTable response from the control plane's ``{"description"}``."""
     return encode({"TableDescription": answer["description"]})
 
 

@@ -14,7 +14,7 @@ FIELDS = FieldTable(backups.BACKUP_ARN)
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "job", "arn"}``."""
+    """Validate a DeleteBackup request and return ``{"name", "job", "arn"}``."""
     FIELDS.check(body)
     return backups.read_arn(body["BackupArn"], BACKUP)
 

@@ -17,7 +17,7 @@ check_request = checker(FIELDS, whole_item("Key"))
 
 
 def prepare(request: DataRequest, schema: TableSchema) -> Command:
-    """The command; refuses a key that is not the table's."""
+    """Build the storage command for DeleteItem. Reject a key that does not match the table's key schema."""
     check_lookup_key(schema.key, request.content)
     if request.clauses.condition is not None:
         check_paths(schema, condition=request.clauses.condition)
@@ -36,7 +36,7 @@ def prepare(request: DataRequest, schema: TableSchema) -> Command:
 
 
 def respond(command: Command, outcome: Outcome) -> bytes:
-    """The old item where it was asked for."""
+    """Encode the DeleteItem response, with the old item if it was requested."""
     fail_if_refused(outcome)
     return answer("Attributes", command, outcome, outcome.attributes)
 

@@ -17,14 +17,14 @@ _LEFT_OUT = frozenset(
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name"}``."""
+    """Validate a DeleteTable request and return ``{"name"}``."""
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     return {"name": body["TableName"]}
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """From ``{"description"}``, whose status is now DELETING."""
+    """Encode the DeleteTable response from the control plane's ``{"description"}``, with status DELETING."""
     description = {name: value for name, value in answer["description"].items() if name not in _LEFT_OUT}
     return encode({"TableDescription": {**description, "TableStatus": "DELETING"}})
 

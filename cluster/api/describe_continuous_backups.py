@@ -12,14 +12,14 @@ FIELDS = FieldTable(TABLE_NAME)
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name"}``."""
+    """Validate a DescribeContinuousBackups request and return ``{"name"}``."""
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     return {"name": body["TableName"]}
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """From ``{"archived"}``, and ``{"days", "earliest", "latest"}`` where point-in-time recovery is on."""
+    """Encode continuous backup status from ``{"archived"}``, plus ``{"days", "earliest", "latest"}`` with PITR on."""
     recovery: dict[str, Any] = {"PointInTimeRecoveryStatus": "DISABLED"}
     if "days" in answer:
         recovery = {

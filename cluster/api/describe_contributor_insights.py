@@ -15,14 +15,14 @@ FIELDS = FieldTable(TABLE_NAME, INDEX_NAME)
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "index"}``; ``index`` is None where the table itself is asked about."""
+    """Validate DescribeContributorInsights and return ``{"name", "index"}``; ``index`` is None for the table."""
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     return {"name": body["TableName"], "index": body.get("IndexName")}
 
 
 async def plan(request: dict[str, Any], services: Services) -> bytes:
-    """The status, once the table and its index are known to exist."""
+    """Check that the table and any named index exist, then report Contributor Insights as DISABLED."""
     index = request["index"]
     answer = await services.control(describe_table.OPERATION.name, {"name": request["name"]})
     name = answer["description"]["TableName"]

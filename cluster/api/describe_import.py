@@ -14,7 +14,7 @@ FIELDS = FieldTable(backups.BACKUP_ARN._replace(name="ImportArn"))
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "job", "arn"}``."""
+    """Validate a DescribeImport request and return ``{"name", "job", "arn"}``."""
     FIELDS.check(body)
     return backups.read_arn(body["ImportArn"], IMPORT)
 

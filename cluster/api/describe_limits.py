@@ -12,12 +12,12 @@ ACCOUNT_UNITS_MAX = 80_000
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """Takes no parameters."""
+    """Accept any DescribeLimits request: the operation takes no parameters."""
     return {}
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """The quotas."""
+    """Encode the DescribeLimits response: the capacity quotas per account and per table."""
     return encode(
         {
             "AccountMaxReadCapacityUnits": ACCOUNT_UNITS_MAX,

@@ -24,7 +24,7 @@ FIELDS = FieldTable(
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """The stream, ``"after"``, ``"limit"``, and ``"parent"``: only this shard's children are meant, unless empty."""
+    """Parse DescribeStream into the stream, ``after``, ``limit`` and ``parent`` (if set, list only its children)."""
     FIELDS.check(body)
     wanted = body.get("ShardFilter")
     if wanted is not None and not (wanted.get("Type") and wanted.get("ShardId")):
@@ -38,7 +38,7 @@ def check_request(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def describe(stream: Stream, request: dict[str, Any]) -> dict[str, Any]:
-    """The answer to a request."""
+    """Build the DescribeStream response: the stream's description with one page of its shards."""
     shards = [_shard(stream, shard) for shard in stream.shards]
     shards = [shard for shard in shards if shard["ShardId"] > request["after"]]
     if request["parent"]:

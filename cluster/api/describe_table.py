@@ -12,14 +12,14 @@ FIELDS = FieldTable(TABLE_NAME)
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name"}``."""
+    """Validate a DescribeTable request and return ``{"name"}``."""
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     return {"name": body["TableName"]}
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """From ``{"description"}``."""
+    """Encode the DescribeTable response from the control plane's ``{"description"}``."""
     return encode({"Table": answer["description"]})
 
 

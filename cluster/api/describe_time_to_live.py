@@ -1,4 +1,4 @@
-"""DescribeTimeToLive: which attribute says when an item expires, and whether it does already."""
+"""DescribeTimeToLive: the attribute that holds an item's expiry time, and whether expiry is enabled."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ FIELDS = FieldTable(TABLE_NAME)
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name"}``."""
+    """Validate a DescribeTimeToLive request and return ``{"name"}``."""
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     return {"name": body["TableName"]}
 
 
 def in_transition(status: str) -> ApiError:
-    """The refusal while a table is made or unmade."""
+    """The error for DescribeTimeToLive on a table that is being created or deleted."""
     return invalid(f"Cannot describe time to live while table is in {status} state: Current table state is {status}")
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """From ``{"description"}``."""
+    """Encode the DescribeTimeToLive response from the control plane's ``{"description"}``."""
     return encode({"TimeToLiveDescription": answer["description"]})
 
 

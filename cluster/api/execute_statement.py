@@ -27,7 +27,7 @@ class StatementRequest(NamedTuple):
 
 
 def check_request(body: dict[str, Any]) -> StatementRequest:
-    """Everything that needs no table."""
+    """Validate an ExecuteStatement request as far as possible without the table's schema."""
     FIELDS.check(body)
     options = StatementOptions(
         bool(body.get("ConsistentRead")),

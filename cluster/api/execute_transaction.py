@@ -56,7 +56,7 @@ class TransactionRequest(NamedTuple):
 
 
 def check_request(body: dict[str, Any]) -> TransactionRequest:
-    """Everything that needs no table."""
+    """Validate an ExecuteTransaction request as far as possible without the tables' schemas."""
     FIELDS.check(body)
     entries = body["TransactStatements"]
     for entry in entries:
@@ -129,7 +129,7 @@ def _kind(statement: Insert | Update | Delete | Exists) -> str:
 
 
 def _told_as_duplicates(error: ApiError, statements: Sequence[Statement]) -> ApiError:
-    """An INSERT whose item is there already is told as what it is."""
+    """Change the cancellation reason to ``DuplicateItem`` for each INSERT whose item already exists."""
     if error.kind != "TransactionCanceledException" or error.extra is None:
         return error
     reasons = [dict(reason) for reason in error.extra["CancellationReasons"]]

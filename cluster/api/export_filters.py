@@ -26,7 +26,7 @@ FILTERED_EXPORT = "FilteredExport"
 
 
 class ExportFilter:
-    """Of an export's request or description; without a specification, everything passes. Raises ``ApiError``."""
+    """The item filter in an export's request or description; by default all items pass. Raises ``ApiError``."""
 
     def __init__(self, export: Mapping[str, Any]) -> None:
         wanted = export.get(FILTER.name, {})

@@ -37,7 +37,7 @@ DEFAULTS = {"ExportFormat": "DYNAMODB_JSON", "ExportType": "FULL_EXPORT", "S3Sse
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "wanted"}``; the latter are the request's members, with their defaults."""
+    """Validate an export request and return ``{"name", "wanted"}``; ``wanted`` is its members with defaults."""
     FIELDS.check(body)
     wanted: dict[str, Any] = DEFAULTS | transfers.given(body, FIELDS.fields)
     if why := _conflict(body):
@@ -47,7 +47,7 @@ def check_request(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def _conflict(body: dict[str, Any]) -> str:
-    """In AWS's words, to the stray space."""
+    """AWS's exact message (stray space included) for conflicting export parameters; empty if there is no conflict."""
     kind, between = body.get("ExportType"), body.get("IncrementalExportSpecification")
     if body.get("S3SseKmsKeyId") and body.get("S3SseAlgorithm") == "AES256":
         return "KMS Key Id is not supported for this encryption type"
@@ -64,7 +64,7 @@ def _conflict(body: dict[str, Any]) -> str:
 
 
 async def plan(request: dict[str, Any], services: Services) -> bytes:
-    """The control plane checks a filter, since that takes the table's key."""
+    """Pass an export request to the control plane, which validates any filter, as that needs the table's key."""
     asked = FILTERED_EXPORT if request["wanted"].get(FILTER.name) else OPERATION.name
     return encode(await services.control(asked, request))
 

@@ -1,4 +1,4 @@
-"""What the service says when it fails a request that was in order: word for word, so that SDKs do what they do in
+"""DynamoDB's errors for valid requests that fail, reproduced word for word so that SDKs behave as they do in
 production.
 
 The texts are those of answers that users of DynamoDB have put on record. Which exception an operation can get is in its
@@ -23,23 +23,23 @@ ACCOUNT_LIMIT = (
 
 
 def internal_error() -> ApiError:
-    """Whether the request was carried out, this does not say."""
+    """An ``InternalServerError``, which leaves open whether the request was carried out."""
     return ApiError("InternalServerError", "Internal server error")
 
 
 def expired() -> ApiError:
-    """Temporary credentials are over their time."""
+    """The error for expired temporary credentials."""
     return ApiError("ExpiredTokenException", "The security token included in the request is expired")
 
 
 def over_limit() -> ApiError:
-    """The account as a whole asks for too much."""
+    """The error for an account that exceeds its overall request limit."""
     return ApiError("RequestLimitExceeded", ACCOUNT_LIMIT)
 
 
 def throttle(operation: str, description: Mapping[str, Any], items: int, concerned: Collection[int]) -> ApiError:
-    """A table that is asked for too much; ``description`` is its own. Of a transaction's ``items``, those at the places
-    ``concerned`` are to blame."""
+    """The throttling error for the table with this ``description``. For a transaction of ``items`` items, it is a
+    cancellation that blames the items at the positions ``concerned``."""
     billing = Billing.of(description)
     if operation == "BatchExecuteStatement":  # its model has only the exception of on-demand tables
         billing = billing._replace(on_demand=True)
@@ -50,7 +50,7 @@ def throttle(operation: str, description: Mapping[str, Any], items: int, concern
 
 
 def conflict(operation: str, items: int, concerned: Collection[int]) -> ApiError:
-    """Another transaction holds the items at the places ``concerned``."""
+    """The error for a conflict with another transaction, which holds the items at the positions ``concerned``."""
     if operation in TRANSACTIONS:
         return cancelled([IN_THE_WAY if at in concerned else FINE for at in range(items)])
     return ApiError("TransactionConflictException", ONGOING)

@@ -1,4 +1,4 @@
-"""Validation tables: what an operation's request may contain, and AWS's words for everything else.
+"""Validation tables: the members that an operation's request may contain, and AWS's messages for invalid ones.
 
 An operation lists its :class:`Field` objects in a :class:`FieldTable`, which checks as the service does: shapes first
 (one ``SerializationException``), then constraints (all violations, up to ten, in one ``ValidationException``). Unknown
@@ -21,8 +21,8 @@ __all__ = ["Field", "FieldTable", "check_control_name", "envelope"]
 
 
 class FieldTable:
-    """An operation's members. Compiled so that a proper request costs a look-up and a type test for each member that it
-    has, and nothing for those that it might have had."""
+    """Validator for an operation's request members. Precompiled so that a valid request costs one lookup and one type
+    test for each member present, and nothing for absent ones."""
 
     __slots__ = ("_proper", "_required", "_rows", "_tests", "fields")
 
@@ -38,7 +38,7 @@ class FieldTable:
         self._required = [field.name for field in fields if field.required]
 
     def check(self, body: dict[str, Any]) -> None:
-        """Refuse a request that does not fit."""
+        """Reject a request whose members are missing, have the wrong type or violate a constraint."""
         tests = self._tests
         for name, value in body.items():
             test = tests.get(name)
@@ -57,7 +57,7 @@ class FieldTable:
             self._check_closely(body)
 
     def _check_closely(self, body: dict[str, Any]) -> None:
-        """The same for a request of which a member is missing, null or not proper: in the order of the members."""
+        """Validate a request that failed the quick tests (a missing, null or invalid member), in member order."""
         suspects: list[MemberRule] = []
         for name, kind, accepts, rule in self._rows:
             value = body.get(name)
@@ -80,7 +80,7 @@ class FieldTable:
 
 
 def _quick_test(field: Field) -> Callable[[Any], object] | None:
-    """A test that proper values pass (what fails it is looked at closely); None where any value is proper."""
+    """A fast predicate for a member's value (failures get full validation); None if it has no constraints."""
     if field.table and field.kind == "str":
         return is_table_name
     if field.enum:
@@ -91,8 +91,8 @@ def _quick_test(field: Field) -> Callable[[Any], object] | None:
 
 
 def envelope(error: ApiError) -> ApiError:
-    """A refused write as the service words it: rules of the request stand behind ``1 validation error detected:``,
-    those of the item's structure do not. Reads have no such envelope."""
+    """Prefix a write's validation error with ``1 validation error detected:``, as DynamoDB does. Errors about the
+    item's structure get no prefix, nor do those of reads."""
     text = error.message
     if error.kind != "ValidationException" or text.startswith("Supplied AttributeValue"):
         return error
@@ -100,8 +100,8 @@ def envelope(error: ApiError) -> ApiError:
 
 
 def check_control_name(body: dict[str, Any], table: FieldTable, *, measured: bool = True) -> None:
-    """What operations on tables, unlike those on items, say of a table's name before all other rules.
-    ``measured``: its length, too, is told before them."""
+    """Require ``TableName`` before checking other constraints, as table operations do and item operations do not. With
+    ``measured``, also check the name's length first."""
     table.check_shapes(body)
     name = body.get("TableName")
     if name is None:

@@ -29,7 +29,7 @@ FIELDS = FieldTable(
 
 
 def check_request(body: dict[str, Any]) -> DataRequest:
-    """Everything that needs no table."""
+    """Validate a GetItem request as far as possible without the table's schema."""
     FIELDS.check(body)
     check_mixture(body, ("ProjectionExpression",), ("AttributesToGet",))
     key = normalise_item(body["Key"])
@@ -40,7 +40,7 @@ def check_request(body: dict[str, Any]) -> DataRequest:
 
 
 def prepare(request: DataRequest, schema: TableSchema) -> Command:
-    """The command; refuses a key that is not the table's."""
+    """Build the storage command for GetItem. Reject a key that does not match the table's key schema."""
     check_lookup_key(schema.key, request.content)
     if request.clauses.projection is not None:
         check_paths(schema, projection=request.clauses.projection)
@@ -56,7 +56,7 @@ def prepare(request: DataRequest, schema: TableSchema) -> Command:
 
 
 def respond(command: Command, outcome: Outcome) -> bytes:
-    """The item as stored, or the part of it a projection names; no ``Item`` where there is none."""
+    """Encode the GetItem response: the stored item or its projection; no ``Item`` if it does not exist."""
     fail_if_refused(outcome)
     item = outcome.attributes
     if item is not None and command.projection is not None:

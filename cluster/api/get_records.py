@@ -27,7 +27,7 @@ SERVICE = {"PrincipalId": "dynamodb.amazonaws.com", "Type": "Service"}
 
 
 class RecordsRequest(NamedTuple):
-    """A checked request."""
+    """A validated GetRecords request."""
 
     cursor: Cursor
     given_at: int
@@ -35,13 +35,13 @@ class RecordsRequest(NamedTuple):
 
 
 def check_request(body: dict[str, Any]) -> RecordsRequest:
-    """Refuses what is no iterator."""
+    """Validate a GetRecords request and decode its shard iterator, rejecting a malformed one."""
     FIELDS.check(body)
     return RecordsRequest(*streams.read_iterator(body["ShardIterator"]), body.get("Limit") or PAGE_RECORDS)
 
 
 async def plan(request: RecordsRequest, services: Services) -> bytes:
-    """A page, and the iterator that goes on behind it unless the shard ends there."""
+    """Execute GetRecords: return a page of stream records and, unless the shard has ended, the next iterator."""
     age_s = int(services.wall()) - request.given_at
     if age_s > streams.ITERATOR_LIFE_S:
         raise ApiError(

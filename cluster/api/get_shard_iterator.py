@@ -25,7 +25,7 @@ FIELDS = FieldTable(
 
 
 class IteratorRequest(NamedTuple):
-    """A checked request."""
+    """A validated GetShardIterator request."""
 
     stream: StreamName
     shard: str
@@ -35,7 +35,7 @@ class IteratorRequest(NamedTuple):
 
 
 def check_request(body: dict[str, Any]) -> IteratorRequest:
-    """Each type of iterator has its own member, and no other's."""
+    """Validate a GetShardIterator request: it must have the member that its iterator type needs, and no other's."""
     FIELDS.check(body)
     kind = body["ShardIteratorType"]
     for member, needed in (("SequenceNumber", kind in BY_NUMBER), ("Timestamp", kind == "AT_TIMESTAMP")):
@@ -46,7 +46,7 @@ def check_request(body: dict[str, Any]) -> IteratorRequest:
 
 
 async def plan(request: IteratorRequest, services: Services) -> bytes:
-    """Only LATEST and sequence numbers need the shard's log: the others are looked for by the first GetRecords."""
+    """Create a shard iterator. Only LATEST and sequence numbers read the log; the first GetRecords resolves others."""
     if request.timestamp > services.wall():
         raise invalid("Timestamp must not be in the future")
     shards = services.shards()

@@ -36,7 +36,7 @@ FIELDS = FieldTable(
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "table", "wanted"}``: the table as CreateTable checks it, and the request's members."""
+    """Validate ImportTable and return ``name``, ``table`` (as from CreateTable) and ``wanted`` (its members)."""
     FIELDS.check(body)
     wanted: dict[str, Any] = {"InputCompressionType": "NONE", **transfers.given(body, FIELDS.fields)}
     if wanted.get("InputFormatOptions") and wanted["InputFormat"] != "CSV":

@@ -87,7 +87,7 @@ def names_of(schema: Iterable[Mapping[str, str]]) -> list[str]:
 
 
 def check(body: Mapping[str, Any]) -> None:
-    """The rules of a CreateTable request's indexes; its own key has been checked."""
+    """Validate the secondary indexes of a CreateTable request whose table key is already validated."""
     locals_, globals_ = body.get("LocalSecondaryIndexes"), body.get("GlobalSecondaryIndexes")
     for member in ("LocalSecondaryIndexes", "GlobalSecondaryIndexes"):
         if body.get(member) is not None and not body[member]:
@@ -115,7 +115,7 @@ def check(body: Mapping[str, Any]) -> None:
 
 
 def check_definitions(body: Mapping[str, Any], indexes: Sequence[Mapping[str, Any]]) -> None:
-    """Every key attribute has a definition, and every definition a key: looked at before the rules of any index."""
+    """Check that all index key attributes are defined and all definitions used. Runs before per-index checks."""
     defined = names_of(body["AttributeDefinitions"])
     used = names_of(body["KeySchema"])
     for index in indexes:
@@ -131,7 +131,7 @@ def check_definitions(body: Mapping[str, Any], indexes: Sequence[Mapping[str, An
 
 
 def undefined(keys: Iterable[str], defined: Iterable[str]) -> ApiError:
-    """A key names attributes that have no definition."""
+    """The error for an index key whose attributes are missing from ``AttributeDefinitions``."""
     return invalid(
         f"{WRONG}Some index key attributes are not defined in AttributeDefinitions. Keys: [{', '.join(keys)}], "
         f"AttributeDefinitions: [{', '.join(defined)}]"
@@ -153,7 +153,7 @@ def _check_local(index: Mapping[str, Any], table: Sequence[Mapping[str, str]]) -
 
 
 def check_global(index: Mapping[str, Any]) -> None:
-    """The key and the projection of a global index."""
+    """Validate the key schema and the projection of a global secondary index."""
     schema = index["KeySchema"]
     if len(schema) <= 2 and len({entry["KeyType"] for entry in schema}) == len(schema):
         _check_order(schema)
@@ -163,7 +163,7 @@ def check_global(index: Mapping[str, Any]) -> None:
 
 
 def _check_order(schema: Sequence[Mapping[str, str]]) -> None:
-    """A key of one or two attributes."""
+    """Validate a key schema of one or two attributes: HASH first, then RANGE, with different names."""
     names = names_of(schema)
     if len(names) == 2 and names[0] == names[1]:
         raise invalid("Both the Hash Key and the Range Key element in the KeySchema have the same name")
@@ -174,7 +174,7 @@ def _check_order(schema: Sequence[Mapping[str, str]]) -> None:
 
 
 def _check_many(schema: Sequence[Mapping[str, str]]) -> None:
-    """A key of several attributes of a role."""
+    """Validate a key schema that has several HASH or several RANGE attributes."""
     roles, names = [entry["KeyType"] for entry in schema], names_of(schema)
     if roles[0] != "HASH":
         raise invalid("Invalid KeySchema: The first KeySchemaElement is not a HASH key type")
@@ -216,7 +216,7 @@ def _check_throughput(index: Mapping[str, Any], *, on_demand: bool) -> None:
 
 
 def check_maxima(index: Mapping[str, Any], *, on_demand: bool, lowest: Mapping[str, int] | None = None) -> None:
-    """An index's OnDemandThroughput and WarmThroughput; ``lowest`` is what it is warm for already."""
+    """Validate an index's OnDemandThroughput and WarmThroughput; ``lowest`` is its current warm throughput."""
     name = index["IndexName"]
     for member, value in (index.get("OnDemandThroughput") or {}).items():
         if value is None or not member.startswith("Max"):
@@ -249,7 +249,7 @@ def _check_name(index: Mapping[str, Any], seen: list[str]) -> None:
 
 
 def check_total(indexes: Iterable[Mapping[str, Any]]) -> None:
-    """The attributes that all of a table's indexes include."""
+    """Enforce the limit on the total number of ``NonKeyAttributes`` across a table's indexes."""
     total = sum(len(index["Projection"].get("NonKeyAttributes") or ()) for index in indexes)
     if total > NON_KEYS_TOTAL_MAX:
         raise invalid(
@@ -271,7 +271,7 @@ def described(body: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def describe_global(index: Mapping[str, Any]) -> dict[str, Any]:
-    """A global index that begins to exist."""
+    """Build the description of a new global secondary index, with status CREATING."""
     units = index.get("ProvisionedThroughput") or {"ReadCapacityUnits": 0, "WriteCapacityUnits": 0}
     warm = index.get("WarmThroughput") or {}
     base = _warm_base(index)
@@ -316,7 +316,7 @@ def _common(index: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def with_arns(description: dict[str, Any]) -> dict[str, Any]:
-    """A description whose indexes have their ARNs, which hang on the table's."""
+    """Copy a table description and add each index's ARN, which is derived from the table's."""
     shown = dict(description)
     for member in ("LocalSecondaryIndexes", "GlobalSecondaryIndexes"):
         if member in shown:

@@ -44,7 +44,7 @@ Entry = dict[str, Any]
 
 
 class UpdatedIndexes(NamedTuple):
-    """What updates make of a table."""
+    """The result of applying ``GlobalSecondaryIndexUpdates`` to a table's description."""
 
     members: dict[str, Any]
     """Of its description: the indexes, with those that begin to be created, deleted or updated, and the definitions of
@@ -56,7 +56,7 @@ class UpdatedIndexes(NamedTuple):
 
 
 def check(body: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """The updates of a request, each with its one action. What may not be asked for together is refused here."""
+    """Validate and return a request's global index updates: one action each, and no forbidden combinations."""
     updates: list[dict[str, Any]] = body.get("GlobalSecondaryIndexUpdates") or []
     seen: list[str] = []
     for update in updates:
@@ -94,7 +94,7 @@ def _check_create(index: Mapping[str, Any], body: Mapping[str, Any]) -> None:
 
 
 def _check_company(body: Mapping[str, Any]) -> None:
-    """What an index cannot be created or deleted together with."""
+    """Reject a throughput or stream change in a request that also creates or deletes an index."""
     if body.get("ProvisionedThroughput") is not None and body.get("BillingMode") is None:
         raise invalid(f"{WRONG}You cannot create or delete index while updating table IOPS")
     if body.get("StreamSpecification") is not None:
@@ -107,8 +107,8 @@ def apply(
     before: Mapping[str, Any],
     after: Mapping[str, Any],
 ) -> UpdatedIndexes:
-    """What the updates make of a table whose description, but for its indexes, goes from ``before`` to ``after``.
-    Raises :class:`ApiError`."""
+    """Apply global index updates to a table whose description otherwise changes from ``before`` to ``after``. Raises
+    :class:`ApiError`."""
     entries: list[Entry] = list(before.get("GlobalSecondaryIndexes") or ())
     online = [update for update in updates if not update.get("Update")]
     if len(online) > 1:
@@ -268,7 +268,7 @@ def _on_demand(shown: Mapping[str, Any]) -> bool:
 
 
 def _check_switch(updates: Sequence[Mapping[str, Any]], entries: Sequence[Entry]) -> None:
-    """A table that becomes provisioned needs units for each of its indexes."""
+    """Require ``ProvisionedThroughput`` for every global index when a table switches to provisioned billing."""
     given = [u["Update"]["IndexName"] for u in updates if u.get("Update") and u["Update"].get("ProvisionedThroughput")]
     for entry in entries:
         if entry["IndexName"] not in given:
@@ -276,7 +276,7 @@ def _check_switch(updates: Sequence[Mapping[str, Any]], entries: Sequence[Entry]
 
 
 def _to_on_demand(entries: Sequence[Entry], later: dict[str, dict[str, Any]]) -> list[Entry]:
-    """The indexes of a table that is billed per request from now on."""
+    """Switch global indexes to on-demand billing: mark active ones UPDATING and record zero units in ``later``."""
     for entry in entries:
         units = {**entry["ProvisionedThroughput"], "ReadCapacityUnits": 0, "WriteCapacityUnits": 0}
         later[entry["IndexName"]] = {"ProvisionedThroughput": units}

@@ -1,4 +1,4 @@
-"""Parameters from before expressions, as they are still accepted: their fields, their rules, and what becomes of them.
+"""Legacy request parameters that predate expressions: their fields, their validation and their conversion.
 
 ``Expected`` and the filters become :class:`Expected`, ``AttributeUpdates`` become :class:`AttributeUpdate`,
 ``AttributesToGet`` a projection. They cannot be mixed with expressions, but for ``KeyConditions``, which go with any
@@ -156,7 +156,7 @@ def read_attributes_to_get(body: Mapping[str, Any]) -> Clause | None:
 
 
 def read_conditions(conditions: Mapping[str, Any] | None) -> tuple[Comparison, ...]:
-    """``KeyConditions`` or a filter."""
+    """Parse the legacy ``KeyConditions`` parameter, or a legacy filter, into comparisons."""
     found = []
     for name, condition in (conditions or {}).items():
         arguments = _arguments(condition.get("AttributeValueList"))
@@ -166,13 +166,13 @@ def read_conditions(conditions: Mapping[str, Any] | None) -> tuple[Comparison, .
 
 
 def read_filter(body: Mapping[str, Any], name: str) -> Expected | None:
-    """``QueryFilter`` or ``ScanFilter``."""
+    """Parse the legacy ``QueryFilter`` or ``ScanFilter`` parameter; None if it is absent or empty."""
     tests = read_conditions(body.get(name))
     return Expected(tests, body.get("ConditionalOperator") == "OR") if tests else None
 
 
 def read_expected(body: Mapping[str, Any]) -> Expected | None:
-    """``Expected``."""
+    """Parse the legacy ``Expected`` condition of a write; None if it is absent or empty."""
     if "Expected" not in body:
         return None
     tests = tuple(_expectation(name, entry) for name, entry in (body.get("Expected") or {}).items())
@@ -228,7 +228,7 @@ def _check_arguments(operator: str, arguments: tuple[Value, ...]) -> None:
 
 
 def read_updates(body: Mapping[str, Any]) -> tuple[AttributeUpdate, ...]:
-    """``AttributeUpdates``."""
+    """Parse the legacy ``AttributeUpdates`` parameter of UpdateItem."""
     if "AttributeUpdates" not in body:
         return ()
     entries = body.get("AttributeUpdates") or {}

@@ -24,7 +24,7 @@ FIELDS = FieldTable(
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"limit", "after", "type", "from", "to"}``, and ``"name"`` for one table's."""
+    """Validate ListBackups and return ``{"limit", "after", "type", "from", "to"}``, plus any table's ``"name"``."""
     FIELDS.check(body)
     lower, upper = body.get("TimeRangeLowerBound"), body.get("TimeRangeUpperBound")
     if lower is not None and upper is not None and lower > upper:

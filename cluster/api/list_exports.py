@@ -15,7 +15,7 @@ SUMMARY = ("ExportArn", "ExportStatus", "ExportType")
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """See :func:`cluster.api.transfers.read_list`."""
+    """Validate a ListExports request and parse it with :func:`cluster.api.transfers.read_list`."""
     FIELDS.check(body)
     return transfers.read_list(body, "MaxResults")
 

@@ -17,7 +17,7 @@ SUMMARY = ("ImportArn", "ImportStatus", "TableArn", "S3BucketSource", "InputForm
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """See :func:`cluster.api.transfers.read_list`."""
+    """Validate a ListImports request and parse it with :func:`cluster.api.transfers.read_list`."""
     FIELDS.check(body)
     return transfers.read_list(body, "PageSize")
 

@@ -23,7 +23,7 @@ FIELDS = FieldTable(
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"after", "limit"}``, and ``"name"`` where one table is meant."""
+    """Validate a ListStreams request and return ``{"after", "limit"}``, plus ``"name"`` if it names a table."""
     FIELDS.check(body)
     request = {
         "after": body.get("ExclusiveStartStreamArn") or "",
@@ -33,7 +33,7 @@ def check_request(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def page(found: Iterable[Stream], request: dict[str, Any]) -> dict[str, Any]:
-    """The answer to a request, out of all streams that it means."""
+    """Build the ListStreams response: the requested page of all matching streams."""
     later = sorted((stream for stream in found if stream.arn > request["after"]), key=lambda stream: stream.arn)
     shown = [
         {"StreamArn": stream.arn, "TableName": own_name(stream.table), "StreamLabel": streams.label_of(stream.id)}

@@ -20,7 +20,7 @@ FIELDS = FieldTable(
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"after", "limit"}``: names greater than ``after`` (empty: from the first)."""
+    """Validate ListTables and return ``{"after", "limit"}``; names start after ``after`` (empty: at the first)."""
     FIELDS.check(body)
     return {"after": body.get("ExclusiveStartTableName") or "", "limit": body.get("Limit") or PAGE_MAX}
 
@@ -35,7 +35,7 @@ def page(names: Sequence[str], request: dict[str, Any]) -> dict[str, Any]:
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """From ``{"names", "last"}``."""
+    """Encode the ListTables response from the control plane's ``{"names", "last"}``."""
     body: dict[str, Any] = {"TableNames": answer["names"]}
     if answer.get("last") is not None:
         body["LastEvaluatedTableName"] = answer["last"]

@@ -14,7 +14,7 @@ FIELDS = FieldTable(tags.ARN, Field("NextToken", "str"))
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "arn"}``."""
+    """Validate a ListTagsOfResource request and return ``{"name", "arn"}``."""
     tags.check_fields(FIELDS, body)
     tags.check_arn(body["ResourceArn"])
     if body.get("NextToken") is not None:
@@ -23,7 +23,7 @@ def check_request(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """From ``{"tags"}``."""
+    """Encode the ListTagsOfResource response from the control plane's ``{"tags"}``."""
     return encode({"Tags": [{"Key": key, "Value": value} for key, value in answer["tags"].items()]})
 
 

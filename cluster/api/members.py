@@ -1,4 +1,4 @@
-"""One member of a request, and the two ways to name a table in it."""
+"""The definition of a request member, and the handling of tables given by name or by ARN."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which items a request is about, by table and key: for who treats some tables or items differently."""
+"""Extracts the tables and item keys that a request refers to, for code that treats some of them differently."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from cluster.core.partiql.nodes import Exists
 
 
 class Mention(NamedTuple):
-    """One item, or one table where ``content`` is None: a range, or a statement."""
+    """An item that a request refers to, or only a table (``content`` is None) for a range read or a statement."""
 
     table: str
     content: Mapping[str, Any] | None = None
@@ -19,7 +19,7 @@ class Mention(NamedTuple):
 
 
 def mentions(body: Mapping[str, Any]) -> list[Mention]:
-    """Everything that a checked request names, in its order."""
+    """The tables and items that a validated request refers to, in request order."""
     if "TableName" in body:
         return [_action(body)]
     found: list[Mention] = []

@@ -1,4 +1,4 @@
-"""What an operation is to a router: a few functions and a name.
+"""The interface between API operations and the router: an operation is a name and a few functions.
 
 Three kinds. A :class:`DataOperation` is one command on one item, and the router's short path is made for it. A
 :class:`ControlOperation` is answered by the control plane. A :class:`CompositeOperation` takes several steps (a page of
@@ -93,13 +93,13 @@ class ServedTable(Protocol):
 
 
 class Services(Protocol):
-    """What a router does for the steps of a plan. Everything that fails raises :class:`ApiError`: 503 where nothing was
-    proposed, 500 where nobody can say whether a write happened."""
+    """The router services that multi-step operations use. Failures raise :class:`ApiError`: 503 if nothing was
+    proposed, 500 if it is unknown whether a write happened."""
 
     async def table(self, name: str, *, fresh: bool = False) -> ServedTable:
-        """The caller's table of a name or ARN, or ``ResourceNotFoundException``. The name of an index's partitions
-        (:func:`~cluster.core.shape.index_table`) is as good as any.
-        ``fresh``: what is cached may be too old to know of what the request names."""
+        """Look up the caller's table by name or ARN, or raise ``ResourceNotFoundException``. The name of an index's
+        partitions (:func:`~cluster.core.shape.index_table`) is accepted too. Pass ``fresh`` if the cached entry may be
+        too old to include what the request names."""
         ...
 
     def take(self, table: ServedTable, *, reads: float = 0.0, writes: float = 0.0) -> bool:
@@ -107,20 +107,20 @@ class Services(Protocol):
         ...
 
     def charge(self, table: ServedTable, *, reads: float = 0.0, writes: float = 0.0) -> None:
-        """Spend what turned out to be needed beyond what :meth:`take` took."""
+        """Charge a table for the capacity units that a request used beyond those reserved by :meth:`take`."""
         ...
 
     async def run(self, table: ServedTable, command: Command) -> Outcome:
-        """One command at the leader of its key (an eventual get: at any replica). Refusals are in the outcome."""
+        """Run a command at its key's leader (an eventual get: at any replica). Rejections are in the outcome."""
         ...
 
     async def run_all(self, commands: Sequence[tuple[ServedTable, Command]]) -> list[Outcome | ApiError]:
-        """Commands beside each other; what :meth:`run` would give or raise for each, in their order."""
+        """Run commands concurrently and return, in order, what :meth:`run` returned or raised for each."""
         ...
 
     async def read_range(self, table: ServedTable, read: RangeRead) -> RangePage:
-        """Rows from the first partition of the range on, until its limits or that partition's end: see
-        :class:`RangePage`, whose ``rest`` is what remains to be asked for."""
+        """Read rows from the first partition of a key range, up to the read's limits or the partition's end. The
+        ``rest`` of the returned :class:`RangePage` is the range that remains to be read."""
         ...
 
     async def ask_leader(
@@ -133,16 +133,16 @@ class Services(Protocol):
     async def transact_write(
         self, actions: Sequence[tuple[ServedTable, Command]], token: str, digest: str
     ) -> WriteResult:
-        """All of the actions or none. ``token`` (empty: none) makes it idempotent for ten minutes, ``digest`` tells the
-        request from another one with that token."""
+        """Perform write actions atomically. A non-empty ``token`` makes the transaction idempotent for ten minutes;
+        ``digest`` distinguishes the request from a different one with the same token."""
         ...
 
     async def transact_read(self, wanted: Sequence[tuple[ServedTable, bytes]]) -> list[SeenItem]:
-        """Items by key, as they all were at one moment; ``ongoing`` where a write transaction was in the way."""
+        """Read items by key as of one moment; an item is marked ``ongoing`` if a write transaction conflicted."""
         ...
 
     async def each(self, steps: Sequence[Awaitable[T]]) -> list[T | ApiError]:
-        """Carry out steps beside each other, started in their order; what each gave or was refused, in that order."""
+        """Run steps concurrently, starting them in order, and return each one's result or error in that order."""
         ...
 
     async def control(self, name: str, request: dict[str, Any]) -> dict[str, Any]:
@@ -150,7 +150,7 @@ class Services(Protocol):
         ...
 
     def shards(self) -> Shards:
-        """What reads the caller's streams."""
+        """The service that reads the shards of the caller's streams."""
         ...
 
     def wall(self) -> float:

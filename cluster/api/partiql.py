@@ -70,7 +70,7 @@ _INDEXABLE = ("=", "<", "<=", ">", ">=")
 
 
 class StatementOptions(NamedTuple):
-    """How a statement is to be carried out, from its request."""
+    """The request's options for executing a PartiQL statement."""
 
     consistent: bool = False
     limit: int = 0
@@ -80,7 +80,7 @@ class StatementOptions(NamedTuple):
 
 
 class Result(NamedTuple):
-    """What a statement came to."""
+    """The result of a PartiQL statement: its items, pagination state and consumed capacity."""
 
     table: str
     items: list[Item]
@@ -115,7 +115,7 @@ def read_parameters(entry: Mapping[str, Any]) -> list[Value]:
 
 
 async def run(statement: Statement, options: StatementOptions, services: Services) -> Result:
-    """Carry a statement out. Raises :class:`ApiError`."""
+    """Execute a PartiQL statement. Raises :class:`ApiError`."""
     if isinstance(statement, Select):
         return await _select(statement, options, services)
     if isinstance(statement, Exists):
@@ -131,8 +131,8 @@ async def run(statement: Statement, options: StatementOptions, services: Service
 def write_request(
     statement: Insert | Update | Delete | Exists, key: KeySchema, options: StatementOptions, *, alone: bool = False
 ) -> tuple[DataOperation, DataRequest]:
-    """The operation that a writing statement is, with its checked request. ``alone``: it is part of no transaction, and
-    deletes what is not there whatever else its WHERE clause says."""
+    """Translate a PartiQL write statement into a single-item operation and its validated request. With ``alone``
+    (outside a transaction), deleting a missing item succeeds regardless of the other WHERE conditions."""
     body: dict[str, Any] = {
         "ReturnConsumedCapacity": options.capacity,
         "ReturnValuesOnConditionCheckFailure": options.on_failure,
@@ -178,7 +178,7 @@ async def _write(operation: DataOperation, request: DataRequest, table: ServedTa
 
 
 class _Part(NamedTuple):
-    """One collection, or the part of it that is wanted; with no conditions, everything."""
+    """Key conditions that select all or part of one item collection; no conditions means a full scan."""
 
     conditions: dict[str, Comparison]
 
@@ -266,7 +266,7 @@ async def _source(services: Services, body: Mapping[str, Any]) -> RowSource:
 
 
 def refuse_several(index: IndexShape | None) -> None:
-    """An index whose key has several hash or several sort attributes is not for statements."""
+    """Reject a PartiQL statement on an index whose key has several hash or several sort attributes."""
     if index is not None and (len(index.hash) > 1 or len(index.sort) > 1):
         raise invalid(
             "PartiQL statements cannot be executed on tables with multi-attribute HASH keys or multi-attribute RANGE "
@@ -275,7 +275,7 @@ def refuse_several(index: IndexShape | None) -> None:
 
 
 def _parts(statement: Select, source: RowSource) -> tuple[list[_Part], list[Condition]]:
-    """The collections that the WHERE clause names, and its other conditions."""
+    """Split a WHERE clause into the item collections to read and the remaining filter conditions."""
     nodes = clauses.conjuncts(statement.where)
     fixed: dict[str, list[Value]] = {}
     others: list[Condition] = []
@@ -338,7 +338,7 @@ def _choice(node: Condition) -> tuple[str, list[Value]] | None:
 
 
 def _key_condition(node: Condition, name: str) -> Comparison | None:
-    """What a condition says of a sort key, if it is a range of it."""
+    """Convert a WHERE condition to a sort key comparison; None if it does not define a range of that key."""
     path = Path((name,))
     if isinstance(node, Compare) and node.operator in _INDEXABLE:
         if node.left == path and isinstance(node.right, Literal):
@@ -371,14 +371,14 @@ def _bounds(part: _Part, source: RowSource) -> tuple[bytes, bytes]:
 
 
 def _is_one_item(part: _Part, source: RowSource) -> bool:
-    """Whether the part is one item by its whole primary key."""
+    """Whether the key conditions select a single item of the table by its full primary key."""
     names = [attribute.name for attribute in (*source.hashes, *source.sorts)]
     fixed = [name for name in names if name in part.conditions and part.conditions[name].operator == "EQ"]
     return source.index is None and fixed == names
 
 
 def _check_order(statement: Select, source: RowSource, *, keyed: bool) -> bool:
-    """Whether the items are wanted backwards."""
+    """Validate a SELECT's ORDER BY clause and return whether it asks for descending sort key order."""
     if not statement.order:
         return False
     if not keyed:
@@ -397,7 +397,7 @@ def _check_order(statement: Select, source: RowSource, *, keyed: bool) -> bool:
 
 
 def _check_filter(others: Sequence[Condition], source: RowSource, *, keyed: bool) -> None:
-    """A keyed read of an index may filter on nothing that is not in it."""
+    """Reject a keyed read of an index that filters on attributes the index does not project."""
     index = source.index
     if index is None or not keyed:
         return
@@ -411,7 +411,7 @@ def _check_filter(others: Sequence[Condition], source: RowSource, *, keyed: bool
 
 
 def _projection(columns: Sequence[Path] | None) -> Clause | None:
-    """The top-level attributes that columns need."""
+    """Build a projection of the top-level attributes that a SELECT's columns need."""
     if columns is None:
         return None
     heads = list(dict.fromkeys(str(path.parts[0]) for path in columns))
@@ -420,7 +420,7 @@ def _projection(columns: Sequence[Path] | None) -> Clause | None:
 
 
 def _shown(item: Item, columns: Sequence[Path] | None) -> Item:
-    """An item as the columns show it: a path by its last name, a list element by its place among the columns."""
+    """Project an item onto SELECT columns, naming a path by its last part and a list element by column number."""
     if columns is None:
         return item
     shown: Item = {}
@@ -433,7 +433,7 @@ def _shown(item: Item, columns: Sequence[Path] | None) -> Item:
 
 
 def filtered(statement: Select, item: Item | None, others: Sequence[Condition]) -> Item | None:
-    """What a SELECT by primary key shows of an item that was got in another way; None for nothing."""
+    """Apply a primary-key SELECT's filter and columns to an item already fetched; None if missing or filtered out."""
     clause = clauses.condition_clause(others)
     if item is None or (clause is not None and not holds(clause, item)):
         return None
@@ -463,7 +463,7 @@ def _read_token(token: str | None, digest: str, parts: int) -> tuple[int, Item |
 
 
 def _added(before: dict[str, Any] | None, more: dict[str, Any] | None) -> dict[str, Any] | None:
-    """Capacity of two parts together."""
+    """Add two ``ConsumedCapacity`` objects, member by member."""
     if before is None or more is None:
         return before or more
     total: dict[str, Any] = {}

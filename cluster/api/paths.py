@@ -1,4 +1,4 @@
-"""The attributes and paths that expressions name, and the one rule about them that needs the table."""
+"""Extracts attribute paths from expressions, and checks that none leads into a key attribute of the table."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def check_paths(
     projection: Clause | None = None,
     update: Clause | None = None,
 ) -> None:
-    """:func:`check_nested` for a request on one item; texts without nested paths are not looked at."""
+    """Reject paths into key attributes (:func:`check_nested`) in a one-item request; skip flat expressions."""
     if projection is not None and _nests(projection.text):
         check_nested(schema, paths_of_projection(projection))
     if condition is not None and _nests(condition.text):
@@ -44,7 +44,7 @@ def _nests(text: str) -> bool:
 
 
 def check_nested(schema: TableSchema, paths: Sequence[Parts]) -> None:
-    """Key attributes, an index's too, are scalars: no path leads into one."""
+    """Reject nested paths into a key attribute of the table or an index, since keys are scalars."""
     nested = {parts[0] for parts in paths if len(parts) > 1}
     keys = schema.key.names
     others = [attribute.name for index in schema.globals + schema.locals for attribute in index.keys]
@@ -65,7 +65,7 @@ def paths_of_projection(clause: Clause | None) -> list[Parts]:
 
 
 def heads_of_projection(clause: Clause | None) -> list[str]:
-    """The attributes a projection is about."""
+    """The distinct top-level attribute names in a projection expression."""
     return list(dict.fromkeys(str(parts[0]) for parts in paths_of_projection(clause)))
 
 

@@ -25,7 +25,7 @@ _VALUE = Field("value", "value")
 
 
 def proper_struct(members: Sequence[Field]) -> Test:
-    """The test of a request, or of a structure in one."""
+    """Build a fast predicate for whether a request, or a structure within one, has valid members."""
     tests = {member.name: _proper(member) for member in members}
     required = {member.name for member in members if member.required}
 

@@ -20,7 +20,7 @@ check_request = checker(FIELDS, whole_item("Item"))
 
 
 def prepare(request: DataRequest, schema: TableSchema) -> Command:
-    """The command; refuses an item without the table's key or over 400 KB."""
+    """Build the storage command for PutItem. Reject an item that lacks the table's key or exceeds 400 KB."""
     item, body = request.content, request.body
     size = checked_size(item)
     if size > NAME_BYTES_MAX:
@@ -45,7 +45,7 @@ def prepare(request: DataRequest, schema: TableSchema) -> Command:
 
 
 def respond(command: Command, outcome: Outcome) -> bytes:
-    """The old item where it was asked for."""
+    """Encode the PutItem response, with the old item if it was requested."""
     fail_if_refused(outcome)
     return answer("Attributes", command, outcome, outcome.attributes)
 

@@ -76,7 +76,7 @@ LEGACY = ("AttributesToGet", "QueryFilter", "ConditionalOperator", "KeyCondition
 
 
 class Query(NamedTuple):
-    """A checked request."""
+    """A validated Query request."""
 
     wanted: ItemsRequest
     conditions: dict[str, Comparison]
@@ -84,7 +84,7 @@ class Query(NamedTuple):
 
 
 def check_request(body: dict[str, Any]) -> Query:
-    """Everything that needs no table."""
+    """Validate a Query request as far as possible without the table's schema."""
     _check_operator(body)
     FIELDS.check(body)
     check_mixture(body, EXPRESSIONS, LEGACY)
@@ -107,7 +107,7 @@ def check_request(body: dict[str, Any]) -> Query:
 
 
 def _check_operator(body: dict[str, Any]) -> None:
-    """A ``ConditionalOperator`` that is none, in the words that a query has for it, and before all else."""
+    """Reject an invalid ``ConditionalOperator`` with Query's own message, before any other constraint."""
     operator = body.get("ConditionalOperator")
     if isinstance(operator, str) and operator not in ("AND", "OR"):
         FIELDS.check_shapes(body)
@@ -119,7 +119,7 @@ def _wrong_length() -> ApiError:
 
 
 async def plan(query: Query, services: Services) -> bytes:
-    """Read the collection, or the part of it that the conditions leave."""
+    """Execute a Query: read one page of the items in a collection that match the key conditions."""
     wanted = query.wanted
     source = await find_source(services, wanted.body)
     parts = len(source.hashes) + len(source.sorts)
@@ -150,7 +150,7 @@ async def plan(query: Query, services: Services) -> bytes:
 
 
 def storage_key(source: RowSource, item: Item) -> bytes:
-    """Where an item with these key attributes stands in a table or index."""
+    """The storage key, in a table or index, of an item with these key attributes."""
     schema = source.schema
     key = encode_key(schema.key, item)
     if source.index is None:
@@ -163,7 +163,7 @@ def storage_key(source: RowSource, item: Item) -> bytes:
 
 
 def _check_keys(query: Query, source: RowSource) -> None:
-    """Conditions and start key against the key they are about."""
+    """Validate a query's key conditions and start key against the key schema of the table or index."""
     start, conditions = query.wanted.start, query.conditions
     if start is not None and len(start) != len(source.names):
         raise invalid(INVALID_START)
@@ -195,7 +195,7 @@ def _check_start_place(start: Item, conditions: dict[str, Comparison], source: R
 
 
 def _check_attributes(wanted: ItemsRequest, source: RowSource) -> None:
-    """Projection and filter against the keys."""
+    """Validate a query's projection and filter against the key attributes and the index's projection."""
     check_nested(source.schema, paths_of_projection(wanted.clauses.projection))
     keys = [attribute.name for attribute in (*source.hashes, *source.sorts)]
     filtered = paths_of_condition(wanted.clauses.filter)

@@ -43,7 +43,7 @@ _STATUS = {
 
 
 def check_updates(body: Mapping[str, Any], *, alone: bool) -> dict[str, Any]:
-    """``{"action", "region", "overrides"}``. ``alone``: the request changes nothing else."""
+    """Parse ``ReplicaUpdates`` into ``{"action", "region", "overrides"}``. ``alone``: nothing else is updated."""
     if not alone:
         raise invalid(f"{WRONG}Replica modification must be the only operation in the request")
     if body.get("MultiRegionConsistency") == "STRONG":
@@ -70,7 +70,7 @@ def check_updates(body: Mapping[str, Any], *, alone: bool) -> dict[str, Any]:
 
 
 def already_there(table: str) -> ApiError:
-    """The region has a replica, or another table of the name. The slip in the sentence is the service's."""
+    """The error for a region that already has a replica or a table of that name. The typo in it is DynamoDB's."""
     return invalid(
         f"Failed to create a the new replica of table with name: ‘{table}’ because one or more replicas already "
         "existed as tables."
@@ -78,7 +78,7 @@ def already_there(table: str) -> ApiError:
 
 
 def no_replica(region: str) -> ApiError:
-    """Tools know by these words that a replica is gone."""
+    """The error for a region without a replica. Tools match this wording to detect that a replica is gone."""
     return invalid(
         "Update global table operation failed because one or more replicas were not part of the global table. "
         f"Please retry the request without these replicas: [{region}]."
@@ -86,7 +86,7 @@ def no_replica(region: str) -> ApiError:
 
 
 def protected(table: str, region: str) -> ApiError:
-    """Another region's replica cannot be removed."""
+    """The error for removing another region's replica that has deletion protection enabled."""
     return invalid(
         f"Cannot delete table {table} in region {region} because it has deletion protection enabled. "
         "Disable deletion protection first."
@@ -94,7 +94,7 @@ def protected(table: str, region: str) -> ApiError:
 
 
 def check_region(region: str, own: str, regions: list[str]) -> None:
-    """Refuse all but the cluster's other regions."""
+    """Reject a replica region that is the local region or is not one of the cluster's regions."""
     if region == own:
         raise invalid(
             "Cannot add or delete the local region through ReplicaUpdates. "

@@ -13,7 +13,7 @@ FIELDS = FieldTable(restores.TARGET, backups.BACKUP_ARN, *restores.OVERRIDES)
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "overrides", "backup"}``."""
+    """Validate a RestoreTableFromBackup request and return ``{"name", "overrides", "backup"}``."""
     FIELDS.check(body)
     return {**restores.read_target(body), "backup": backups.read_arn(body["BackupArn"], BACKUP)}
 

@@ -20,7 +20,7 @@ FIELDS = FieldTable(
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "overrides", "source", "at"}``; no time means the latest."""
+    """Validate a point-in-time restore; return ``{"name", "overrides", "source", "at"}`` (no time: the latest)."""
     FIELDS.check(body)
     arn, name, at = body.get("SourceTableArn"), body.get("SourceTableName"), body.get("RestoreDateTime")
     if arn is None and name is None:

@@ -29,7 +29,7 @@ _INDEXES = ("LocalSecondaryIndexes", "GlobalSecondaryIndexes")
 
 
 def read_target(body: Mapping[str, Any]) -> dict[str, Any]:
-    """``{"name", "overrides"}`` of a checked request; the overrides are called as in CreateTable."""
+    """Extract ``{"name", "overrides"}`` from a validated restore request; overrides use CreateTable's names."""
     if body.get("VectorIndexOverride"):
         raise invalid(f"{WRONG}Vector indexes are not supported by this database")
     overrides = {_OVERRIDDEN[name].name: value for name, value in transfers.given(body, OVERRIDES).items()}
@@ -61,7 +61,7 @@ def definition(table: Mapping[str, Any], billing: str = "") -> dict[str, Any]:
 
 
 def new_table(name: str, source: Mapping[str, Any], overrides: Mapping[str, Any]) -> dict[str, Any]:
-    """What :func:`cluster.api.create_table.check_request` gives for the restored table."""
+    """Define the restored table and validate it with :func:`cluster.api.create_table.check_request`."""
     old = definition(source, overrides.get("BillingMode", ""))
     body = {**old, **overrides, "TableName": name}
     _check_capacity(body, overrides.get("BillingMode"), overrides)
@@ -90,7 +90,7 @@ def _check_known(index: Mapping[str, Any], known: list[Mapping[str, Any]]) -> No
 
 
 def _check_capacity(table: Mapping[str, Any], asked: str | None, given: Mapping[str, Any], of_index: str = "") -> None:
-    """What is ``given`` for the new table or an index against its billing mode, which may have been ``asked`` for."""
+    """Check a restored table's or index's ``given`` capacity against the billing mode (``asked``, if overridden)."""
     units, provisioned = "ProvisionedThroughput" in given, table["BillingMode"] == "PROVISIONED"
     maximum = next(iter(given.get("OnDemandThroughput", ())), None)
     no_maximum = f"Cannot override {maximum} for OnDemandThroughput"

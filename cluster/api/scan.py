@@ -73,7 +73,7 @@ LEGACY = ("AttributesToGet", "ScanFilter", "ConditionalOperator")
 
 
 def check_request(body: dict[str, Any]) -> ItemsRequest:
-    """Everything that needs no table."""
+    """Validate a Scan request as far as possible without the table's schema."""
     FIELDS.check(body)
     check_mixture(body, EXPRESSIONS, LEGACY)
     check_select(body)
@@ -105,7 +105,7 @@ def _check_segments(segment: int | None, total: int | None) -> None:
 
 
 async def plan(wanted: ItemsRequest, services: Services) -> bytes:
-    """Read everything between two keys."""
+    """Execute a Scan: read one page of the key range of the table, index or segment."""
     body = wanted.body
     source = await find_source(services, body, started=wanted.start is not None)
     if wanted.start is not None:

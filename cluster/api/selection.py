@@ -34,7 +34,7 @@ LEAST_UNITS = 0.5
 
 
 class ItemsRequest(NamedTuple):
-    """A checked request for items, before its table is known to exist."""
+    """A validated Query or Scan request, before its table is known to exist."""
 
     body: Mapping[str, Any]
     start: Item | None
@@ -74,7 +74,7 @@ class RowSource:
 
 
 def check_select(body: Mapping[str, Any]) -> None:
-    """Refuse a ``Select`` that goes together neither with a projection nor with its absence."""
+    """Reject a ``Select`` value that conflicts with the presence or absence of a projection."""
     select = body.get("Select")
     refusal = _select_refusal(body, select) if select is not None else ""
     if refusal:
@@ -99,7 +99,7 @@ _BARE = ("The parameter cannot", "Attempting to", "Number ", f"{WRONG}An number"
 
 
 def read_start(body: Mapping[str, Any]) -> Item | None:
-    """The ``ExclusiveStartKey``."""
+    """Validate and normalise a request's ``ExclusiveStartKey``; None if it has none."""
     start = body.get("ExclusiveStartKey")
     if start is None:
         return None
@@ -115,7 +115,7 @@ def read_start(body: Mapping[str, Any]) -> Item | None:
 
 
 async def find_source(services: Services, body: Mapping[str, Any], *, started: bool = False) -> RowSource:
-    """The table, or the index that is named. ``started``: a missing index is told as a start key that is wrong."""
+    """Look up the table or index to read. With ``started``, report a missing index as an invalid start key."""
     table = await services.table(body["TableName"])
     schema = table.schema
     own = schema.key.attributes
@@ -153,7 +153,7 @@ async def _rows_of(services: Services, schema: TableSchema, name: str) -> Served
 
 
 def check_start_part(start: Item, attribute: KeyAttribute, *, hashed: bool) -> None:
-    """One attribute of a start key against the key it stands for."""
+    """Validate one attribute of an ``ExclusiveStartKey`` against the key attribute's definition."""
     value = start.get(attribute.name)
     if value is None:
         raise invalid(INVALID_START)
@@ -161,7 +161,7 @@ def check_start_part(start: Item, attribute: KeyAttribute, *, hashed: bool) -> N
 
 
 def check_start_key(start: Item, source: RowSource) -> None:
-    """The table's own key in a start key."""
+    """Check that an ``ExclusiveStartKey`` contains a valid primary key of the table."""
     try:
         check_lookup_key(source.schema.key, {name: start[name] for name in source.schema.key.names if name in start})
     except ApiError as error:
@@ -169,7 +169,7 @@ def check_start_key(start: Item, source: RowSource) -> None:
 
 
 def check_all_attributes(source: RowSource, body: Mapping[str, Any]) -> None:
-    """A global index has no other attributes than those projected into it."""
+    """Reject ``Select=ALL_ATTRIBUTES`` on a global index that does not project all attributes."""
     index = source.index
     if index is None or source.local or index.projection == "ALL":
         return
@@ -181,7 +181,7 @@ def check_all_attributes(source: RowSource, body: Mapping[str, Any]) -> None:
 
 
 def check_projected(source: RowSource, clauses: Clauses) -> None:
-    """A projection from a global index may name only what is in it."""
+    """Reject a projection that names attributes which the global index does not contain."""
     index = source.index
     if index is None or source.local or clauses.projection is None:
         return
@@ -192,7 +192,7 @@ def check_projected(source: RowSource, clauses: Clauses) -> None:
 
 
 def rows_wanted(source: RowSource) -> int:
-    """Which rows of all that are stored together a walk over everything is about."""
+    """Which of the rows stored together a scan reads: the table's items, one local index's entries, or all."""
     if source.index is None:
         return ITEMS if source.schema.locals else ANY
     return source.index.number if source.local else ANY
@@ -202,7 +202,7 @@ def rows_wanted(source: RowSource) -> int:
 
 
 class Pages:
-    """One page for the caller out of as many as it takes from partitions, and its answer."""
+    """Assembles one Query or Scan response page from as many partition reads as it takes."""
 
     def __init__(self, services: Services, source: RowSource, wanted: ItemsRequest) -> None:
         self._services = services
@@ -277,7 +277,7 @@ class Pages:
         return read_units(self._size, consistent=self._consistent)
 
     async def _fetch_items(self) -> None:
-        """Replace what a local index has of each item by the item, and filter again."""
+        """Replace each local index entry with the full item from the table, then apply the filter."""
         key = self._source.schema.key
         commands = [
             Command("get", self._source.schema.name, encode_key(key, decode(item)), consistent=self._consistent)

@@ -1,4 +1,4 @@
-"""The shapes of a request's members: JSON of the wrong type, in the words of the service's parser.
+"""Checks the JSON types of request members, and reports wrong ones in the wording of DynamoDB's parser.
 
 A request is read as a whole before any of its rules are looked at, so that a value of the wrong type anywhere is told
 before a member that is missing. Names are those of the service's own (Java) types.
@@ -28,8 +28,8 @@ _SCALARS = {"str": "String", "bool": "Boolean", "int": "Integer"}
 
 
 def check_shape(field: Field, value: Any, *, element: bool = False) -> None:
-    """Raise ``SerializationException`` for a value that cannot be this member's. ``element``: it is one of a list's or
-    a map's. Constraints are no matter here."""
+    """Raise ``SerializationException`` if a value has the wrong JSON type for this member. ``element``: the value is an
+    element of a list or map. Constraints are not checked here."""
     kind = field.kind
     if value is None:
         return
@@ -68,7 +68,7 @@ def check_shape(field: Field, value: Any, *, element: bool = False) -> None:
 
 
 def _of(field: Field) -> str:
-    """What a map holds."""
+    """The Java type name of a map member's values, as DynamoDB's error messages print it."""
     if field.kind == "item" or field.element is None:
         return f"{MODEL}AttributeValue"
     inner = field.element
@@ -80,7 +80,7 @@ def _of(field: Field) -> str:
 
 
 def check_value_shape(value: Any, *, element: bool, depth: int = 1) -> None:
-    """The same for an attribute value; what is nested too deeply to be one is told elsewhere."""
+    """Check the JSON types within an attribute value. Excessive nesting is reported elsewhere."""
     _check_struct(value, "AttributeValue", element)
     if depth > DEPTH_MAX + 1:
         return
@@ -183,5 +183,5 @@ def _check_struct(value: Any, shape: str, element: bool) -> None:
 
 
 def wrong(message: str) -> ApiError:
-    """JSON that is not what the member takes."""
+    """The ``SerializationException`` for JSON that does not match a request member's type."""
     return ApiError("SerializationException", message)

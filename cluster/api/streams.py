@@ -46,13 +46,13 @@ class StreamName(NamedTuple):
 
     @property
     def request(self) -> dict[str, Any]:
-        """The same for the control plane."""
+        """The stream's identity as parameters of a control plane request."""
         return {"name": self.table, "stream": self.id, "arn": self.arn}
 
 
 class Cursor(NamedTuple):
-    """What a shard iterator holds. It is all in the caller's hands, so any router goes on from it. It grants nothing:
-    whose table and group these are is looked at with every use."""
+    """The stream position encoded in a shard iterator. The client holds all of it, so any router can continue from it.
+    It grants no access: ownership of the table and group is checked on every use."""
 
     stream: StreamName
     shard: _Count
@@ -67,7 +67,7 @@ class Cursor(NamedTuple):
 
 
 class ShardPlace(NamedTuple):
-    """What the control plane says of a shard."""
+    """A stream shard with its table, key schema and nodes, as reported by the control plane."""
 
     table: str
     key: KeySchema
@@ -76,7 +76,7 @@ class ShardPlace(NamedTuple):
 
 
 class RecordPage(NamedTuple):
-    """What a cursor led to."""
+    """A page of stream records read from a cursor, with the cursor for the next page."""
 
     key: KeySchema
     records: list[StreamRecord]
@@ -85,12 +85,12 @@ class RecordPage(NamedTuple):
 
 
 class Shards(Protocol):
-    """What a router does for readers of streams. Everything that fails raises :class:`ApiError`."""
+    """The router's interface for reading stream shards. Failures raise :class:`ApiError`."""
 
     async def find(self, stream: StreamName, shard: int) -> ShardPlace: ...
 
     async def end(self, stream: StreamName, place: ShardPlace) -> Position:
-        """The position behind every change that has been acknowledged."""
+        """The position in a shard just after all acknowledged changes."""
         ...
 
     async def read(self, cursor: Cursor, limit: int) -> RecordPage: ...
@@ -102,7 +102,7 @@ def label_of(stream: int) -> str:
 
 
 def read_arn(arn: str) -> StreamName:
-    """The stream of an ARN. Raises :class:`ApiError`."""
+    """Parse a stream ARN into its table's ARN and the stream's id. Raises :class:`ApiError`."""
     table, found, label = arn.rpartition("/stream/")
     if not found or not ARN.fullmatch(table):
         raise invalid(f"Invalid StreamArn: {arn}")
@@ -116,22 +116,22 @@ def read_arn(arn: str) -> StreamName:
 
 
 def stream_not_found(arn: str) -> ApiError:
-    """There is no such stream, or it was disabled more than a day ago."""
+    """The error for a stream that does not exist or was disabled more than a day ago."""
     return ApiError("ResourceNotFoundException", f"Requested resource not found: Stream: {arn} not found")
 
 
 def shard_not_found() -> ApiError:
-    """The stream has no such shard, or it was closed more than a day ago."""
+    """The error for a shard that does not exist in the stream or was closed more than a day ago."""
     return ApiError("ResourceNotFoundException", "Requested resource not found: Shard does not exist")
 
 
 def shard_id(stream: int, shard: int) -> str:
-    """What callers know a shard by; parents sort before their children."""
+    """Format a shard's public ``ShardId``; parents sort before their children."""
     return f"shardId-{stream:020}-{shard:08x}"
 
 
 def shard_number(stream: int, given: str) -> int:
-    """The inverse. Raises :class:`ApiError`."""
+    """Parse a ``ShardId`` of this stream into the shard's number. Raises :class:`ApiError`."""
     found = _SHARD.fullmatch(given)
     if found is None or int(found[1]) != stream:
         raise shard_not_found()
@@ -139,13 +139,13 @@ def shard_number(stream: int, given: str) -> int:
 
 
 def iterator_of(cursor: Cursor, now: float) -> str:
-    """A shard iterator that is given out ``now``."""
+    """Encode a cursor as a shard iterator issued at ``now``."""
     body = msgspec.msgpack.encode((int(now), *cursor[1:]))
     return f"{cursor.stream.arn}|1|{b64encode(body + zlib.crc32(body).to_bytes(4, 'big')).decode()}"
 
 
 def read_iterator(iterator: str) -> tuple[Cursor, int]:
-    """What an iterator holds, and when it was given out. Raises :class:`ApiError`."""
+    """Decode a shard iterator into its cursor and the time it was issued. Raises :class:`ApiError`."""
     arn, _, text = iterator.partition("|1|")
     try:
         data = b64decode(text, validate=True)

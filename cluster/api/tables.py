@@ -18,12 +18,12 @@ ACCOUNT_SEPARATOR = ":"
 
 
 def own_name(kept: str) -> str:
-    """What its account calls a table of the catalog."""
+    """A table's name as its owner sees it: the catalog name without the account prefix."""
     return kept.rpartition(ACCOUNT_SEPARATOR)[2]
 
 
 def owner_of(kept: str) -> str:
-    """The account of a table of the catalog."""
+    """The account that owns a table, taken from the table's catalog name."""
     return kept.rpartition(ACCOUNT_SEPARATOR)[0] or ACCOUNT
 
 
@@ -39,16 +39,16 @@ class TableSchema(NamedTuple):
 
     @property
     def indexes_by_name(self) -> list[IndexShape]:
-        """All secondary indexes, in the order in which AWS names the first that refuses a value."""
+        """All secondary indexes sorted by name, the order in which AWS reports the first to reject a value."""
         return sorted(self.locals + self.globals, key=lambda index: index.name)
 
     def index_named(self, name: str) -> IndexShape | None:
-        """The secondary index of a name."""
+        """The secondary index with this name, or None."""
         return next((index for index in self.locals + self.globals if index.name == name), None)
 
     @classmethod
     def from_description(cls, description: Mapping[str, Any]) -> TableSchema:
-        """From DescribeTable's ``Table`` object."""
+        """Build a table's schema from DescribeTable's ``Table`` object."""
         types = {entry["AttributeName"]: entry["AttributeType"] for entry in description["AttributeDefinitions"]}
         roles = {entry["KeyType"]: entry["AttributeName"] for entry in description["KeySchema"]}
         sort = roles.get("RANGE")
@@ -67,27 +67,27 @@ class TableSchema(NamedTuple):
 
 
 def item_table_not_found() -> ApiError:
-    """A data operation on a table that does not exist or is not yet, or no longer, usable."""
+    """The error for a data operation on a table that does not exist or is not yet, or no longer, usable."""
     return ApiError("ResourceNotFoundException", "Requested resource not found")
 
 
 def table_not_found(name: str) -> ApiError:
-    """A control operation on a table that does not exist."""
+    """The error for a control operation on a table that does not exist."""
     return ApiError("ResourceNotFoundException", f"Requested resource not found: Table: {own_name(name)} not found")
 
 
 def index_not_found(table: str, index: str) -> ApiError:
-    """A control operation on an index that its table does not have."""
+    """The error for a control operation on an index that its table does not have."""
     return ApiError("ResourceNotFoundException", f"Requested resource not found: Index {index} for table {table}")
 
 
 def table_exists(name: str) -> ApiError:
-    """CreateTable for a name that is taken."""
+    """The error for CreateTable with a name that is taken."""
     return ApiError("ResourceInUseException", f"Table already exists: {own_name(name)}")
 
 
 def table_busy(name: str, status: str) -> ApiError:
-    """DeleteTable for a table in transition; ``status`` is the table's (``CREATING``, ``DELETING``, ``UPDATING``)."""
+    """The error for DeleteTable on a table whose ``status`` is ``CREATING``, ``DELETING`` or ``UPDATING``."""
     verb = {"CREATING": "created", "DELETING": "deleted"}.get(status, "updated")
     return ApiError(
         "ResourceInUseException",
@@ -96,7 +96,7 @@ def table_busy(name: str, status: str) -> ApiError:
 
 
 def indexes_busy() -> ApiError:
-    """DeleteTable for a table with a global index in transition."""
+    """The error for DeleteTable while a global index is being created, updated or deleted."""
     return ApiError(
         "ResourceInUseException",
         "Attempt to change a resource which is still in use: Cannot delete table while indexes are being created, "
@@ -105,7 +105,7 @@ def indexes_busy() -> ApiError:
 
 
 def table_protected() -> ApiError:
-    """DeleteTable for a table with deletion protection."""
+    """The error for DeleteTable on a table with deletion protection."""
     return ApiError(
         "ValidationException",
         "Resource cannot be deleted as it is currently protected against deletion. Disable deletion protection first.",

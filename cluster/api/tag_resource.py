@@ -13,7 +13,7 @@ FIELDS = FieldTable(tags.ARN, tags.TAGS._replace(required=True))
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "arn", "tags"}``."""
+    """Validate a TagResource request and return ``{"name", "arn", "tags"}``."""
     tags.check_fields(FIELDS, body)
     tags.check_arn(body["ResourceArn"])
     if not body["Tags"]:
@@ -22,7 +22,7 @@ def check_request(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """There is nothing to say."""
+    """Return the TagResource response body, which is empty."""
     return b""
 
 

@@ -1,4 +1,4 @@
-"""Tags of tables: their rules, and the ARNs they hang on."""
+"""Validation of table tags and of the resource ARNs that they are attached to."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ TAGS = Field(
 
 
 def check_fields(fields: FieldTable, body: dict[str, Any]) -> None:
-    """An ARN must be there before any other rule is looked at."""
+    """Validate a tagging request's members, reporting a missing ``ResourceArn`` before other constraints."""
     fields.check_shapes(body)
     if body.get("ResourceArn") is None:
         raise invalid("Invalid TableArn")
@@ -38,7 +38,7 @@ def check_fields(fields: FieldTable, body: dict[str, Any]) -> None:
 
 
 def check_arn(arn: str) -> None:
-    """Refuse what is no table's ARN. Whose table it is, the router looks at (:mod:`cluster.api.accounts`)."""
+    """Reject anything but a table ARN. The router checks who owns the table (:mod:`cluster.api.accounts`)."""
     found = _ARN.fullmatch(arn)
     if found is None:
         if not arn.startswith("arn:") and not _SIX_PARTS.fullmatch(arn):
@@ -52,12 +52,12 @@ def check_arn(arn: str) -> None:
 
 
 def not_found(arn: str) -> ApiError:
-    """No table has this ARN. (The misspelling is the service's.)"""
+    """The error for an ARN that matches no table. (The misspelling is DynamoDB's.)"""
     return ApiError("ResourceNotFoundException", f"Requested resource not found: ResourcArn: {arn} not found")
 
 
 def read_tags(tags: Sequence[dict[str, Any]]) -> dict[str, str]:
-    """Tags of a request by key; raises ``ValidationException`` for the first that cannot be."""
+    """Parse a request's tags into a dict by key. Raises ``ValidationException`` for the first invalid tag."""
     read: dict[str, str] = {}
     for tag in tags:
         key, value = tag.get("Key"), tag.get("Value")
@@ -74,7 +74,7 @@ def read_tags(tags: Sequence[dict[str, Any]]) -> dict[str, str]:
 
 
 def check_key(key: str | None) -> None:
-    """Refuse what is no tag's key."""
+    """Reject a tag key that is empty, has forbidden characters or starts with the reserved prefix."""
     if not key or _FORBIDDEN.search(key):
         raise invalid(f"The Tag Key provided is invalid, Key: {'null' if key is None else key}")
     if key.startswith(RESERVED_PREFIX):
@@ -82,7 +82,7 @@ def check_key(key: str | None) -> None:
 
 
 def too_many() -> ApiError:
-    """More tags than a table may have."""
+    """The error for exceeding the maximum number of tags on a table."""
     return invalid("Number of Tags exceed the current limit for the provided ResourceArn")
 
 

@@ -27,7 +27,7 @@ OVER_MAXIMUM = "Throughput exceeds the maximum OnDemandThroughput configured on 
 
 
 class Throttled(ApiError):
-    """Nothing was done, and the request may be sent again. ``resource`` is the ARN of the table or index."""
+    """A throttling error: nothing was done, so a retry is safe. ``resource`` is the ARN of the table or index."""
 
     def __init__(self, message: str, reason: str, resource: str, *, on_demand: bool) -> None:
         kind = "ThrottlingException" if on_demand else "ProvisionedThroughputExceededException"
@@ -39,7 +39,7 @@ class Throttled(ApiError):
 
 
 class Billing(NamedTuple):
-    """What the answer depends on, of a table or a global index."""
+    """The billing settings of a table or global index that determine which throttling error it returns."""
 
     arn: str = ""
     is_index: bool = False
@@ -49,7 +49,7 @@ class Billing(NamedTuple):
 
     @classmethod
     def of(cls, description: Mapping[str, Any]) -> Billing:
-        """From DescribeTable's ``Table`` object, or that of an index's partitions."""
+        """Extract billing settings from DescribeTable's ``Table`` object, or that of an index's partitions."""
         name, maxima = description["TableName"], description.get("OnDemandThroughput") or {}
         reads, writes = rates(dict(description), scaled=True)
         return cls(
@@ -60,7 +60,7 @@ class Billing(NamedTuple):
         )
 
     def throttled(self, *, write: bool, partition: bool = False) -> Throttled:
-        """The refusal where the whole table's budget is spent, or that of one ``partition`` or its nodes."""
+        """The throttling error for exhausted capacity of the whole table, or of one ``partition`` or its nodes."""
         if not self.on_demand:
             limit, message = "KeyRange" if partition else "Provisioned", OVER_PROVISIONED
         elif self.at_maximum[write] and not partition:
@@ -71,7 +71,7 @@ class Billing(NamedTuple):
         return Throttled(message, reason, self.arn, on_demand=self.on_demand)
 
     def blame_indexes(self, error: Exception, outcome: Outcome) -> Exception:
-        """Where a write was refused because global indexes are behind, the refusal with their names."""
+        """If a write was throttled because global indexes lag behind, add those indexes to the error."""
         if outcome.error == "ProvisionedThroughputExceededException" and isinstance(error, ApiError):
             reason = f"IndexWrite{'KeyRange' if self.on_demand else 'Provisioned'}ThroughputExceeded"
             behind = [{"reason": reason, "resource": f"{self.arn}/index/{name}"} for name in outcome.global_units or ()]

@@ -102,7 +102,7 @@ def check_quota(throughput: dict[str, Any] | None) -> None:
 
 
 def check_members(body: dict[str, Any]) -> None:
-    """Rules of members that need no table: classes, maxima on demand, encryption, streams."""
+    """Validate the settings that need no existing table: table class, on-demand maxima, encryption, streams."""
     if body.get("TableClass") not in (None, *TABLE_CLASSES):
         raise invalid(
             "Invalid table-class parameter provided. Please try again with a valid table-class value: "
@@ -144,7 +144,7 @@ def _check_encryption(wanted: dict[str, Any]) -> None:
 
 
 def encryption(wanted: dict[str, Any], table_arn: str) -> dict[str, Any] | None:
-    """``SSEDescription`` as the service shows it: None for its own key, which needs no word."""
+    """Build a table's ``SSEDescription``; None for the default service-owned key, which DynamoDB does not show."""
     if not wanted.get("Enabled"):
         return None
     key = key_arn(wanted.get("KMSMasterKeyId") or OWN_KEY, *table_arn.split(":")[3:5])
@@ -152,7 +152,7 @@ def encryption(wanted: dict[str, Any], table_arn: str) -> dict[str, Any] | None:
 
 
 def key_arn(key: str, region: str, account: str) -> str:
-    """Of a key that is given by its id, an alias or its ARN."""
+    """The ARN of a KMS key that is given by its id, an alias or its ARN."""
     return key if key.startswith("arn:") else f"arn:aws:kms:{region}:{account}:key/{key}"
 
 
@@ -163,14 +163,14 @@ def customer_key(description: dict[str, Any]) -> str:
 
 
 def on_demand(body: dict[str, Any], before: dict[str, Any] | None = None) -> dict[str, int] | None:
-    """``OnDemandThroughput`` as described: the maxima that were ever set, None where none was."""
+    """Merge the requested ``OnDemandThroughput`` maxima into the earlier ones; None if none was ever set."""
     wanted = body.get("OnDemandThroughput") or {}
     given = {member: wanted[member] for member in _MAXIMA if wanted.get(member) is not None}
     return {**(before or {}), **given} or None
 
 
 def refuse_maxima(body: dict[str, Any]) -> None:
-    """A provisioned table has no maxima on demand."""
+    """Reject ``OnDemandThroughput`` maxima in a request for a provisioned table."""
     for member in _MAXIMA:
         if (body.get("OnDemandThroughput") or {}).get(member) is not None:
             raise invalid(
@@ -180,8 +180,8 @@ def refuse_maxima(body: dict[str, Any]) -> None:
 
 
 def warm(body: dict[str, Any], base_read: int, base_write: int, floor: str) -> dict[str, Any]:
-    """``WarmThroughput`` as described. It never falls: a request below what the table has, called ``floor``, is
-    refused."""
+    """Build the ``WarmThroughput`` of a table's description. It never decreases: a request below the table's current
+    values is rejected, and ``floor`` names those values in the error."""
     wanted = body.get("WarmThroughput") or {}
     chosen = {}
     for member, base in (("ReadUnitsPerSecond", base_read), ("WriteUnitsPerSecond", base_write)):
@@ -196,7 +196,7 @@ def warm(body: dict[str, Any], base_read: int, base_write: int, floor: str) -> d
 
 
 def described(body: dict[str, Any]) -> dict[str, Any]:
-    """The members of a new table's description that come from these parameters; :func:`check_members` went before."""
+    """Build a new table description's billing, capacity, class and protection, after :func:`check_members`."""
     throughput = body.get("ProvisionedThroughput")
     billing: dict[str, Any] = {}
     if body.get("BillingMode") == "PAY_PER_REQUEST":
@@ -228,8 +228,8 @@ def described(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def rates(description: dict[str, Any], *, scaled: bool = False) -> tuple[float, float]:
-    """Reads and writes a second that a table is admitted: what is provisioned, else what an on-demand table sustains,
-    at most the maxima its owner set. ``scaled``: a topology may have set that below DynamoDB's least."""
+    """A table's allowed read and write units per second: its provisioned throughput or, on demand, its warm throughput
+    capped by the owner's maxima. ``scaled``: a topology may have set that below DynamoDB's minimum."""
     provisioned = description.get("ProvisionedThroughput") or {}
     read = provisioned.get("ReadCapacityUnits") or 0
     write = provisioned.get("WriteCapacityUnits") or 0

@@ -14,7 +14,7 @@ __all__ = ["Setting", "change", "describe"]
 
 
 def change(setting: Setting | None, attribute: str, enabled: bool) -> Setting:
-    """The setting after a request; raises ``ValidationException`` where it would change nothing, or two things."""
+    """The TTL setting after an update. Raises ``ValidationException`` for a no-op or a switch of attribute."""
     if setting is None or not setting.enabled:
         if not enabled:
             raise invalid("TimeToLive is already disabled")
@@ -28,7 +28,7 @@ def change(setting: Setting | None, attribute: str, enabled: bool) -> Setting:
 
 
 def describe(setting: Setting | None) -> dict[str, Any]:
-    """``TimeToLiveDescription``."""
+    """Build the ``TimeToLiveDescription`` for a table's TTL setting."""
     if setting is None or (setting.settled and not setting.enabled):
         return {"TimeToLiveStatus": "DISABLED"}
     moving = "ENABLING" if setting.enabled else "DISABLING"

@@ -67,7 +67,7 @@ class ReadRequest(NamedTuple):
 
 
 def check_request(body: dict[str, Any]) -> ReadRequest:
-    """Everything that needs no table."""
+    """Validate a TransactGetItems request as far as possible without the tables' schemas."""
     FIELDS.check(body)
     gets = []
     for entry in body["TransactItems"]:
@@ -110,8 +110,8 @@ async def plan(request: ReadRequest, services: Services) -> bytes:
 
 
 def respond(request: ReadRequest, commands: list[Command], images: list[bytes | None], units: list[Spent]) -> bytes:
-    """``Responses`` in the order of the request; an item that is not there is an empty entry, and so,
-    other than with GetItem, is one of which the projection leaves nothing."""
+    """Encode the TransactGetItems ``Responses`` in request order. A missing item is an empty entry and, unlike in
+    GetItem, so is an item whose projection is empty."""
     body: dict[str, Any] = {"Responses": [_shown(c, image) for c, image in zip(commands, images, strict=True)]}
     if request.capacity != "NONE":
         body["ConsumedCapacity"] = consumed(units, "Read", request.capacity)

@@ -23,7 +23,7 @@ _EMPTY_KEY = "One or more parameter values are not valid."
 
 
 class Refusal(NamedTuple):
-    """Why one item cancels a transaction; an empty ``code`` is no reason."""
+    """One item's reason for cancelling a transaction; an empty ``code`` means that the item is not at fault."""
 
     code: str = ""
     message: str = ""
@@ -35,15 +35,15 @@ IN_THE_WAY = Refusal("TransactionConflict", ONGOING)
 
 
 def refusal_of(error: ApiError) -> Refusal:
-    """An item that its table cannot hold, or a key that is not the table's, as a reason; what refuses the whole request
-    is raised again."""
+    """Convert the validation error for an item or key that does not fit its table into a cancellation reason. Re-raise
+    errors that reject the whole request."""
     if error.kind != "ValidationException" or error.message.startswith(_EMPTY_KEY):
         raise error
     return Refusal("ValidationError", error.message)
 
 
 def first_of(reasons: Sequence[Refusal]) -> list[Refusal]:
-    """AWS checks items against their tables one after another and tells the first that does not fit, no other."""
+    """Keep only the first cancellation reason: AWS checks items in order and reports only the first invalid one."""
     first = next(at for at, reason in enumerate(reasons) if reason.code)
     return [reason if at == first else FINE for at, reason in enumerate(reasons)]
 
@@ -53,7 +53,7 @@ def over_budget(error: Throttled) -> Refusal:
 
 
 def admit(tables: Sequence[ServedTable], services: Services, *, write: bool) -> None:
-    """Take the least that each item costs from its table's budget, or cancel the transaction."""
+    """Reserve each item's minimum capacity cost from its table, or cancel the transaction."""
     units = {"writes" if write else "reads": FACTOR}
     reasons = [
         FINE if services.take(table, **units) else over_budget(table.schema.billing.throttled(write=write))
@@ -73,7 +73,7 @@ def refusals(tables: Iterable[ServedTable], votes: Iterable[Vote]) -> list[Refus
 
 
 def refuse_empty_keys(votes: Iterable[Vote]) -> None:
-    """An update that would empty an index key refuses the whole request, like an empty key in it."""
+    """Reject the whole transaction if an update would empty an index key, as for an empty key in the request."""
     for vote in votes:
         if vote.code == "ValidationError" and vote.message.startswith(_EMPTY_KEY):
             raise invalid(vote.message)
@@ -98,7 +98,7 @@ def cancelled(reasons: Sequence[Refusal]) -> ApiError:
 
 
 def refuse_doubles(places: Iterable[tuple[str, bytes]]) -> None:
-    """Each item may be mentioned once."""
+    """Reject a transaction that has more than one operation on the same item."""
     seen = set()
     for place in places:
         if place in seen:
@@ -118,7 +118,7 @@ class Spent(NamedTuple):
 
 
 def consumed(spent: Iterable[Spent], kind: str, shape: str) -> list[dict[str, Any]]:
-    """``ConsumedCapacity``, an entry a table. ``kind`` is ``Read`` or ``Write``, ``shape`` TOTAL or INDEXES."""
+    """Build a transaction's ``ConsumedCapacity`` per table. ``kind``: Read or Write; ``shape``: TOTAL or INDEXES."""
     tables: dict[str, dict[str, dict[str, float]]] = {}
     for one in spent:
         parts = tables.setdefault(one.table, {"Table": {}, "LocalSecondaryIndexes": {}, "GlobalSecondaryIndexes": {}})

@@ -86,7 +86,7 @@ _digest_encoder = msgspec.json.Encoder(order="deterministic")
 
 
 class CheckedAction(NamedTuple):
-    """One checked action."""
+    """One validated action of a TransactWriteItems request."""
 
     kind: str
     request: DataRequest
@@ -101,7 +101,7 @@ class WriteRequest(NamedTuple):
 
 
 def check_request(body: dict[str, Any]) -> WriteRequest:
-    """Everything that needs no table."""
+    """Validate a TransactWriteItems request as far as possible without the tables' schemas."""
     FIELDS.check(body)
     actions = [_check_action(entry) for entry in body["TransactItems"]]
     named = [_with_name(entry, action) for entry, action in zip(body["TransactItems"], actions, strict=True)]
@@ -112,7 +112,7 @@ def check_request(body: dict[str, Any]) -> WriteRequest:
 
 
 def _with_name(entry: Mapping[str, Any], action: CheckedAction) -> Mapping[str, Any]:
-    """An action's entry with the name of its table, whose ARN would make no other request of it."""
+    """Replace a table ARN in a transaction action with the name, so both forms give the same request digest."""
     return {**entry, action.kind: {**entry[action.kind], "TableName": table_name(action.request.table)}}
 
 
@@ -135,7 +135,7 @@ def _check_action(entry: Mapping[str, Any] | None) -> CheckedAction:
 
 
 def command_of(action: CheckedAction, schema: TableSchema) -> Command:
-    """The action's command. Refuses what its table cannot hold."""
+    """Build the storage command for a transaction action. Reject an item or key that does not fit the table."""
     if action.kind == "Put":
         return put_item.prepare(action.request, schema)
     if action.kind == "Update":
@@ -169,8 +169,8 @@ async def plan(request: WriteRequest, services: Services) -> bytes:
 
 
 def _charge(steps: list[tuple[ServedTable, Command]], written: WriteResult, services: Services) -> list[Spent]:
-    """Spend what the answer showed to be needed beyond what was taken, by action. Local indexes share in the table's
-    budget (global ones slow the table down by themselves); where any action was refused none was written."""
+    """Charge each transaction action's capacity beyond what was reserved. Local indexes use the table's capacity
+    (global ones throttle the table by themselves), but if any action was rejected, none was written."""
     refused = any(vote.code for vote in written.votes)
     units: list[Spent] = []
     for (table, command), vote in zip(steps, written.votes, strict=True):
@@ -183,7 +183,7 @@ def _charge(steps: list[tuple[ServedTable, Command]], written: WriteResult, serv
 
 
 def respond(request: WriteRequest, written: WriteResult, units: list[Spent]) -> bytes:
-    """Nothing but the consumed capacity, where it was asked for; of a repeated request that is a read's [DG]."""
+    """Encode a write transaction's response: only consumed capacity, if requested; a replay counts as a read [DG]."""
     if request.capacity == "NONE":
         return b"{}"
     if written.repeated:

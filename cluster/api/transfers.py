@@ -51,7 +51,7 @@ def digest_of(wanted: Mapping[str, Any]) -> str:
 
 
 def check_prefix(prefix: str, called: str = "S3Prefix") -> None:
-    """Refuse a prefix that is no path of plain names: the archive may be a directory."""
+    """Reject an S3 prefix that is not a path of plain names, since the archive may be a directory."""
     if prefix.strip("/") and not all(map(_FOLDER.fullmatch, prefix.strip("/").split("/"))):
         raise invalid(
             f"Invalid Request: each part of {called} must have 1 to 200 letters, digits, spaces or characters of "
@@ -66,7 +66,7 @@ def table_arn(body: Mapping[str, Any]) -> str:
 
 
 def read_list(body: Mapping[str, Any], size: str) -> dict[str, Any]:
-    """``{"limit", "after"}`` of a checked request for a list, and ``"name"`` where it is of one table."""
+    """Parse a validated ListExports or ListImports request into ``{"limit", "after"}`` and any table's ``"name"``."""
     try:
         after = bytes.fromhex(body.get("NextToken") or "").decode().strip()
     except ValueError:
@@ -76,7 +76,7 @@ def read_list(body: Mapping[str, Any], size: str) -> dict[str, Any]:
 
 
 def respond_list(answer: Mapping[str, Any], member: str, shown: Sequence[str]) -> bytes:
-    """From ``{"found", "last"}``: descriptions, and the id of the last one where more follow."""
+    """Encode a page of exports or imports from ``found`` (descriptions) and ``last`` (the last id, if more follow)."""
     body: dict[str, Any] = {member: [{name: one[name] for name in shown if name in one} for one in answer["found"]]}
     if answer["last"]:
         body["NextToken"] = answer["last"].ljust(TOKEN_BYTES).encode().hex()
@@ -84,7 +84,7 @@ def respond_list(answer: Mapping[str, Any], member: str, shown: Sequence[str]) -
 
 
 def description(job: Job) -> dict[str, Any]:
-    """``ExportDescription`` or ``ImportTableDescription``."""
+    """Build the ``ExportDescription`` or ``ImportTableDescription`` of an export or import job."""
     completed = job.status == DONE and "FailureCode" not in job.shown
     status = "IN_PROGRESS" if job.status == RUNNING else "COMPLETED" if completed else "FAILED"
     return {**job.shown, f"{job.kind.capitalize()}Status": status}
@@ -131,10 +131,10 @@ def manifests(export: Mapping[str, Any], files: Sequence[Mapping[str, Any]]) -> 
 
 
 def iso(seconds: float) -> str:
-    """``2026-01-31T12:00:00.000Z``."""
+    """Format seconds since the epoch in ISO 8601, such as ``2026-01-31T12:00:00.000Z``."""
     return datetime.fromtimestamp(seconds, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
 def instant(wall_ms: int) -> str:
-    """The same as AWS's errors have it: a whole second has no fraction."""
+    """Format epoch milliseconds in ISO 8601 as AWS's error messages do: a whole second has no fraction."""
     return iso(wall_ms / 1000).replace(".000Z", "Z")

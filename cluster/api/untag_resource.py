@@ -13,7 +13,7 @@ FIELDS = FieldTable(tags.ARN, Field("TagKeys", "list", required=True, element=Fi
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "arn", "keys"}``."""
+    """Validate an UntagResource request and return ``{"name", "arn", "keys"}``."""
     tags.check_fields(FIELDS, body)
     tags.check_arn(body["ResourceArn"])
     if not body["TagKeys"]:
@@ -24,7 +24,7 @@ def check_request(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """There is nothing to say."""
+    """Return the UntagResource response body, which is empty."""
     return b""
 
 

@@ -25,7 +25,7 @@ FIELDS = FieldTable(
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "enabled", "days"}``."""
+    """Validate an UpdateContinuousBackups request and return ``{"name", "enabled", "days"}``."""
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     wanted = body["PointInTimeRecoverySpecification"]
@@ -36,7 +36,7 @@ def check_request(body: dict[str, Any]) -> dict[str, Any]:
 
 
 async def plan(request: dict[str, Any], services: Services) -> bytes:
-    """What is off and is to stay off takes no change, so that the control plane of an older release can answer it."""
+    """Update point-in-time recovery. If it stays off, send no update, so that an older control plane can answer."""
     answer = await services.control("DescribeContinuousBackups", request)
     if request["enabled"] or "days" in answer:
         answer = await services.control("UpdateContinuousBackups", request)

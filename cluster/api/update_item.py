@@ -81,7 +81,7 @@ def _check_content(body: dict[str, Any]) -> DataRequest:
 
 
 def check_request(body: dict[str, Any]) -> DataRequest:
-    """Everything that needs no table."""
+    """Validate an UpdateItem request as far as possible without the table's schema."""
     return (_check_keyless if body.get("Key") is None else _check_keyed)(body)
 
 
@@ -90,8 +90,8 @@ _check_keyless = checker(_KEYLESS, _check_content)
 
 
 def prepare(request: DataRequest, schema: TableSchema) -> Command:
-    """The command; refuses a key that is not the table's, an update of key attributes, and what is of a type that an
-    index cannot hold, whatever the item is."""
+    """Build the storage command for an item update. Reject a key that does not match the table's schema, an update of
+    key attributes, and values of the wrong type for an index key, regardless of the stored item."""
     indexed = bool(schema.locals or schema.globals)
     check_lookup_key(schema.key, request.content)
     if request.clauses.condition is not None:
@@ -126,7 +126,7 @@ def prepare(request: DataRequest, schema: TableSchema) -> Command:
 
 
 def prepare_alone(request: DataRequest, schema: TableSchema) -> Command:
-    """The command of an UpdateItem, whose expression is measured, too, as one in a transaction is not."""
+    """Build the command for a standalone UpdateItem, whose expression has a size limit, unlike in a transaction."""
     command = prepare(request, schema)
     if command.update is not None and charge(command.update) > ITEM_BYTES_MAX:
         raise invalid(ITEM_TOO_LARGE)
@@ -143,7 +143,7 @@ def _refuse_key_update(key: KeySchema, names: Sequence[str]) -> None:
 
 
 def respond(command: Command, outcome: Outcome) -> bytes:
-    """The attributes that ``ReturnValues`` asked for."""
+    """Encode the UpdateItem response, with the attributes that ``ReturnValues`` asked for."""
     fail_if_refused(outcome)
     return answer("Attributes", command, outcome, outcome.attributes)
 

@@ -33,7 +33,7 @@ _CHANGES = tuple(field.name for field in throughput.SHARED)
 
 
 class DescriptionChange(NamedTuple):
-    """What an update makes of a description."""
+    """A table's description during and after an UpdateTable."""
 
     shown: dict[str, Any]
     """As it is while the table is UPDATING."""
@@ -42,7 +42,7 @@ class DescriptionChange(NamedTuple):
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "change", "indexes", "definitions"}``, and maybe ``"replica"``: what is to change."""
+    """Validate UpdateTable and return ``{"name", "change", "indexes", "definitions"}``, plus any ``"replica"``."""
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     throughput.check_units(body.get("ProvisionedThroughput"))
@@ -67,7 +67,7 @@ def check_request(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def _check_alone(change: dict[str, Any]) -> None:
-    """Some changes go by themselves."""
+    """Reject an UpdateTable request that combines changes which must be requested separately."""
     if len(change) == 1:
         return
     for member, text in (
@@ -86,7 +86,7 @@ def _check_alone(change: dict[str, Any]) -> None:
 
 
 def apply(change: dict[str, Any], description: dict[str, Any], now: float) -> DescriptionChange:
-    """What the members of an update make of a table's description. Raises :class:`ApiError`; ``now`` is wall time in
+    """Compute a table's description during and after an UpdateTable. Raises :class:`ApiError`; ``now`` is wall time in
     seconds."""
     shown, after = deepcopy(description), deepcopy(description)
     _change_throughput(change, shown, after, now)
@@ -105,7 +105,7 @@ def apply(change: dict[str, Any], description: dict[str, Any], now: float) -> De
 
 
 def needs_time(change: dict[str, Any]) -> bool:
-    """Whether the table goes through UPDATING; protection is there at once."""
+    """Whether a change takes the table through UPDATING; deletion protection takes effect immediately."""
     return set(change) != {"DeletionProtectionEnabled"}
 
 
@@ -157,7 +157,7 @@ def _change_throughput(change: dict[str, Any], shown: dict[str, Any], after: dic
 
 
 def _adjusted(before: dict[str, Any], read: int, write: int, now: float) -> dict[str, Any]:
-    """The units after an increase, a decrease or both, with their dates and the day's count of decreases."""
+    """``ProvisionedThroughput`` after an increase, a decrease or both, with timestamps and today's decrease count."""
     units = {**before, "ReadCapacityUnits": read, "WriteCapacityUnits": write}
     units["NumberOfDecreasesToday"] = _decreases_today(before, now)
     if read > before["ReadCapacityUnits"] or write > before["WriteCapacityUnits"]:
@@ -264,7 +264,7 @@ def _change_on_demand(change: dict[str, Any], after: dict[str, Any]) -> None:
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """From ``{"description"}``."""
+    """Encode the UpdateTable response from the control plane's ``{"description"}``."""
     return encode({"TableDescription": answer["description"]})
 
 

@@ -35,7 +35,7 @@ FIELDS = FieldTable(
 
 
 def check_request(body: Json) -> Json:
-    """``{"name", "updates"}``."""
+    """Validate an UpdateTableReplicaAutoScaling request and return ``{"name", "updates"}``."""
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     name = table_name(body["TableName"])
@@ -61,7 +61,7 @@ def check_request(body: Json) -> Json:
 
 
 def check_against(update: Update, table: Json, regions: Collection[str]) -> None:
-    """Refuse what a table with this description, in these regions, cannot have."""
+    """Reject an auto scaling update that names a missing replica or index, or would scale an on-demand table."""
     (index, region, settings), name, absent = update, table["TableName"], ""
     if region and region not in regions:
         absent = f"a replica does not exist in regions: ‘[{region}]’"

@@ -1,4 +1,4 @@
-"""UpdateTimeToLive: which attribute says when an item expires, or that none does any more."""
+"""UpdateTimeToLive: set the attribute that holds an item's expiry time, or disable expiry."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ FIELDS = FieldTable(
 
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "attribute", "enabled"}``."""
+    """Validate an UpdateTimeToLive request and return ``{"name", "attribute", "enabled"}``."""
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     wanted = body["TimeToLiveSpecification"]
@@ -31,7 +31,7 @@ def check_request(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def respond(answer: dict[str, Any]) -> bytes:
-    """From ``{"attribute", "enabled"}``."""
+    """Encode the UpdateTimeToLive response from the control plane's ``{"attribute", "enabled"}``."""
     specification = {"Enabled": answer["enabled"], "AttributeName": answer["attribute"]}
     return encode({"TimeToLiveSpecification": specification})
 

@@ -1,4 +1,4 @@
-"""Warm throughput: what a table or a global index takes at once [DG]. Routers hold on-demand tables to it.
+"""Warm throughput: the rate a table or global index can serve instantly [DG]. Routers cap on-demand tables at it.
 
 The API fills in DynamoDB's figures, which are those of four partitions. Where a topology sets other caps, they are
 replaced by what the table's partitions take there.
@@ -21,13 +21,13 @@ Described = dict[str, Any]
 
 
 def warmth(described: Described) -> CapacityBudget:
-    """Its warm throughput."""
+    """The warm throughput in a table or index description."""
     warm = described.get("WarmThroughput") or {}
     return CapacityBudget(warm.get(MEMBERS[0], INITIAL[0]), warm.get(MEMBERS[1], INITIAL[1]))
 
 
 def provisioned(described: Described) -> CapacityBudget | None:
-    """Its provisioned throughput; None on demand."""
+    """The provisioned throughput in a table or index description; None if it is billed on demand."""
     units = described.get("ProvisionedThroughput") or {}
     return (
         CapacityBudget(units["ReadCapacityUnits"], units["WriteCapacityUnits"])
@@ -37,25 +37,25 @@ def provisioned(described: Described) -> CapacityBudget | None:
 
 
 def with_warmth(described: Described, reads: float, writes: float, status: str = "ACTIVE") -> Described:
-    """The same with another warm throughput."""
+    """Copy a table or index description with a different warm throughput."""
     return {**described, "WarmThroughput": {MEMBERS[0]: int(reads), MEMBERS[1]: int(writes), "Status": status}}
 
 
 def raised(described: Described, least: CapacityBudget) -> Described:
-    """The same, warm for at least so much: warm throughput never falls."""
+    """Copy a table or index description with its warm throughput raised to ``least``, but never lowered."""
     warm = warmth(described)
     return with_warmth(described, max(warm.reads, least.reads), max(warm.writes, least.writes))
 
 
 def partitions_needed(described: Described, capacity: Capacity) -> int:
-    """How many partitions carry its warm throughput, which is never below what is provisioned."""
+    """How many partitions a table or index needs for its warm throughput, which is at least the provisioned one."""
     return min(ceil(warmth(described).share_of(capacity.partition)), PARTITIONS_MAX)
 
 
 def scaled(
     description: Described, tags: dict[str, str], capacity: Capacity, before: Described | None = None
 ) -> Described:
-    """A description that the API made or changed, with the topology's initial figures for DynamoDB's."""
+    """Replace DynamoDB's initial warm throughput with the topology's in a new or changed table description."""
     if not capacity.enforced:
         return description
     initial = _initial(tags, capacity)
@@ -73,7 +73,7 @@ def _initial(tags: dict[str, str], capacity: Capacity) -> CapacityBudget:
 
 
 def settled(entry: Described, tags: dict[str, str], capacity: Capacity) -> Described:
-    """An index at the end of a change: if it is on demand now, it is at least as warm as a new one."""
+    """After an index update, raise an on-demand index's warm throughput to at least that of a new index."""
     return entry if provisioned(entry) else raised(entry, _initial(tags, capacity))
 
 
@@ -89,7 +89,7 @@ def _scaled(described: Described, initial: CapacityBudget, before: Described | N
 
 
 def fitted(request: dict[str, Any], capacity: Capacity) -> dict[str, Any]:
-    """A request for a table, with as many partitions as it needs under the topology's caps."""
+    """Adjust a table creation request to the number of partitions that it needs under the topology's limits."""
     if not capacity.enforced:
         return request
     description = scaled(request["description"], request["tags"], capacity)
@@ -98,7 +98,7 @@ def fitted(request: dict[str, Any], capacity: Capacity) -> dict[str, Any]:
 
 
 def as_carried(described: Described, partitions: int, capacity: Capacity) -> Described:
-    """As callers see it: no more than its partitions take, and UPDATING while it is to get more of them."""
+    """Cap the reported warm throughput at what the partitions can serve; show UPDATING while more are needed."""
     warm, most = warmth(described), capacity.partition.times(partitions)
     if not capacity.enforced or warm.share_of(most) <= 1:
         return described

@@ -1,4 +1,4 @@
-"""What PutItem, DeleteItem and UpdateItem check alike."""
+"""Request validation shared by PutItem, DeleteItem and UpdateItem."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ CONDITIONAL = (
 def checker(
     fields: FieldTable, content: Callable[[dict[str, Any]], DataRequest]
 ) -> Callable[[dict[str, Any]], DataRequest]:
-    """Everything that needs no table: shapes and constraints of members, then ``content``, worded as for writes."""
+    """Build a validator that needs no table: member types and constraints, then ``content``, worded as for writes."""
 
     def check_request(body: dict[str, Any]) -> DataRequest:
         fields.check(body)
@@ -52,7 +52,7 @@ def checker(
 
 
 def whole_item(member: str) -> Callable[[dict[str, Any]], DataRequest]:
-    """The content of a request that stores or removes the item in ``member``."""
+    """Build the parser for a PutItem or DeleteItem request whose item or key is in ``member``."""
 
     def content(body: dict[str, Any]) -> DataRequest:
         check_mixture(body, ("ConditionExpression",), ("Expected", "ConditionalOperator"))

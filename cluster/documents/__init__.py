@@ -1,4 +1,4 @@
-"""Files that people, editors and generators write: playbooks and topologies, read in one way.
+"""The shared reader for playbook and topology files, whether written by people, editors or generators.
 
 :mod:`~cluster.documents.source` finds a file and turns its bytes into text, :mod:`~cluster.documents.tree` turns the
 text into values whose lines are known, :mod:`~cluster.documents.check` holds them against a model, and

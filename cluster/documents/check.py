@@ -1,4 +1,4 @@
-"""A text held against a model: the checked object, or every mistake in it at once.
+"""Validates YAML or JSON text against a model, giving either the validated object or all errors at once.
 
 YAML and pydantic are imported once a file is read: see :mod:`cluster.documents.plain`.
 """
@@ -46,7 +46,7 @@ class DocumentKind(Generic[M]):
 
     @cached_property
     def schema(self) -> Schema:
-        """What places in such a file want."""
+        """The JSON Schema of this kind of file."""
         return Schema(self._checker.json_schema(by_alias=True, mode="validation"))
 
     def read(self, text: str, name: str, variables: Variables | None = None) -> tuple[M | None, Document]:
@@ -116,7 +116,7 @@ class DocumentKind(Generic[M]):
 
 
 def _broken_rule(document: Document, place: Path, message: str) -> str:
-    """A rule about the whole file has no place but the field that its message begins with."""
+    """Prefix a validator's message with its line; a whole-file rule uses the field its message begins with."""
     named = tuple(message.partition(": ")[0].split("."))
     if not place and document.known(named) == named:
         return f"line {document.line_of(named)}: {message}"
@@ -124,8 +124,8 @@ def _broken_rule(document: Document, place: Path, message: str) -> str:
 
 
 def _follows(document: Document, place: Path, kind: str) -> bool:
-    """Whether a mistake may come of nothing but a value that could not be read, there or, for a rule about several
-    fields, in one of them."""
+    """Whether a validation error may be only the consequence of an unreadable value, in the same field or, for a rule
+    about several fields, in one of them."""
     return place in document.lost or (
         kind == "value_error" and any(lost[: len(place)] == place for lost in document.lost)
     )
@@ -140,6 +140,6 @@ def _tags(context: Mapping[str, Any]) -> str:
 
 
 def shorten(value: Any) -> str:
-    """A value as it stands in an error message, bounded."""
+    """The ``repr`` of a value, truncated for use in an error message."""
     text = repr(value)
     return text if len(text) <= 60 else f"{text[:57]}..."

@@ -1,4 +1,4 @@
-"""Why a text is no YAML, in the words of somebody who looks at the line rather than at the grammar."""
+"""Explains YAML syntax errors in terms of the offending line rather than the grammar."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ ROW_MAX = 300
 
 
 def diagnose(text: str, error: yaml.YAMLError) -> str:
-    """One sentence with the line and the cause; the parser's own words where the line shows no usual mistake."""
+    """Describe a YAML error's line and cause in one sentence; use the parser's message if no common mistake fits."""
     mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
     rows = [row[:ROW_MAX] for row in text.splitlines()]
     position = getattr(error, "position", None)

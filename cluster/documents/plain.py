@@ -1,4 +1,4 @@
-"""Blocks of a file as plain dataclasses, for a program that needs their values and reads no file.
+"""Sections of a configuration file as plain dataclasses, for programs that need the values but read no file.
 
 They say all that pydantic must know to check a file, and import it only when it asks: loading it takes a third of the
 time and a fifth of the memory in which an embedded cluster starts.
@@ -25,23 +25,23 @@ from cluster.documents.units import (
 
 
 def _describe(schema: dict[str, Any], block: type) -> None:
-    """Not every release of pydantic takes a dataclass's docstring."""
+    """Use a dataclass's docstring as its JSON Schema description, which not every pydantic release does itself."""
     schema["description"] = inspect.cleandoc(block.__doc__ or "")
 
 
 class Block:
-    """Refuses unknown fields. Rules about several fields stand in ``__post_init__``, and raise ValueError."""
+    """A configuration section. Rejects unknown fields; cross-field rules raise ValueError in ``__post_init__``."""
 
     __dataclass_fields__: ClassVar[dict[str, Any]]
     __pydantic_config__: ClassVar[dict[str, Any]] = {"extra": "forbid", "json_schema_extra": _describe}
 
     def as_data(self) -> dict[str, Any]:
-        """What is stored of it, as JSON can hold it."""
+        """The section's fields as a JSON-compatible dict, for storage."""
         return asdict(self)
 
     @classmethod
     def from_data(cls, data: object) -> Self:
-        """What :meth:`as_data` gave; its limits were checked when it was read. Raises ValueError."""
+        """Rebuild a section from :meth:`as_data` output, without rechecking its limits. Raises ValueError."""
         try:
             return msgspec.convert(data, cls)
         except msgspec.ValidationError as error:
@@ -49,14 +49,14 @@ class Block:
 
 
 def setting(default: Any = MISSING, **told: Any) -> Any:
-    """A field; ``told`` is its ``description`` and its limits, in the words of pydantic's ``Field``."""
+    """Declare a dataclass field; ``told`` is its ``description`` and limits, as arguments of pydantic's ``Field``."""
     if isinstance(default, dict | list):
         return field(default_factory=default.copy, metadata={**told, "json_schema_extra": {"default": default}})
     return field(default=default, metadata=told)
 
 
 class Annotation:
-    """Stands for the annotations that ``make`` takes from the module pydantic."""
+    """A lazy pydantic annotation: ``make`` builds the real ones from the pydantic module when they are needed."""
 
     def __init__(self, make: Callable[[Any], tuple[object, ...]]) -> None:
         self._make = make
@@ -68,12 +68,12 @@ class Annotation:
 
 
 def limited(**limits: Any) -> Annotation:
-    """As :func:`setting`, for the keys and values of a mapping."""
+    """An annotation that puts limits, as in :func:`setting`, on the keys or values of a mapping."""
     return Annotation(lambda pydantic: (pydantic.Field(**limits),))
 
 
 def held_to(rule: Callable[..., Any]) -> Annotation:
-    """A rule about one field, so that a mistake is told with that field's line."""
+    """An annotation that attaches a validator to one field, so that errors are reported with that field's line."""
     return Annotation(lambda pydantic: (pydantic.AfterValidator(rule),))
 
 

@@ -1,4 +1,4 @@
-"""What is wrong with a file, told the same way for every kind of file. Standard library only: errors import it."""
+"""Uniform error reporting for every kind of input file. Standard library only, as error modules import it."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ class DocumentError(Exception):
 
 
 def listing(file: str, problems: Sequence[str], hint: str | None = None) -> str:
-    """The text of an error: one sentence for one problem, a list for several. Without a file, the sentence alone."""
+    """Format a file's problems: a sentence for one, a list for several, after the file name if there is one."""
     head = f"{file}: " if file else ""
     lines = [f"{head}{problems[0]}"] if len(problems) == 1 else [f"{head}{len(problems)} problems", *problems]
     return "\n".join([*lines, hint] if hint else lines)
 
 
 def dotted(path: Path) -> str:
-    """``('method', 0, 'at')`` as a person writes it: ``method[0].at``."""
+    """Format a document path such as ``('method', 0, 'at')`` as ``method[0].at``."""
     text = ""
     for part in path:
         text += f"[{part}]" if isinstance(part, int) else f".{part}" if text else part
@@ -45,7 +45,7 @@ def nearest(name: str, known: Iterable[str]) -> str | None:
 
 
 def suggest(name: str, known: Iterable[str]) -> str:
-    """How a sentence about an unknown name ends."""
+    """The end of an unknown-name error message: the closest known name, or else all known names."""
     names = list(known)
     near = nearest(name, names)
     if near is not None:

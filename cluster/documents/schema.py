@@ -1,4 +1,4 @@
-"""What a place in a file wants, asked of the JSON Schema of its kind."""
+"""Looks up in a file's JSON Schema which values and fields are allowed at each position."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class Schema:
         self.root = root
 
     def alternatives(self, shapes: Iterable[Shape]) -> list[Shape]:
-        """``shapes`` with every reference and every choice followed."""
+        """Flatten subschemas by resolving every ``$ref``, ``anyOf``, ``oneOf`` and ``allOf``."""
         found: list[Shape] = []
         for shape in shapes:
             if "$ref" in shape:
@@ -30,7 +30,7 @@ class Schema:
         return found
 
     def below(self, shapes: Iterable[Shape], key: str) -> list[Shape]:
-        """What the field ``key`` of a mapping may be."""
+        """The subschemas that may apply to the field ``key`` of a mapping."""
         found = []
         for shape in shapes:
             free = [shape.get("additionalProperties"), *shape.get("patternProperties", {}).values()]
@@ -39,7 +39,7 @@ class Schema:
         return found
 
     def tagged(self, shapes: Sequence[Shape], pairs: Sequence[tuple[Any, Any]]) -> Sequence[Shape]:
-        """Those of ``shapes`` whose constant fields, such as ``action``, are what the mapping has; all, if none is."""
+        """The subschemas whose constant fields, such as ``action``, match the mapping; all of them if none does."""
         if len(shapes) < 2:
             return shapes
         given = {fold(key): fold(value) for key, value in pairs if isinstance(value, str)}
@@ -65,12 +65,12 @@ class Schema:
 
 
 def fold(name: str) -> str:
-    """What stays the same however a name is written: ``max-duration``, ``Max_Duration``, ``maxDuration``."""
+    """Normalise a name so that ``max-duration``, ``Max_Duration`` and ``maxDuration`` compare equal."""
     return (name[:1] + re.sub(r"[-_\s]", "", name[1:])).casefold()
 
 
 def kinds(shapes: Iterable[Shape]) -> set[str]:
-    """The JSON types that a place takes; empty where nothing is known of it."""
+    """The JSON types that these subschemas allow; empty if unknown."""
     found = set()
     for shape in shapes:
         found |= {shape["type"]} if "type" in shape else {_JSON[type(word)] for word in _words(shape)}
@@ -78,7 +78,7 @@ def kinds(shapes: Iterable[Shape]) -> set[str]:
 
 
 def is_prose(shapes: Sequence[Shape]) -> bool:
-    """Whether a place takes text for people: any at all, in no form that the platform would read."""
+    """Whether these subschemas allow only free text for people: a string without a pattern or an enum."""
     return bool(shapes) and all(s.get("type") == "string" and not s.keys() & {"pattern", "enum"} for s in shapes)
 
 

@@ -1,4 +1,4 @@
-"""From a name to a file, and from a file's bytes to text."""
+"""Finds an input file by name or path, and decodes its bytes to text."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ STANDARD_INPUT = "/dev/stdin"
 
 
 def find(name: str, shipped: Path, kind: str, beside: Path | None = None) -> Path:
-    """The file that ``name`` means: one in ``shipped`` by its bare name, or a path, from ``beside``, from here, or from
-    where ``shipped`` lies.
+    """Resolve ``name`` to a file: the bare name of a file in ``shipped``, or a path relative to ``beside``, the working
+    directory or the parent of ``shipped``.
 
     A pipe will do, and ``-`` is standard input. Raises :class:`DocumentError`, which names what there is.
     """
@@ -54,7 +54,7 @@ def read_text(path: Path) -> str:
 
 
 def name_of(path: Path) -> str:
-    """A file as messages call it."""
+    """The name of a file for messages: its path, or "standard input" for stdin."""
     return "standard input" if str(path) == STANDARD_INPUT else str(path)
 
 

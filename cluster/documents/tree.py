@@ -1,4 +1,4 @@
-"""YAML and JSON as values whose lines are known.
+"""Parses YAML and JSON into plain values, recording the line number of each.
 
 A value is read by what its place wants: ``title: no`` is a text, ``enabled: no`` is not. The places come from the JSON
 Schema of the kind of file. Names of fields and choices may be written in any letter case, with dashes, underscores or
@@ -32,7 +32,7 @@ _IGNORED = re.compile(r"x-|\.|\$schema$")
 
 
 class PythonLoader(yaml.SafeLoader):
-    """For a PyYAML without libyaml, which alone takes tabs where YAML allows them."""
+    """Fallback YAML loader for PyYAML without libyaml. Like libyaml, it accepts tabs where YAML allows them."""
 
     def scan_to_next_token(self) -> None:
         super().scan_to_next_token()
@@ -71,12 +71,12 @@ class Document:
         return known
 
     def where(self, path: Path) -> str:
-        """How a sentence about the value at ``path`` begins."""
+        """The prefix of an error message about the value at ``path``: its line number and dotted path."""
         return f"line {self.line_of(path)}: {dotted(path)}"
 
 
 def read_tree(text: str, name: str, schema: Schema, variables: Variables | None = None) -> Document:
-    """Parse ``text``. What is wrong with single values goes to ``problems``; else :class:`DocumentError` is raised."""
+    """Parse YAML or JSON. Errors in single values go to ``problems``; others raise :class:`DocumentError`."""
     if text.lstrip("\ufeff \t\r\n").startswith("{"):
         text = _PAIR.sub(_one_character, text)
     document = Document(name)
@@ -96,7 +96,7 @@ def read_tree(text: str, name: str, schema: Schema, variables: Variables | None 
 
 
 def _measure(text: str, name: str) -> None:
-    """Refuse what is too large or nested too deep while it is parsed: composing recurses, in C without a limit."""
+    """Reject YAML that is too large or too deeply nested before composing it, which recurses in C without a limit."""
     depth = values = 0
     for event in yaml.parse(text, Loader=LOADER):
         depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
@@ -120,7 +120,7 @@ class _Reader:
         self.resolver = yaml.SafeLoader("")
 
     def read(self, node: yaml.Node, path: Path, shapes: Sequence[Shape]) -> Any:
-        """The value of ``node``, which stands where one of ``shapes`` is wanted."""
+        """Convert a YAML node to a plain value, guided by ``shapes``, the subschemas allowed at its position."""
         self.count(node, len(path))
         self.document.lines.setdefault(path, line(node))
         shapes = self.schema.alternatives(shapes)
@@ -223,10 +223,10 @@ def line(node: Any) -> int:
 
 
 def _is_empty(node: yaml.Node) -> bool:
-    """What follows a separator at the end of a file."""
+    """Whether a YAML document is empty, like the one after a trailing ``---`` separator."""
     return isinstance(node, yaml.ScalarNode) and node.value == "" and node.tag == NULL
 
 
 def _one_character(match: re.Match[str]) -> str:
-    """JSON writes a character beyond the first 65,536 as two escapes, which YAML does not know."""
+    """Decode a JSON surrogate pair escape, which YAML does not support, into its single character."""
     return match[1] + bytes.fromhex(match[2] + match[3]).decode("utf-16-be")

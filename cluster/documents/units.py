@@ -24,7 +24,7 @@ SIZE_TEXT = "512M, 2G, or a number of bytes"
 
 
 def as_schema(pattern: str, text: str) -> dict[str, Any]:
-    """The JSON Schema of such a value: in its written form, or as a number."""
+    """The JSON Schema of a duration or size: a string that matches ``pattern``, or a non-negative number."""
     return {"anyOf": [{"type": "string", "pattern": pattern}, {"type": "number", "minimum": 0}], "description": text}
 
 

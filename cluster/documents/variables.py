@@ -1,4 +1,4 @@
-"""Values that come from outside: ``${NAME}`` and ``${NAME:-default}`` in what a file says.
+"""Variable substitution in input files: ``${NAME}`` and ``${NAME:-default}``.
 
 They are put in after the file was parsed, so that a value is always text in the place where it stands: it can add no
 field and no action, whatever it contains. ``$${`` stands for ``${``. In prose, such as the instructions of a person, a
@@ -23,7 +23,7 @@ class MissingVariable(Exception):
 
 @dataclass(slots=True)
 class Variables:
-    """Where values come from: ``given`` on the command line, else the ``environment``, else the file's default."""
+    """Values for a file's variables: ``given`` on the command line, else the ``environment``, else the default."""
 
     environment: Mapping[str, str] = field(default_factory=dict)
     given: Mapping[str, str] = field(default_factory=dict)
@@ -33,7 +33,7 @@ class Variables:
     """The command has an option ``--set``."""
 
     def expand(self, text: str, *, prose: bool = False) -> str:
-        """``text`` with every variable's value. Raises :class:`MissingVariable`, but not in prose."""
+        """Substitute the variables in ``text``. Raises :class:`MissingVariable`, unless ``prose`` is set."""
         return _USE.sub(self._value_or_name if prose else self._value, text)
 
     def _value_or_name(self, use: re.Match[str]) -> str:
@@ -58,7 +58,7 @@ class Variables:
         return value
 
     def refuse_unused(self, file: str) -> None:
-        """Raise :class:`DocumentError` for a value that was given and that nothing asked for: a misspelt name."""
+        """Raise :class:`DocumentError` if ``--set`` gave a variable that the file never uses: a misspelt name."""
         unused = [name for name in self.given if name not in self.used]
         if unused:
             there = suggest(unused[0], self.used) or "; it has no variables"
@@ -66,7 +66,7 @@ class Variables:
 
 
 def settings(pairs: Iterable[str]) -> dict[str, str]:
-    """What ``--set NAME=VALUE`` said, each time. Raises :class:`DocumentError`."""
+    """Parse repeated ``--set NAME=VALUE`` options into a dict. Raises :class:`DocumentError`."""
     found = {}
     for pair in pairs:
         name, equals, value = pair.partition("=")
@@ -77,5 +77,5 @@ def settings(pairs: Iterable[str]) -> dict[str, str]:
 
 
 def escape(text: str) -> str:
-    """``text`` such that :meth:`Variables.expand` gives it back."""
+    """Escape ``${`` in ``text``, so that :meth:`Variables.expand` returns the original text."""
     return text.replace("${", "$${")

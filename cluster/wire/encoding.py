@@ -23,7 +23,7 @@ _NUMBER = re.compile(r"-?[0-9]+(\.[0-9]*)?", re.ASCII)
 
 
 def expand(body: bytes, coding: str, limit_bytes: int) -> bytes:
-    """A request's body as it was before ``coding``. What cannot be undone is answered as the service does: 500."""
+    """Decompress a request body. An unsupported ``coding`` or corrupt data gives HTTP 500, as in DynamoDB."""
     if coding.strip().lower() != "gzip":
         raise _broken()
     parts: list[bytes] = []
@@ -50,10 +50,9 @@ def _broken() -> ApiError:
 
 
 def choose(accepted: str) -> str | None:
-    """The coding to answer with, from an Accept-Encoding header: the one with the greatest weight, of those the one
-    named first, and gzip of those that only ``*`` stands for. None: as it is. Of what is no proper header, AWS's
-    reading is kept: a coding counts by the best of its entries, an entry by its first proper weight, and no weight
-    exceeds 1."""
+    """Choose the response's compression from an Accept-Encoding header; None for no compression. The greatest weight
+    wins, then the coding named first, then gzip among those matched only by ``*``. Malformed headers are read as AWS
+    reads them: a coding counts by its best entry, an entry by its first valid weight, and weights are capped at 1."""
     weights: dict[str, float] = {}
     for entry in accepted.split(","):
         name, _, parameters = entry.partition(";")
@@ -74,6 +73,6 @@ def _weight(parameters: str) -> float:
 
 
 def compress(body: bytes, coding: str) -> bytes:
-    """A body in a coding of :func:`choose`."""
+    """Compress a response body with gzip or deflate, as selected by :func:`choose`."""
     maker = zlib.compressobj(_LEVEL, zlib.DEFLATED, _GZIP if coding == "gzip" else zlib.MAX_WBITS)
     return maker.compress(body) + maker.flush()

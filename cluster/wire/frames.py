@@ -70,7 +70,7 @@ _frame: Callable[[tuple[int, bytes]], Frame] = partial(tuple.__new__, Frame)
 
 
 def encode(kind: int, payload: bytes) -> bytes:
-    """A whole frame; raises ``ValueError`` for a payload no reader would take."""
+    """Encode a payload as a frame with header and CRC. Raises ``ValueError`` if it exceeds the size limit."""
     size = len(payload)
     if size > PAYLOAD_BYTES_MAX:
         raise ValueError(f"payload of {size} bytes; a frame holds at most {PAYLOAD_BYTES_MAX}: split the message")
@@ -99,11 +99,11 @@ class FrameReader:
 
     @property
     def held(self) -> int:
-        """Bytes of an incomplete frame being kept."""
+        """The number of bytes buffered for an incomplete frame."""
         return self._held
 
     def trust(self, limit: int = PAYLOAD_BYTES_MAX) -> None:
-        """The peer has proved itself: take payloads up to this limit, as many at once as there are."""
+        """Once the peer is authenticated, accept payloads up to ``limit`` and any number of frames per call."""
         self._limit = limit
         self._single = False
 
@@ -156,7 +156,7 @@ class FrameReader:
 
 
 class PeerIdentity(NamedTuple):
-    """Who is at an end of a connection. The incarnation rises with every life of the node.
+    """The identity of one end of a peer connection. The incarnation increases each time the node starts.
 
     ``cluster`` tells apart clusters that share addresses over time; a client that knows only the key leaves it empty.
     """
@@ -196,7 +196,7 @@ def _proof(key: bytes, label: bytes, *parts: bytes) -> bytes:
 
 
 def sought(hello: Frame) -> str:
-    """The name that a client's first frame means to reach. Raises :class:`HandshakeError`."""
+    """The name of the node that a client's HELLO frame is addressed to. Raises :class:`HandshakeError`."""
     if hello.kind != HELLO:
         raise HandshakeError(f"frame of kind {hello.kind} out of turn")
     try:
@@ -231,7 +231,7 @@ class Handshake:
         self.peer: PeerIdentity | None = None
 
     def start(self) -> bytes:
-        """The client's first bytes."""
+        """Begin the handshake as the client: return the encoded HELLO frame to send."""
         if self._expected is None or self._hello:
             raise RuntimeError("only a client starts a handshake, and once")
         me = self._me

@@ -106,7 +106,7 @@ _LINE_CHARS_MAX = 256
 
 
 def _plain_line(line: str) -> tuple[str, str] | None:
-    """Name and value of a header line of ASCII; None where there is anything to it that a real parser must look at."""
+    """Fast path: split an ASCII header line into name and value; None if it needs the full parser."""
     until, _, signature = line.rpartition("Signature=")
     start = _signed.get(until)
     if start is not None and signature.isalnum():
@@ -132,7 +132,7 @@ def _remember(where: dict[str, Any], line: str, found: Any) -> None:
 
 
 def _plain_request(data: bytes, body_bytes_max: int) -> Request | None:
-    """The request that ``data`` is, where it is exactly one and a plain one; data begins with the plain start."""
+    """Fast path: parse ``data``, which starts with ``POST /``, if it is exactly one simple request; else None."""
     end = data.find(_PLAIN_END, 0, _PLAIN_HEAD_BYTES_MAX)
     if end < len(_PLAIN_START):
         return None
@@ -213,7 +213,7 @@ class HttpConnection:
         return done
 
     def _feed_parser(self, data: bytes) -> bytes:
-        """Feed once; the bytes still to be fed after a request that asked for an upgrade (which we ignore)."""
+        """Feed the HTTP parser once; return the bytes left to feed after an upgrade offer (which we ignore)."""
         done_before = len(self._done)
         try:
             self._parser.feed_data(data)
@@ -308,7 +308,7 @@ class HttpConnection:
 
 
 def response(status: int, headers: dict[str, str], body: bytes, *, keep_alive: bool = True) -> bytes:
-    """A whole response; Content-Length and Connection are added."""
+    """Encode a complete HTTP response, adding the Content-Length and Connection headers."""
     lines = [f"HTTP/1.1 {status} {REASONS.get(status, 'Unknown')}"]
     lines += [f"{name}: {value}" for name, value in headers.items()]
     lines.append(f"Content-Length: {len(body)}")
@@ -340,11 +340,11 @@ def dynamodb_response(
 
 
 def date_line(wall_s: int) -> str:
-    """The Date header of a second since the epoch."""
+    """Format the HTTP Date header line for a time in seconds since the epoch."""
     return formatdate(wall_s, usegmt=True).join(("Date: ", "\r\n"))
 
 
 def failure_response(failure: Failure) -> bytes:
-    """The last answer on a connection that can be read no further."""
+    """Encode the HTTP error response to send before closing a connection that can be read no further."""
     body = failure.reason.encode("latin-1", "replace")
     return response(failure.status, {"Content-Type": "text/plain"}, body, keep_alive=False)

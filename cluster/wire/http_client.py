@@ -58,8 +58,8 @@ def _header(line: str) -> tuple[str, str]:
 
 
 def _plain_response(data: bytes) -> Response | None:
-    """The response that ``data`` is, where it is exactly one and has nothing unusual: nearly every answer comes whole
-    and alone. Raises :class:`BadResponse` where the parser would."""
+    """Fast path: parse ``data`` if it is exactly one ordinary HTTP response, as it nearly always is; else None. Raises
+    :class:`BadResponse` where the full parser would."""
     end = data.find(b"\r\n\r\n")
     lines = data[: max(end, 0)].decode("latin-1").split("\r\n")
     status = _statuses.get(lines[0])
@@ -114,7 +114,7 @@ class ResponseParser:
         return None
 
     def _step(self, done: list[Response]) -> bool:
-        """Make one step of progress; False where more bytes are needed."""
+        """Parse the next part of the buffered response; return False if more bytes are needed."""
         if self._state == "head":
             return self._read_head(done)
         if self._state == "body":

@@ -14,7 +14,7 @@ _IN_HELP: Final = str.maketrans({"\\": r"\\", "\n": r"\n"})
 
 
 class MetricSample(NamedTuple):
-    """One value. ``suffix`` is what a histogram's series have after their name."""
+    """One sample of a Prometheus metric. ``suffix`` is appended to the metric name for a histogram's series."""
 
     labels: Mapping[str, str]
     value: float
@@ -22,7 +22,7 @@ class MetricSample(NamedTuple):
 
 
 class MetricFamily(NamedTuple):
-    """All series of one name."""
+    """A Prometheus metric family: all series that share one metric name."""
 
     name: str
     kind: Literal["counter", "gauge", "histogram"]
@@ -31,7 +31,7 @@ class MetricFamily(NamedTuple):
 
 
 def exposition(families: Iterable[MetricFamily]) -> bytes:
-    """The answer to a scrape. Characters that UTF-8 does not have become question marks."""
+    """Encode metrics in Prometheus' text format. Characters that UTF-8 cannot encode become question marks."""
     return "".join(line + "\n" for family in families for line in _lines(family)).encode(errors="replace")
 
 

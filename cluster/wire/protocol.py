@@ -1,4 +1,4 @@
-"""What surrounds an operation: requests that carry none, the order of refusals, and the form of every answer."""
+"""HTTP handling around DynamoDB operations: non-API requests, error precedence, and response encoding."""
 
 from __future__ import annotations
 
@@ -32,9 +32,9 @@ _AUTHENTICATION = frozenset(
 
 
 def answer_outsider(request: Request, request_id: str, name: str = "") -> bytes | None:
-    """The whole response to a request that cannot carry an operation: another method than POST, or a body of another
-    type than DynamoDB's JSON. None for a request to go on with. ``name`` is what we are called where a client does not
-    say."""
+    """Build the HTTP response to a request that cannot be an API call: its method is not POST, or its body is not of
+    DynamoDB's JSON type. Return None if the request should be processed further. ``name`` is the host name to report if
+    the client sends no Host header."""
     method = request.method
     if method == "POST":
         headers = request.headers
@@ -51,7 +51,7 @@ def answer_outsider(request: Request, request_id: str, name: str = "") -> bytes 
 
 
 def head_of(answer: bytes) -> bytes:
-    """An answer without its body, which is how a HEAD is answered: a client would read it as the next answer."""
+    """Strip the body from an HTTP response to a HEAD request: a client would read it as the next response."""
     return answer[: answer.index(b"\r\n\r\n") + 4]
 
 
@@ -74,7 +74,7 @@ def _health(request: Request, request_id: str, name: str) -> bytes:
 
 
 def _cors(request: Request) -> dict[str, str]:
-    """CORS: browsers may call DynamoDB from anywhere; the signature is what protects it."""
+    """The CORS response headers. Any origin is allowed, since the signature is what protects the API."""
     if "origin" not in request.headers:
         return {}
     return {"Access-Control-Allow-Origin": "*", "Access-Control-Expose-Headers": _EXPOSED}
@@ -93,7 +93,7 @@ def _preflight(request: Request, request_id: str) -> dict[str, str]:
 
 
 def first_refusal(request: Request, error: ApiError) -> ApiError:
-    """The refusal that comes first: a body that is no JSON is complained of before an unknown operation or sender."""
+    """Choose the error to report: a malformed JSON body takes precedence over an unknown operation or caller."""
     if error.kind in _AUTHENTICATION and 0 < len(request.body) <= _PARSED_FOR_STRANGERS_BYTES:
         if "content-encoding" in request.headers:
             return error
@@ -105,7 +105,7 @@ def first_refusal(request: Request, error: ApiError) -> ApiError:
 
 
 def answer(request: Request, status: int, body: bytes, request_id: str, date: str = "") -> bytes:
-    """The whole response to an operation: of the request's content type, coded as its sender asked for."""
+    """Encode an operation's HTTP response, with the request's content type and the compression that it accepts."""
     headers = request.headers
     content_type = JSON
     if headers.get("content-type") != JSON and _content_type(headers) != JSON:

@@ -1,4 +1,4 @@
-"""What of S3's protocol an archive needs, sans-IO: a request is told as an :class:`S3Request`, answers are made of it.
+"""The subset of S3's protocol that the archive needs, sans-IO: parses an :class:`S3Request`, encodes responses.
 
 Objects by PUT, GET, HEAD and DELETE with path-style URLs, and ListObjectsV2, HeadBucket, ListBuckets. Whatever else
 there is in S3 (multipart, ranges, versions, tags) is refused by name. A condition on an object is either held or
@@ -65,7 +65,7 @@ CHECKSUMS: Final[Mapping[str, Callable[[bytes], bytes]]] = {
 
 
 class S3Refusal(Exception):
-    """A request that is answered with an error of S3's."""
+    """Raised to answer a request with an S3 error."""
 
     def __init__(self, status: int, code: str, message: str) -> None:
         super().__init__(message)
@@ -85,7 +85,7 @@ class Listing(NamedTuple):
 
 
 class S3Request(NamedTuple):
-    """What a request wants. ``what`` is put, get, head, delete, list, bucket or buckets."""
+    """A parsed S3 request. ``what`` is put, get, head, delete, list, bucket or buckets."""
 
     what: str
     bucket: str = ""
@@ -138,8 +138,8 @@ def _refusal(error: ApiError) -> S3Refusal:
 
 
 def parse(request: Request) -> S3Request:
-    """What a request wants. Raises :class:`S3Refusal` for what is not served, and for a body that is not what its
-    checksums say."""
+    """Parse an HTTP request as an S3 request. Raises :class:`S3Refusal` for unsupported features, and for a body that
+    does not match its checksums."""
     path, _, query = request.target.partition("?")
     try:
         bucket, _, key = unquote(path, errors="strict").lstrip("/").partition("/")
@@ -244,12 +244,12 @@ def precondition_failed() -> S3Refusal:
 
 
 def stored_answer(body: bytes, *, keep_alive: bool) -> bytes:
-    """The answer to a PUT: by its ETag the caller sees that what is kept is what it sent."""
+    """Encode the response to an S3 PUT. Its ETag lets the caller verify that the stored object is what it sent."""
     return response(200, {"ETag": etag_of(body)}, b"", keep_alive=keep_alive)
 
 
 def object_answer(body: bytes, at_s: float, *, head: bool, keep_alive: bool) -> bytes:
-    """The answer to a GET, or to a HEAD, which is the same without the bytes."""
+    """Encode the response to a GET of an S3 object, or to a HEAD, which omits the body."""
     about = {
         "ETag": etag_of(body),
         "Last-Modified": formatdate(at_s, usegmt=True),
@@ -264,7 +264,7 @@ def empty_answer(status: int, *, keep_alive: bool) -> bytes:
 
 
 def error_answer(refused: S3Refusal, request: Request) -> bytes:
-    """An error as S3 tells it; by its status alone to a HEAD, and where nothing has changed."""
+    """Encode an S3 error response; it has no body for a HEAD request or for 304 Not Modified."""
     path = request.target.partition("?")[0]
     body = _xml("Error", f"<Code>{refused.code}</Code><Message>{escape(str(refused))}</Message>"
                 f"<Resource>{escape(path)}</Resource>", "")  # fmt: skip
@@ -281,7 +281,7 @@ def buckets_answer(buckets: Iterable[str], *, keep_alive: bool) -> bytes:
 
 
 def listing_answer(bucket: str, listing: Listing, objects: Sequence[StoredObject], *, keep_alive: bool) -> bytes:
-    """A page of a listing. ``objects`` are all that begin with the prefix, in the order of their keys' UTF-8."""
+    """Encode one ListObjectsV2 page. ``objects`` are all those with the prefix, in UTF-8 key order."""
     rows, folded, last, more = _page(listing, objects)
     tell = (lambda text: quote(text, safe="/")) if listing.encoded else escape
     token = base64.urlsafe_b64encode(last.encode()).decode() if more else ""

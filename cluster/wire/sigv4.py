@@ -41,14 +41,14 @@ _OUTER = bytes(byte ^ 0x5C for byte in range(256))
 
 
 class Trust(Enum):
-    """What a lookup may answer in place of a secret."""
+    """A marker that a secret key lookup may return instead of a secret, to accept any well-formed signature."""
 
     ANY_SIGNATURE = "any"
     """There is no secret to hold the signature against: one of the right form will do."""
 
 
 class Credential(NamedTuple):
-    """What an Authorization header claims."""
+    """The access key, scope and signed headers that a SigV4 Authorization header claims."""
 
     access_key: str
     date: str
@@ -68,7 +68,7 @@ _epochs: dict[str, int] = {}
 
 
 def signing_key(secret: str, date: str, region: str, service: str) -> bytes:
-    """The day's key for a secret; cached (bounded)."""
+    """Derive the SigV4 signing key for a secret, date, region and service; the cache of keys is bounded."""
     name = (secret, date, region, service)
     key = _signing_keys.get(name)
     if key is None:
@@ -110,7 +110,7 @@ def verify(
     service: str = "dynamodb",
     body_sha256: str = "",
 ) -> str:
-    """The access key that signed this request.
+    """Verify a request's SigV4 signature and return the access key that signed it.
 
     ``headers`` have lower-case names; ``now`` is wall time in seconds since the epoch. ``lookup_secret`` answers
     None for an unknown key; what it raises comes through. With ``region`` given, a credential scoped to another region
@@ -185,7 +185,7 @@ def _parse(headers: Mapping[str, str]) -> tuple[Credential, str]:
 
 
 def _parse_slowly(text: str, headers: Mapping[str, str]) -> tuple[Credential, str]:
-    """Parse a header not seen before, or name everything that is missing from it, as AWS does in one message."""
+    """Parse an uncached Authorization header, or report all its missing parts in one message, as AWS does."""
     algorithm, _, rest = text.partition(" ")
     fields: dict[str, str] = {}
     for part in rest.replace(",", " ").split():  # commas, spaces or both stand between them
@@ -240,7 +240,7 @@ class _SignedTarget(NamedTuple):
 
 
 def _parse_target(target: str, headers: Mapping[str, str]) -> _SignedTarget:
-    """Read a signature in the query string; a target that only looks like one is left to the header."""
+    """Parse the signature of a presigned URL; use the Authorization header if the URL only looks presigned."""
     path, _, query = target.partition("?")
     parts = [part.partition("=") for part in query.split("&") if part]
     fields = {name: unquote(value) for name, _, value in parts}
@@ -375,7 +375,7 @@ def _before_the_body(
 
 
 def _canonical_query(query: str) -> str:
-    """Sorted and encoded as AWS does it: clients may send ``%7E`` or ``+`` where they sign ``~`` or ``%20``."""
+    """Sort and encode a query string for SigV4: clients may send ``%7E`` or ``+`` but sign ``~`` or ``%20``."""
     parts = [part.partition("=") for part in query.split("&") if part]
     return "&".join(sorted(f"{_encoded(name)}={_encoded(value)}" for name, _, value in parts))
 
@@ -401,7 +401,7 @@ def sign(
     now: float,
     service: str = "dynamodb",
 ) -> dict[str, str]:
-    """The headers to send: those given (lower-case names, ``host`` among them), ``x-amz-date`` and ``authorization``.
+    """Sign a request: return its headers (lower-case, with ``host``) plus ``x-amz-date`` and ``authorization``.
 
     Every header given is signed. ``now`` is wall time in seconds since the epoch.
     """
@@ -451,7 +451,7 @@ class Signer:
         """Per operation, for this second: what is signed before the body's digest, and the request's head."""
 
     def request(self, operation: str, body: bytes, now: float) -> bytes:
-        """The bytes of ``POST /`` for an operation such as ``PutItem``, or a whole target; ``now`` is wall time."""
+        """Encode a signed ``POST /`` for an operation such as ``PutItem``, or a full target; ``now`` is wall time."""
         second = int(now)
         if second != self._second:
             self._new_second(second)

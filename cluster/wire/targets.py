@@ -32,8 +32,8 @@ def normal_path(path: str) -> str:
 
 
 def signed_targets(target: str) -> list[str]:
-    """What a client may have signed of a target it sent. By the rules of SigV4 that is the normalised path, encoded
-    once more; some clients leave out the one or the other."""
+    """The forms of a request target that a client may have signed. SigV4 requires the normalised path, percent-encoded
+    once more, but some clients skip either step."""
     path, mark, query = target.partition("?")
     normal = normal_path(path)
     paths = (_encoded(normal), normal, _encoded(path), path)

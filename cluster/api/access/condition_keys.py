@@ -39,7 +39,7 @@ _PARSERS = {"ProjectionExpression": parse_projection, "UpdateExpression": parse_
 
 
 class RequestContext(NamedTuple):
-    """One permission of one request. :meth:`values` is its :data:`~cluster.core.access.conditions.Context`."""
+    """One IAM permission of a request. :meth:`values` is its :data:`~cluster.core.access.conditions.Context`."""
 
     who: Principal
     region: str
@@ -95,7 +95,7 @@ class RequestContext(NamedTuple):
         return str(self._members.get("ReturnValues", "NONE")) if writes else ""
 
     def _items(self) -> list[Item]:
-        """Whole items and keys."""
+        """The items and primary keys in the part of the request that is being authorized."""
         if isinstance(self.permission.statement, partiql.Insert):
             return [self.permission.statement.item]
         members = self._members
@@ -121,7 +121,7 @@ class RequestContext(NamedTuple):
         return str(names.get(path.parts[0], path.parts[0]))
 
     def _leading_keys(self) -> list[str]:
-        """The values of the partition key, that of the index where one is read."""
+        """The partition key values that the request names; for an index read, those of the index's key."""
         if self.schema is None:
             return []
         index = self.schema.index_named(self.permission.below.removeprefix("/index/"))

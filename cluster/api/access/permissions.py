@@ -28,7 +28,7 @@ _ARN = re.compile(r"arn:[^:]*:dynamodb:[^:]*:([0-9]*):table/([^/|]+)([^|]*)")
 
 
 class Permission(NamedTuple):
-    """One action on one resource."""
+    """A permission that a request needs: one IAM action on one resource."""
 
     action: str
     account: str
@@ -42,7 +42,7 @@ class Permission(NamedTuple):
 
 
 def needed(operation: str, body: Mapping[str, Any]) -> list[Permission]:
-    """Of a request that has passed its operation's check; never none."""
+    """The IAM permissions that a validated request needs; always at least one."""
     return list(_needed(operation, body)) or [Permission(operation, "", ANY_TABLE, "", body)]
 
 

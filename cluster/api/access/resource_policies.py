@@ -18,7 +18,7 @@ REVISION = Field("ExpectedRevisionId", "str", length=(1, 255))
 
 
 def resource_of(body: dict[str, Any]) -> dict[str, Any]:
-    """``{"name", "below", "arn", "expected"}``."""
+    """Parse the target of a resource policy request into ``{"name", "below", "arn", "expected"}``."""
     arn = body["ResourceArn"]
     front, slash, path = arn.partition("/")
     table, stream, label = path.partition("/stream/")
@@ -27,7 +27,7 @@ def resource_of(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def checked_policy(text: str) -> str:
-    """Raises ``ValidationException``."""
+    """Validate a resource policy document and return its text. Raises ``ValidationException``."""
     from cluster.core.access.conditions import MalformedPolicy  # most nodes never see a policy
     from cluster.core.access.policy import read_policy
 

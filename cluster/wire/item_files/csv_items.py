@@ -1,4 +1,4 @@
-"""CSV, also as people and spreadsheets save it.
+"""Reads items from CSV files, including the variants that people and spreadsheets save.
 
 As in DynamoDB, a column has its defined type if it is a key of the table or of an index, and is a string otherwise; an
 empty cell is no attribute. The header is the first row that names the table's keys, which also tells the delimiter.
@@ -24,7 +24,7 @@ HEAD_CHARACTERS = 1 << 17
 def read(
     lines: Iterator[str], keys: Sequence[str], types: Mapping[str, str], delimiter: str, header: Sequence[str]
 ) -> Iterator[FoundItem]:
-    """The items of a file. Without ``header``, the file has one; without ``delimiter``, that tells it."""
+    """Read items from CSV. Without ``header``, use the file's; without ``delimiter``, detect it from that header."""
     csv.field_size_limit(max(csv.field_size_limit(), ITEM_BYTES_MAX))
     head = list(islice(lines, TITLE_ROWS_MAX))
     if not any(line.strip() for line in head) and len(head) < TITLE_ROWS_MAX:
@@ -49,7 +49,7 @@ def read(
 
 
 def _find_header(head: list[str], keys: Sequence[str], delimiters: str) -> tuple[int, str, list[str]]:
-    """The number of lines up to the header's end, its delimiter, and its cells."""
+    """Find the CSV header row; return the number of lines up to its end, its delimiter, and its cells."""
     found = []
     for delimiter in delimiters:
         rows = csv.reader(io.StringIO("".join(head)[:HEAD_CHARACTERS], newline=""), delimiter=delimiter)
@@ -64,7 +64,7 @@ def _find_header(head: list[str], keys: Sequence[str], delimiters: str) -> tuple
 
 
 def _names(cells: Sequence[str], types: Mapping[str, str]) -> list[str]:
-    """Attribute names. A column that differs from a key in its case alone is that key."""
+    """Convert CSV header cells to attribute names, matching key attributes case-insensitively."""
     names = [cell.strip().strip('"\ufeff') for cell in cells]
     meant = {name.casefold(): name for name in types if name not in names}
     return [meant.get(name.casefold(), name) for name in names]

@@ -1,4 +1,4 @@
-"""What the readers of all formats give, and how they give up."""
+"""The result and error types shared by the readers of all item file formats."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ class UnreadableFile(Exception):
 
 
 class FoundItem(NamedTuple):
-    """An item in DynamoDB JSON, or why what stands there is none."""
+    """One record of an import file: an item in DynamoDB JSON, or the reason why the record is invalid."""
 
     where: str
     item: dict[str, Any]
@@ -21,7 +21,7 @@ class FoundItem(NamedTuple):
 
 
 def library(module: str, what: str) -> Any:
-    """A library that only one format needs."""
+    """Import an optional library that only one file format needs. Raises :class:`UnreadableFile` if it is missing."""
     try:
         return import_module(module)
     except ImportError as error:
@@ -29,7 +29,7 @@ def library(module: str, what: str) -> Any:
 
 
 def unwrapped(where: str, value: Any) -> FoundItem:
-    """The item of ``{"Item": ...}``."""
+    """Extract the item from an import record of the form ``{"Item": ...}``."""
     if isinstance(value, dict) and isinstance(value.get("Item"), dict):
         return FoundItem(where, value["Item"])
     if isinstance(value, dict) and "Keys" in value and "Metadata" in value:

@@ -18,7 +18,7 @@ def _ion(module: str) -> Any:
 
 
 def dumps(record: Mapping[str, Any]) -> bytes:
-    """One line of text, from a map of attribute values."""
+    """Serialise a map of attribute values as one line of Ion text."""
     text: str = _ion("simpleion").dumps(_to_ion({"M": record}), binary=False)
     return text.encode()
 
@@ -43,7 +43,7 @@ def _to_ion(value: Mapping[str, Any]) -> Any:
 
 
 def read(file: IO[bytes]) -> Iterator[FoundItem]:
-    """The items of a file, text or binary."""
+    """Read the items of an Ion file, text or binary."""
     failure, number = _ion("exceptions").IonException, 0
     try:
         for number, value in enumerate(_ion("simpleion").load(file, single_value=False, parse_eagerly=False), 1):

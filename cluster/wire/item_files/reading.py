@@ -27,7 +27,7 @@ LINE_MAX = 4 << 20
 
 
 class FileFormat(NamedTuple):
-    """How a file is written, as far as somebody said."""
+    """An import file's format, with the delimiter, header and encoding if the user specified them."""
 
     name: str
     delimiter: str = ""
@@ -36,7 +36,7 @@ class FileFormat(NamedTuple):
 
 
 def read_items(file: IO[bytes], format: FileFormat, table: Mapping[str, Any]) -> Iterator[FoundItem]:
-    """``table`` is a description, or what CreateTable takes. Raises :class:`UnreadableFile`."""
+    """Read a file's items, checked against a table description or CreateTable input. Raises :class:`UnreadableFile`."""
     types = types_of(table)
     key, indexes = key_of(table["KeySchema"], types), global_indexes(table)
     for found in _parsed(file, format, key.names, types):
@@ -77,7 +77,7 @@ def _parsed(file: IO[bytes], format: FileFormat, keys: Sequence[str], types: Map
 
 
 class _Zstd(io.RawIOBase):
-    """Expands frames. The library's own reader takes a file that was cut short for a whole one."""
+    """A Zstandard decompressing reader that detects truncated files, which the library's own reader accepts."""
 
     STEP_BYTES = 1024
     """No more than 32 MiB can come of so many."""

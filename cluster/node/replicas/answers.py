@@ -20,8 +20,8 @@ def replica_of(host: ReplicaHost, group: str) -> Replica:
 
 
 def pass_on(host: ReplicaHost, parent: Replica, key: bytes, again: Callable[[str], None], *, eventual: bool) -> bool:
-    """Have a request for a dormant replica wait for its split, or go to the child that has its key: ``again`` is called
-    with the group to ask. False where the replica answers itself, as it does eventual reads until the child can."""
+    """Hold a request for an inactive replica until its split ends, or forward it to the child with its key, by calling
+    ``again(group)``. False if the replica must answer, as for eventual reads until the child can."""
     if parent.yielding and not eventual:
         parent.hold_back(lambda: again(parent.spec.group))
         return True
@@ -35,12 +35,12 @@ def pass_on(host: ReplicaHost, parent: Replica, key: bytes, again: Callable[[str
 
 
 def not_leader(replica: Replica) -> RpcError:
-    """The refusal of a replica that does not lead. Its detail is the node that does, as far as is known."""
+    """Build the ``not-leader`` error for a replica. Its detail names the leader's node, if known."""
     return RpcError(NOT_LEADER, replica.group.leader_node)
 
 
 def replying(replica: Replica, responder: Responder) -> Done:
-    """What answers a request once the replica has decided it."""
+    """Return a callback that sends a replica's result, or its error code, as the response to an RPC."""
 
     def done(code: str, result: Any) -> None:
         if not code:

@@ -1,4 +1,4 @@
-"""Bytes of what groups persist and say to each other: msgpack arrays with a small tag in front."""
+"""Serializes the log records and messages of replication groups as tagged msgpack arrays."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _record_decoders: list[msgspec.msgpack.Decoder[Any]] = [msgspec.msgpack.Decoder(
 
 
 class ReplicaSpec(msgspec.Struct, frozen=True, array_like=True):
-    """What a replica is, for as long as it lives: its group and key range, its id, and how the group began.
+    """A replica's immutable identity: its group, key range and id, and the group's initial configuration.
 
     ``initial`` is the group's first configuration, or None for a replica that joins a group under way."""
 
@@ -39,7 +39,7 @@ class ReplicaSpec(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Statement(msgspec.Struct, frozen=True, array_like=True):
-    """A replica in full: its spec and the records that alone restore its group."""
+    """A replica's full state in the write-ahead log: its spec and the records that restore its Paxos state."""
 
     spec: ReplicaSpec
     records: list[tuple[int, msgspec.Raw]]
@@ -58,25 +58,25 @@ def tag_of(message: Message) -> int:
 
 
 def decode_message(tag: int, body: msgspec.Raw) -> Any:
-    """A message; raises ``msgspec.MsgspecError`` for bytes that are none."""
+    """Decode a Paxos message. Raises ``msgspec.MsgspecError`` for malformed input."""
     if not 0 <= tag < len(KINDS):
         raise msgspec.ValidationError(f"no message has tag {tag}")
     return _message_decoders[tag].decode(body)
 
 
 def encode_record(record: Record) -> bytes:
-    """A log body for one record."""
+    """Encode one Paxos record for the write-ahead log."""
     return encode((RECORD, record, _record_tags[type(record)]))
 
 
 def encode_statement(spec: ReplicaSpec, records: list[Record]) -> bytes:
-    """A log body that states a replica in full."""
+    """Encode a replica's spec and full Paxos state as one record of the write-ahead log."""
     packed = [(_record_tags[type(record)], msgspec.Raw(encode(record))) for record in records]
     return encode((STATEMENT, Statement(spec, packed), 0))
 
 
 def decode_history(bodies: list[bytes]) -> tuple[ReplicaSpec, list[Record]] | None:
-    """A replica's spec and records from its log bodies, oldest first; None where it was destroyed or never stated."""
+    """Decode a replica's spec and records from log bodies, oldest first; None if destroyed or without a spec."""
     spec: ReplicaSpec | None = None
     records: list[Record] = []
     for body in bodies:

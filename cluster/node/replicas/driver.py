@@ -1,4 +1,4 @@
-"""What a group's machine asks for, carried out: records to the node's log, messages to its outbox, a timer to wake it.
+"""Executes the effects of a Paxos state machine: appends records to the log, sends messages and sets timers.
 
 Shared by the two kinds of member, storage replicas (:mod:`cluster.node.replicas.replica`) and log replicas
 (:mod:`cluster.node.replicas.log_replica`). A message that rests on a record is held back until that is durable.
@@ -30,20 +30,20 @@ class Carrier(Protocol):
     wal: Wal
 
     def touch(self, replica: GroupDriver) -> None:
-        """Give the replica a turn soon."""
+        """Schedule the replica to process its pending work."""
 
     def send(self, node: str, replica: GroupDriver, to: int, message: Message) -> None:
-        """Put a message to member ``to`` of the replica's group among those of this turn."""
+        """Queue a message for member ``to`` of the replica's group, to be sent with the current batch."""
 
     def appended(self, replica: GroupDriver) -> None:
-        """Records of the replica are in the log, and are to be made durable."""
+        """Request a sync of the records that the replica appended to the write-ahead log."""
 
 
 class GroupDriver:
-    """One member of a group on this node. Its kinds say what happens in a turn."""
+    """Base class that runs the Paxos state machine of one local replica. Subclasses implement :meth:`turn`."""
 
     def __init__(self, host: Carrier, spec: ReplicaSpec, group: Group, stream: str) -> None:
-        """``stream``: the name of its records in the node's log."""
+        """Set up a replica's driver. ``stream`` names its records in the node's write-ahead log."""
         self.carrier = host
         self.spec = spec
         self.group = group
@@ -59,11 +59,11 @@ class GroupDriver:
         self._wake_at: float | None = None
 
     def turn(self, now: float) -> None:
-        """Carry on as far as possible without waiting for anything."""
+        """Process the replica's pending work without blocking."""
         raise NotImplementedError
 
     def persisted(self, log_sequence: int, now: float) -> None:
-        """The node's log is durable up to ``log_sequence``."""
+        """Record that the log is durable up to ``log_sequence``, and send the messages that waited for that."""
         seq = 0
         while self.persisting and self.persisting[0][0] <= log_sequence:
             seq = self.persisting.popleft()[1]
@@ -76,12 +76,12 @@ class GroupDriver:
             self.stepped()
 
     def stepped(self) -> None:
-        """The group took an event: give this replica a turn, if that is for anything."""
+        """Schedule this replica after a Paxos event, if there are effects to execute."""
         if self.group.has_effects:
             self.carrier.touch(self)
 
     def close(self) -> None:
-        """Stop what would call back; the replica is gone from this node."""
+        """Mark the replica as removed from this node, and cancel its timer."""
         self.closed = True
         if self._timer is not None:
             self._timer.cancel()
@@ -106,8 +106,8 @@ class GroupDriver:
                 self._held.append(send)
 
     def _arm(self, wake_at: float | None) -> None:
-        """See that the group is woken at ``wake_at``. Deadlines move with almost every turn, mostly to later: a timer
-        that comes early costs less than a new one each time, so one that is set is left alone and looks again."""
+        """Set a timer to wake the group at ``wake_at``. An earlier timer is kept and rearms itself when it fires:
+        deadlines move often, mostly to later, so that is cheaper than a new timer each time."""
         self._wake_at = wake_at
         if wake_at is None or (self._timer is not None and self._timer_at <= wake_at):
             return

@@ -26,7 +26,7 @@ ECHOES = 5
 
 
 class Gauge:
-    """One node's."""
+    """Measures a node's disk sync latency and its round-trip times to followers, for the control plane."""
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
@@ -37,7 +37,7 @@ class Gauge:
         host.rpc.register("echo", self._on_echo)
 
     def look(self) -> None:
-        """Measure, if anything was written since the last look; together with a report, so that it wakes nobody."""
+        """Measure latencies if there were recent writes. Runs with the periodic report, to avoid extra wake-ups."""
         syncs = self._host.syncs_s
         if len(syncs) >= SYNCS_MIN and not self._measuring:
             self._measuring = True
@@ -54,7 +54,7 @@ class Gauge:
             self._host.rpc.notify(admin, "pace", pace)
 
     async def _links(self) -> dict[str, float]:
-        """How long the way takes to each node that follows a leader here, and back."""
+        """Measure the median round-trip time to each node with a follower of a group that this node leads."""
         led = [replica for replica in self._host.replicas.values() if replica.leading]
         peers = sorted({m.node for replica in led for m in replica.group.config.voters} - {self._host.name})
         took = await asyncio.gather(*(self._echo(peer) for peer in peers))

@@ -27,7 +27,7 @@ class GroupTime:
         self._last_ms = 0
 
     def wall(self) -> float:
-        """Seconds since the epoch. It steps only if most members' clocks do."""
+        """The group's time in seconds since the epoch. It jumps only if most members' clocks do."""
         version, world = self._clocks.version, self._world
         if not version:
             return world.wall()
@@ -47,8 +47,8 @@ class GroupTime:
         return self._last_ms
 
     def resume(self, stamp: int) -> None:
-        """This replica begins to lead: go on from the last entry. Where a snapshot has taken the log's place, the
-        greatest ``stamp`` of an item stands for it."""
+        """Resume the group's clock from the last log entry when this replica becomes leader. If a snapshot has replaced
+        the log, use ``stamp``, the greatest item timestamp."""
         group = self._group
         for slot in range(group.commit, max(group.first_slot, 1) - 1, -1):
             (entry,) = group.decided(slot, slot)

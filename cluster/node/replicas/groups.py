@@ -35,7 +35,7 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 class GroupServices:
-    """Served by storage nodes for tables' groups and by control-plane nodes for the system group."""
+    """Administrative RPCs and reports for groups: tables' on storage nodes, the system group on the control plane."""
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
@@ -85,7 +85,7 @@ class GroupServices:
         return reports
 
     def status(self) -> list[dict[str, Any]]:
-        """The same for the controller."""
+        """The status of each replica on this node, for the controller."""
         found = []
         for report in self.replicas():
             group = self._host.replicas[report.group].group
@@ -136,7 +136,7 @@ class GroupServices:
                 self._host.rpc.notify(node, "standing", [(replica.spec.group, standing)])
 
     async def _standings_forever(self) -> None:
-        """A notice can be lost, and a MemDS node may have started since: say everything again now and then."""
+        """Periodically resend leader announcements to MemDS, in case one was lost or a MemDS node restarted."""
         while True:
             await until_next_turn(self._world, STANDING_INTERVAL_S)
             led = [(name, self._said[name]) for name, r in sorted(self._host.replicas.items()) if r.leading]
@@ -186,7 +186,7 @@ class GroupServices:
         raise RpcError("not-yet", f"{group}: replica {add.replica} is not in yet")
 
     async def _has_rows(self, replica: Replica, add: Member, change: Change) -> bool:
-        """The log of a split's child does not hold its rows: a learner that has all of the log may still lack them."""
+        """Whether a learner has the rows to become a voter. For a split's child, the full log does not imply it."""
         if replica.birth is None or not isinstance(change, ChangeVoters) or not change.add:
             return True
         try:
@@ -196,7 +196,7 @@ class GroupServices:
         return True
 
     def _next_change(self, replica: Replica, add: Member, remove: int) -> Change | None:
-        """The next step of a swap, or None when there is nothing to propose now."""
+        """The next membership change needed to replace a replica, or None if there is nothing to propose now."""
         config = replica.group.config
         # Whoever is to go may have made room for log replicas already: they hold its place, and go with it.
         leaving = tuple(m.replica for m in config.voters if remove in (m.replica, m.stands_for))
@@ -226,8 +226,8 @@ class GroupServices:
         self._host.touch(replica)
 
     async def _drop_learner(self, sender: str, params: tuple[str, int]) -> bool:
-        """Take a learner out again. True once it is out; False where it votes, since the change that made it a voter
-        was under way or done: such a change is finished, never turned back."""
+        """Remove a learner from a group and return True. Return False if it has become a voter: a promotion that has
+        started is completed, never rolled back."""
         group, learner = params
         replica = self._leading(group)
         deadline = self._world.now() + CHANGE_WAIT_S
@@ -263,7 +263,7 @@ class GroupServices:
         return {"slot": slot, "digest": digest.digest, "items": digest.items, "bytes": digest.bytes}
 
     async def _raise_format(self, sender: str, format: int) -> str:
-        """Write and send up to this format from now on; idempotent. The disk that has it."""
+        """Raise the format version that this node may write and send, and return its disk id; idempotent."""
         host = self._host
         if not sender.startswith("autoadmin-"):
             raise RpcError("forbidden", "only the control plane raises the format")
@@ -282,7 +282,7 @@ class GroupServices:
 
 
 def _kin(replica: Replica) -> dict[str, Any]:
-    """What says of a group that it is no partition any more, or none yet."""
+    """Status fields that mark a group as already split, or as a split's child that is not initialised yet."""
     if replica.split is not None:
         return {"children": [replica.split.left, replica.split.right]}
     return {"unborn": True} if replica.unborn else {}

@@ -32,7 +32,7 @@ NOT_READY = "not-ready"
 
 
 class HandOvers:
-    """Both sides of it, on one node."""
+    """Handles leadership transfers on a node, both as the outgoing leader and as the successor."""
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
@@ -41,8 +41,8 @@ class HandOvers:
         host.rpc.register_async("ready-to-lead", self._ready_to_lead, tuple[str, int, int])
 
     async def _transfer(self, sender: str, params: dict[str, Any]) -> dict[str, Any]:
-        """Hand a group over, to the replica ``to`` or to the follower that is furthest. The node that leads then, and
-        for how long the group took no writes, as seen from here."""
+        """Transfer a group's leadership to replica ``to``, or else to the most up-to-date follower. Return the new
+        leader's node and how long writes were paused, as seen from this node."""
         replica = replica_of(self._host, str(params["group"]))
         if not replica.serving:
             raise not_leader(replica)
@@ -57,8 +57,8 @@ class HandOvers:
         return {"leader": group.leader_node, "pause_s": pause_s}
 
     async def hand_over(self, replica: Replica, successor: Member, why: str = causes.ASKED) -> float:
-        """Make ``successor`` the leader; for how long no commands were taken. Raises :class:`RpcError`; then this
-        replica leads on, if it still may."""
+        """Transfer leadership to ``successor``, and return how long commands were paused. Raises :class:`RpcError` on
+        failure; this replica then remains leader if it still can."""
         group, now = replica.group, self._world.now
         asked = (group.name, successor.replica, group.commit)
         try:
@@ -77,7 +77,7 @@ class HandOvers:
             replica.relinquish(successor.replica, why)
 
             def taken() -> bool:
-                """A new leader's first entry is decided."""
+                """Whether a new leader has committed its first entry."""
                 return group.commit > last and group.leader_node not in ("", self._host.name)
 
             await replica.wait_for(taken, HELD_S)

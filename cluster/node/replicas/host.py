@@ -53,7 +53,7 @@ BORN_PER_S = 100
 
 @dataclass(slots=True)
 class _Placing:
-    """Plans for one group, of which one is carried out at a time."""
+    """A lock, with a count of its users, that serializes requests to create or destroy a group's replica."""
 
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     plans: int = 0
@@ -126,7 +126,7 @@ class ReplicaHost:
 
     @property
     def disk(self) -> str:
-        """Identifies the life of this node's data volume."""
+        """The id of this node's data volume, which changes when the volume is formatted."""
         return f"{self.superblock.store_id:016x}"
 
     @property
@@ -135,7 +135,7 @@ class ReplicaHost:
         return self.superblock.format
 
     async def start(self) -> None:
-        """Recover everything from the disk, then take part."""
+        """Recover all replicas from disk, then start background tasks and heartbeats."""
         world, config = self.world, self.config
         found = boot(
             world.log,
@@ -198,7 +198,7 @@ class ReplicaHost:
         await self.wal.close()
 
     def _incarnation(self) -> int:
-        """Larger in each life of this node than in any life before; after a lost disk, as far as the wall clock tells.
+        """A number that grows with each start of this node. After a disk loss, that relies on the wall clock.
 
         A superblock counts the lives of its disk from 1. They are added to the time at which the disk was formatted, in
         units of which every life takes more than one. Whole seconds would not do: the successor of a disk that was lost
@@ -259,7 +259,7 @@ class ReplicaHost:
         return replica
 
     def group_of(self, spec: ReplicaSpec, hard: HardState, applied: int, snapshot: Snapshot | None = None) -> Group:
-        """The machine of a replica on this node."""
+        """Create the Paxos state machine for a replica on this node."""
         world, options = self.world, self._group_options()
         return Group(
             spec.group, spec.replica, hard, self.liveness, options, world.rng, world.now(),
@@ -267,7 +267,7 @@ class ReplicaHost:
         )  # fmt: skip
 
     def _group_options(self) -> GroupOptions:
-        """Patience in elections grows with the time between heartbeats, or leaders would be doubted between two."""
+        """Scale election timeouts to the heartbeat interval, so that no leader is suspected between heartbeats."""
         defaults, renewal_s = GroupOptions(), self.config.timing.renewal_s
         return GroupOptions(
             settle_s=max(defaults.settle_s, 1.5 * renewal_s), step_down_s=max(defaults.step_down_s, 3 * renewal_s)
@@ -283,7 +283,7 @@ class ReplicaHost:
         await self._alone(group, self._destroy(group, replica_id))
 
     async def _alone(self, group: str, work: Coroutine[Any, Any, None]) -> None:
-        """Plans are repeated while their first copy is still being carried out: one at a time for each group."""
+        """Run a replica creation or removal under its group's lock, since a retry may overlap the first request."""
         placing = self._placing.setdefault(group, _Placing())
         placing.plans += 1
         try:
@@ -370,7 +370,7 @@ class ReplicaHost:
     # --- turns ---
 
     def touch(self, replica: GroupDriver) -> None:
-        """Give ``replica`` a turn soon."""
+        """Schedule ``replica`` to process its pending work."""
         if not replica.queued:
             replica.queued = True
             self._touched.append(replica)
@@ -391,8 +391,8 @@ class ReplicaHost:
             self._send_outbox()
 
     def send(self, node: str, replica: GroupDriver, to: int, message: Message) -> None:
-        """Put a message among those of this turn; the same message to several members, one after the other, is encoded
-        once."""
+        """Queue a Paxos message, to be sent with the current batch. A message sent to several members in a row is
+        encoded only once."""
         known, tag, body = self._encoded
         if known is not message:
             tag, body = codec.tag_of(message), msgspec.Raw(codec.encode(message))
@@ -427,14 +427,14 @@ class ReplicaHost:
     # --- durability ---
 
     def appended(self, replica: GroupDriver) -> None:
-        """``replica`` put records into the log that are to be made durable."""
+        """Request a sync of the records that ``replica`` appended to the write-ahead log."""
         self._unsynced[replica.stream] = replica
         wanted, self._sync_wanted = self._sync_wanted, None
         if wanted is not None and not wanted.done():
             wanted.set_result(None)
 
     async def _to_sync(self) -> dict[str, GroupDriver]:
-        """Wait until anything is to be made durable: whose it is."""
+        """Wait until the write-ahead log has unsynced records, and return the replicas that wrote them."""
         if not self._unsynced:
             self._sync_wanted = asyncio.get_running_loop().create_future()
             await self._sync_wanted
@@ -442,7 +442,7 @@ class ReplicaHost:
         return unsynced
 
     async def _sync_forever(self) -> None:
-        """Ends by :class:`DiskFailed`. No sync is tried again: see :mod:`cluster.node.disk_trouble`."""
+        """Sync the log on demand until :class:`DiskFailed`; never retry (:mod:`cluster.node.disk_trouble`)."""
         while True:
             waiting = await self._to_sync()
             began = self.world.now()
@@ -463,7 +463,7 @@ class ReplicaHost:
     # --- leases between nodes ---
 
     def changed(self, replica: Replica) -> None:
-        """The leader, role or configuration of a replica changed."""
+        """Update heartbeat peers and notify listeners after a replica's leader, role or configuration changed."""
         self.neighbours.note(replica.stream, replica.spec.replica, replica.group.config)
         self.greet()
         for listener in self.on_change:

@@ -59,17 +59,17 @@ class SentChange(NamedTuple):
 
     @property
     def weight(self) -> int:
-        """Bytes that it takes to hold or to send it."""
+        """The approximate size of this index change in bytes, in memory or on the wire."""
         return len(self.item) + len(self.key) + len(self.image or b"") + 64
 
 
 def row_key(position: int, item: bytes) -> bytes:
-    """Where an outbox row stands: in the order of the changes."""
+    """The key of an index outbox row. Keys sort in the order of the changes."""
     return OUTBOX + position.to_bytes(POSITION_BYTES, "big") + item
 
 
 class IndexLane:
-    """What one index has yet to be told, in order."""
+    """The ordered queue of changes that one global index has not yet acknowledged."""
 
     __slots__ = ("backlog", "index", "waiting")
 
@@ -87,7 +87,7 @@ class IndexLane:
 
 
 class IndexOutbox:
-    """Changes of one group's leader to its table's global indexes, and the maker of them."""
+    """Derives global index changes from a leader's writes, and queues them until they are acknowledged."""
 
     def __init__(self, shape: Shape) -> None:
         self.shape = shape
@@ -109,7 +109,7 @@ class IndexOutbox:
         ) = []  # committed before the predecessors' rows are in
 
     def reshape(self, shape: Shape) -> None:
-        """The table's indexes changed: lanes of indexes that are gone are dropped, with what was in them."""
+        """Adopt a new schema: add queues for new indexes, and drop those of deleted indexes with their contents."""
         for gone in [target for target in self.lanes if all(index.id != target for index in shape.globals)]:
             self._done(self.lanes.pop(gone).waiting)
         for index in shape.globals:
@@ -129,7 +129,7 @@ class IndexOutbox:
             self.indexes.check(after, updating=updating)
 
     def behind(self) -> dict[str, float] | None:
-        """The indexes for which writes are throttled, as an outcome names them: each with no units taken."""
+        """The names of the indexes whose backlog throttles writes, each mapped to zero consumed units."""
         if not self.full:
             return None
         lanes = [lane for lane in self.lanes.values() if lane.behind]
@@ -154,12 +154,12 @@ class IndexOutbox:
     # --- leading ---
 
     def begin(self) -> int:
-        """This replica begins to lead; the number of this life. :meth:`recovered` completes it."""
+        """Reset the outbox for a new leader term, and return its incarnation. :meth:`recovered` must follow."""
         self.end()
         return self.life
 
     def end(self) -> None:
-        """It does not lead any more, or begins anew: what is in memory is void."""
+        """Discard the index changes queued in memory, when the replica's leadership ends or starts again."""
         self.life += 1
         for lane in self.lanes.values():
             lane.waiting.clear()
@@ -173,7 +173,7 @@ class IndexOutbox:
         self.wake()
 
     def recovered(self, rows: Iterable[tuple[bytes, bytes]], bound: int) -> None:
-        """The rows found when this life began, which go before everything since; those beyond ``bound`` came later."""
+        """Queue the outbox rows left by earlier leaders, up to position ``bound``, ahead of all newer changes."""
         for key, value in rows:
             tail = rest(key)
             position, item = int.from_bytes(tail[:POSITION_BYTES], "big"), tail[POSITION_BYTES:]
@@ -222,7 +222,7 @@ class IndexOutbox:
         return found
 
     def acknowledged(self, target: str, count: int) -> None:
-        """The first ``count`` changes of a lane are in the index."""
+        """Remove the first ``count`` changes from an index's queue, once the index has applied them."""
         lane = self.lanes.get(target)
         if lane is None:
             return

@@ -18,6 +18,6 @@ LINGER_S_MAX: Final = 0.04
 
 
 def linger_s(core_wait_s: float) -> float:
-    """The time until the next entry, given :meth:`cluster.world.World.core_wait_s`; 0.0: at once."""
+    """Seconds to batch writes before the next log entry, given :meth:`cluster.world.World.core_wait_s`; may be 0."""
     seconds = CORE_WAITS * core_wait_s
     return min(seconds, LINGER_S_MAX) if seconds >= LINGER_S_MIN else 0.0

@@ -49,14 +49,14 @@ class Home(Carrier, Protocol):
     on_log_replica: list[Callable[[LogReplica], None]]
 
     def group_of(self, spec: ReplicaSpec, hard: HardState, applied: int) -> Group:
-        """The machine of a replica on this node."""
+        """Create the Paxos state machine for a replica on this node."""
 
     def greet(self) -> None:
         """Exchange heartbeats with the nodes that share groups with this one, and no others."""
 
 
 class LogReplica(GroupDriver):
-    """See the module's text."""
+    """A temporary group member that replaces an unavailable replica: it votes and keeps recent log, but no rows."""
 
     def __init__(self, home: LogReplicas, host: Home, spec: ReplicaSpec, group: Group) -> None:
         super().__init__(host, spec, group, stream_of(spec.group, spec.replica))
@@ -64,7 +64,7 @@ class LogReplica(GroupDriver):
         self._host = host
 
     def turn(self, now: float) -> None:
-        """Carry on as far as possible; what is committed is of no interest here."""
+        """Process a log replica's pending Paxos effects. Committed entries are not applied."""
         effects = self.group.take()
         self._persist(effects)
         self._send(effects)
@@ -77,7 +77,7 @@ class LogReplica(GroupDriver):
 
 
 class LogReplicas:
-    """All of a node, by group and id."""
+    """Manages the log replicas on one node, by group and replica id."""
 
     def __init__(self, host: Home) -> None:
         self._host = host
@@ -129,8 +129,8 @@ class LogReplicas:
         return made
 
     def restore(self, bodies: list[bytes], quarantined: bool) -> None:
-        """Bring back one of an earlier life of this node, but none that may have forgotten votes: its id is gone, and
-        the leader has another made."""
+        """Recover a log replica after a restart, unless it may have lost votes: then its id is retired, and the leader
+        has a replacement created."""
         history = codec.decode_history(bodies)
         if history is None:
             return
@@ -149,7 +149,7 @@ class LogReplicas:
             return None
 
     def _on_base(self, sender: str, plan: tuple[str, int, Snapshot], responder: Responder) -> None:
-        """The leader's log does not reach back to what this one lacks: go on from where it begins."""
+        """Advance a log replica to the start of the leader's log, when the entries it lacks have been trimmed."""
         group, replica, snapshot = plan
         here = self.find(group, replica)
         if here is not None:
@@ -160,7 +160,7 @@ class LogReplicas:
     # --- going ---
 
     def drop_soon(self, replica: LogReplica) -> None:
-        """The group has let it go."""
+        """Schedule the removal of a log replica that its group no longer needs."""
         key = (replica.spec.group, replica.spec.replica)
         if key not in self._dropping:
             self._dropping[key] = None
@@ -189,7 +189,7 @@ class LogReplicas:
                 await self._ask(replica)
 
     async def _ask(self, replica: LogReplica) -> None:
-        """Ask who leads, as far as is known here, else every member, whether this one is wanted."""
+        """Ask the leader (if unknown, each storage member) whether a log replica is needed; drop or trim it."""
         group, spec = replica.group, replica.spec
         leader = group.leader_node
         storage = [m.node for m in group.config.members() if not m.log_only]
@@ -209,12 +209,12 @@ class LogReplicas:
             return
 
     def statements(self) -> Iterator[tuple[str, bytes]]:
-        """Each of them in full, for the head of a log segment."""
+        """Yield the encoded full state of each log replica, for the start of a write-ahead log segment."""
         for replica in self._here.values():
             yield replica.stream, codec.encode_statement(replica.spec, replica.group.hard_state())
 
     def status(self) -> list[dict[str, Any]]:
-        """For the controller."""
+        """The log positions of each log replica on this node, for the controller."""
         return [
             {"group": r.spec.group, "replica": r.spec.replica, "commit": r.group.commit, "first": r.group.first_slot,
              "last": r.group.last_slot}

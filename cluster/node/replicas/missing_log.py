@@ -25,7 +25,7 @@ APPLY_S = 5.0
 
 
 class MissingLogReader:
-    """See the module's text."""
+    """Fetches log entries from the archive for an election candidate that cannot get them from any peer."""
 
     def __init__(self, host: ReplicaHost, store: ObjectStore) -> None:
         self._host = host
@@ -41,7 +41,7 @@ class MissingLogReader:
             self._world.spawn(self._fetch(replica), f"missing-log-{group}")
 
     async def _fetch(self, replica: Replica) -> None:
-        """Read until nothing is lacking, or somebody else leads."""
+        """Read a candidate's missing log from the archive, retrying until it is complete or another replica leads."""
         group = replica.group
         told = ""
         try:

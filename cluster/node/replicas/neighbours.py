@@ -9,7 +9,7 @@ from cluster.core.paxos.configuration import Configuration
 
 
 class Neighbours:
-    """See the module's text. A member of a group is known by the name of its records, its *stream*."""
+    """Tracks the nodes that share groups with this one. Local replicas are keyed by their log *stream* name."""
 
     def __init__(self, me: str) -> None:
         self._me = me
@@ -19,7 +19,7 @@ class Neighbours:
         self._learning: dict[str, None] = {}
 
     def note(self, stream: str, replica: int, config: Configuration) -> None:
-        """The member here with the id ``replica`` knows of ``config`` from now on."""
+        """Record ``config`` as the group membership known to the local replica with the id ``replica``."""
         if self._known.get(stream) is config:
             return
         self.forget(stream)
@@ -30,7 +30,7 @@ class Neighbours:
             self._learning[stream] = None
 
     def forget(self, stream: str) -> None:
-        """A member here is gone."""
+        """Stop counting the peers of a local replica."""
         if (known := self._known.pop(stream, None)) is not None:
             self._count(known, -1)
         self._learning.pop(stream, None)
@@ -45,9 +45,9 @@ class Neighbours:
 
     @property
     def learning(self) -> bool:
-        """Whether a member here does not know yet who its group is."""
+        """Whether any local replica has yet to learn its group's current membership."""
         return bool(self._learning)
 
     def nodes(self) -> dict[str, None]:
-        """All of them but this node."""
+        """The other nodes that share a replication group with this node."""
         return {node: None for node in self._groups if node != self._me}

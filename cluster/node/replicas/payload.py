@@ -39,7 +39,7 @@ class Payload(NamedTuple):
 
 
 class Heading(NamedTuple):
-    """A payload of which only the front is wanted."""
+    """A log entry's payload with only its kind and time decoded."""
 
     kind: int
     wall_ms: int
@@ -60,11 +60,11 @@ def encode_shape(shape: Shape) -> bytes:
 
 
 def split_of(body: Payload) -> Split:
-    """What an entry of kind :data:`SPLIT` or :data:`BIRTH` says."""
+    """Decode the partition split described by a :data:`SPLIT` or :data:`BIRTH` log entry."""
     return decode_split(body.writes[0][1] or b"")
 
 
 def birth_in(entries: Iterable[Entry]) -> Split | None:
-    """The split that a log points to with its first data entry; None where it is no child's, or has none yet."""
+    """The split that created a group, from its first data entry; None if it is no child or has no such entry yet."""
     first = next((entry.payload for entry in entries if entry.kind == DATA), None)
     return split_of(decode(first)) if first is not None and peek(first).kind == BIRTH else None

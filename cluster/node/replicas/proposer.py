@@ -96,7 +96,7 @@ class Proposer:
 
     @property
     def batch_due(self) -> bool:
-        """Whether what has gathered should become an entry now."""
+        """Whether the current write batch should be proposed as a log entry now."""
         batch = self._batch
         if self.lingering or len(self._in_flight) >= PIPELINE_BATCHES:
             return batch.bytes >= BATCH_BYTES
@@ -104,21 +104,21 @@ class Proposer:
 
     @property
     def gathering(self) -> bool:
-        """Whether there are writes for another entry."""
+        """Whether the current batch holds writes that have not been proposed yet."""
         return bool(self._batch.writes)
 
     @property
     def concurrent(self) -> bool:
-        """Whether there is more than one writer: several wait for what has gathered, or an entry is under way."""
+        """Whether there are concurrent writers: several wait for the current batch, or an entry is in flight."""
         return len(self._batch.waiters) > 1 or bool(self._in_flight)
 
     @property
     def idle(self) -> bool:
-        """Whether nothing decided here waits for its commit."""
+        """Whether this leader has no uncommitted writes, either batched or in flight."""
         return not self._in_flight and not self._batch.writes
 
     def unapplied(self) -> list[Write]:
-        """All that was decided here and waits for its commit, in order."""
+        """This leader's uncommitted writes, in flight or batched, in order."""
         return [write for batch in (*self._in_flight.values(), self._batch) for write in batch.writes]
 
     def execute(self, command: Command, done: Done) -> None:
@@ -207,7 +207,7 @@ class Proposer:
         return derived
 
     def leave_tombstone(self, key: bytes) -> None:
-        """A transaction deleted a missing item, which :meth:`stage` cannot tell from a check of it."""
+        """Replicate a transaction's delete of a missing item, which :meth:`stage` takes for a condition check."""
         if self.replicate is not None and self._is_global:
             self.replicate(key, None)
 
@@ -216,7 +216,7 @@ class Proposer:
         return self.stream is not None and bool(self.stream.links)
 
     def stored(self, image: bytes | None) -> bytes | None:
-        """An image as it may go into the log."""
+        """Return an item image in the form written to the log: encrypted if the table is."""
         return image if self.cipher is None else self.cipher.encrypt(image)
 
     @property
@@ -235,7 +235,7 @@ class Proposer:
         self.outbox.put(self._batch, self.clock, key, changes)
 
     def reshape(self, shape: Shape | None) -> None:
-        """The table's shape, as of what is applied."""
+        """Update the encryption, stream and index settings from the applied partition schema."""
         self.envelope = shape.envelope if shape is not None else None
         self.cipher = self.cipher_of(self.envelope) if self.envelope is not None else None
         self.stream = shape.streamed if shape is not None else None
@@ -259,8 +259,8 @@ class Proposer:
         return False
 
     def gather(self, keys: Sequence[bytes], again: Callable[[], None]) -> list[bytes | None] | None:
-        """The items' images in proposed state; None where some must be read first: then ``again`` is called.
-        They are decrypted, unless the table is :attr:`locked`."""
+        """Return item images including uncommitted writes, decrypted unless the table is :attr:`locked`. If some must
+        first be read from disk, return None and call ``again`` once they are loaded."""
         found = [self._look(key) for key in keys]
         missing = [key for key, image in zip(keys, found, strict=True) if image is MISS]
         if not missing:
@@ -285,7 +285,7 @@ class Proposer:
         return proposed[0] if proposed is not None else self._rows.get(key)
 
     def hold(self, key: bytes, row: bytes | None) -> None:
-        """Put the row of a transaction in progress on an item into the batch; None: it is over."""
+        """Add a transaction's intent on an item to the write batch. A ``row`` of None removes the intent."""
         batch, side_key = self._batch, TXN + key
         batch.kind = payload.TRANSACTIONS
         batch.add(side_key, row)
@@ -293,7 +293,7 @@ class Proposer:
         self._hold_again(key)
 
     def held_applied(self, key: bytes, row: bytes | None) -> None:
-        """The row of a transaction in progress on an item was applied."""
+        """Record that a transaction's intent on an item, or its removal, was applied from the log."""
         if row is None:
             self._applied_held.pop(key, None)
         else:
@@ -301,13 +301,13 @@ class Proposer:
         self._hold_again(key)
 
     def held_found(self, rows: Mapping[bytes, bytes]) -> None:
-        """Rows of transactions as they stand in the B-tree; what was applied since is in memory and counts more."""
+        """Load transaction intents read from the B-tree. Newer applied values in memory take precedence."""
         for side_key, row in rows.items():
             later = self._rows.get(side_key)
             self.held_applied(rest(side_key), row if later is MISS else later)  # type: ignore[arg-type]
 
     def held_cleared(self) -> None:
-        """The rows were replaced by a snapshot ahead of what was applied: :meth:`held_found` follows."""
+        """Forget all transaction intents when a newer snapshot replaces the rows; :meth:`held_found` follows."""
         self._applied_held.clear()
         self.held.clear()
 
@@ -320,11 +320,11 @@ class Proposer:
             self.held[key] = row
 
     def after_batch(self, answer: Callable[[str], None]) -> None:
-        """Call ``answer`` once what has been staged is committed, with why not otherwise."""
+        """Call ``answer`` when the current write batch is committed, or with an error code if it fails."""
         self._batch.waiters.append(answer)
 
     def after_proposals(self, keys: Sequence[bytes], result: Any, done: Done) -> None:
-        """Answer with what was found in proposed state, once the proposals it rests on are committed."""
+        """Pass ``result`` to ``done`` once the uncommitted writes to ``keys`` that it depends on are committed."""
         newest: WriteBatch | None = None
         for key in keys:
             for proposed in (self._proposed.get(key), self._proposed.get(TXN + key)):
@@ -336,7 +336,7 @@ class Proposer:
             newest.waiters.append(lambda code: self._answer_read(code, result, done))
 
     def observe(self, clock: int) -> None:
-        """An entry that was applied, or the rows as they were found, gave out stamps up to ``clock``."""
+        """Advance the group's clock to ``clock``, a timestamp found in an applied entry or in stored rows."""
         if clock > self.clock:  # another leader's
             self.clock = self.deleted_at = clock
 
@@ -349,7 +349,7 @@ class Proposer:
         batch.waiters.append(done)
 
     def take_over(self, rows: Mapping[bytes, bytes | None], clock: int, done: Callable[[str], None]) -> None:
-        """Propose rows of a group that this one continues, as they are, and go on above the clock that stamped them."""
+        """Propose rows restored from a predecessor group unchanged, and advance the clock to that group's."""
         self.observe(clock)
         batch = self._batch
         batch.stamped = True
@@ -362,7 +362,7 @@ class Proposer:
         batch.waiters.append(done)
 
     def _answer_read(self, code: str, outcome: Any, done: Done) -> None:
-        """The lease is checked *after* the read: it must have held at a moment when the answer was true."""
+        """Answer a read if the lease holds. It is checked *after* the read, so it held while the result was true."""
         if code or not self._serving():
             # Nothing of this command was proposed, so that it may safely be sent to another leader.
             done(NOT_LEADER, None)
@@ -370,7 +370,7 @@ class Proposer:
             done("", outcome)
 
     def take_batch(self, wall_ms: int) -> bytes:
-        """What has gathered, as the payload of an entry; follow with :meth:`proposed` or :meth:`refused`."""
+        """Encode the write batch as a log entry's payload; follow with :meth:`proposed` or :meth:`refused`."""
         if self._batch.stamped:
             self._batch.writes.append((CLOCK, self.clock.to_bytes(8, "big")))
         return self._batch.encode(wall_ms)
@@ -382,7 +382,7 @@ class Proposer:
         self._in_flight[slot] = batch
 
     def refused(self) -> None:
-        """The batch could not be proposed: nothing of it can ever happen."""
+        """Discard a write batch that could not be proposed, and fail its requests: none of them can take effect."""
         batch, self._batch = self._batch, WriteBatch(self._batch.number + 1)
         self._forget(batch)
         batch.finish(NOT_LEADER)
@@ -398,7 +398,7 @@ class Proposer:
             batch.finish("" if batch.ballot == ballot else NOT_LEADER)
 
     def deposed(self) -> None:
-        """No longer the leader. What was in flight may yet be committed by the next one; nobody can say."""
+        """Fail pending writes on losing leadership; those in flight as unknown, since a successor may commit them."""
         batches, self._in_flight = self._in_flight, {}
         self._proposed.clear()
         self.held = dict(self._applied_held)

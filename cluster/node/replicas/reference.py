@@ -24,7 +24,7 @@ DIGEST_ROWS = 1000
 
 
 class NextObject(NamedTuple):
-    """An object that the rebuild takes next."""
+    """The next archive object to fetch when rebuilding a group's rows."""
 
     manifest: Manifest
     name: str
@@ -50,7 +50,7 @@ class Reference:
         """Holes, both ends included, that an image bridges: what was decided there is in the rows, not in the log."""
 
     def wanted(self, chain: ManifestChain) -> Iterator[NextObject]:
-        """What to fetch, in the order in which to take it."""
+        """Yield the archive objects needed to rebuild a group's rows, in the order in which to apply them."""
         self.problems += chain.problems
         self.bridged += chain.bridged
         for manifest in (*((chain.base,) if chain.base is not None else ()), *chain.segments):
@@ -58,7 +58,7 @@ class Reference:
                 yield NextObject(manifest, archive.object_name(self.place, manifest.first, part.suffix), part)
 
     def take(self, wanted: NextObject, data: bytes | None) -> None:
-        """Apply an object, or note that it is gone or damaged."""
+        """Apply an archive object to the rebuilt rows, or record that it is missing or damaged."""
         manifest, name, part = wanted
         self.segments += 1
         try:
@@ -77,7 +77,7 @@ class Reference:
         self.position = manifest.last
 
     def inherit(self, parent: Reference) -> None:
-        """Take over from the parent's rows as of the split, before anything else is taken."""
+        """Copy a child's share of its parent's rows as of the split. Call before applying further archive objects."""
         assert self.birth is not None
         self.rows.update(inherited(self.birth.child(self.place.group), parent.rows.items()))
         self.birth = None
@@ -98,7 +98,7 @@ class Reference:
                         rows[key] = image
 
     def digest(self, watch: int | None = None) -> Digest:
-        """As replicas digest their rows."""
+        """Compute the digest of the rows rebuilt from the archive, in the same way as replicas do."""
         digester = Digester(watch)
         keys = sorted(self.rows)
         for at in range(0, len(keys), DIGEST_ROWS):

@@ -62,26 +62,26 @@ class HostServices(Carrier, Protocol):
     on_birth: Callable[[Replica, int, payload.Payload], None]
 
     def changed(self, replica: Replica) -> None:
-        """Its leader, role or configuration is another."""
+        """Notify the host that a replica's leader, role or configuration changed."""
 
     def offer_snapshot(self, replica: Replica, member: Member) -> None:
-        """The log does not reach back to what this member needs."""
+        """Offer a snapshot to a member that needs log entries which have been trimmed."""
 
     def needs_flush(self, replica: Replica) -> None:
-        """Rows are sealed, and are to be written to the B-tree."""
+        """Schedule a replica's sealed memtables to be written to its B-tree."""
 
     async def flush(self, replica: Replica) -> None:
-        """Write them now."""
+        """Write a replica's sealed memtables to its B-tree now."""
 
     async def read_tree(self, replica: Replica, keys: list[bytes]) -> list[bytes | None] | None:
         """Rows by key; None where the B-tree cannot be read."""
 
     async def scan(self, replica: Replica, after: bytes | None) -> list[tuple[bytes, bytes]]:
-        """Some of the rows behind a key, empty at the end. The caller holds the B-tree's lock."""
+        """Read the next page of rows after a key; empty at the end. The caller holds the B-tree's lock."""
 
 
 class Replica(GroupDriver):
-    """See the module's text."""
+    """A storage replica of one group: replicates the log, applies it to its rows, and serves reads and writes."""
 
     def __init__(self, host: HostServices, spec: ReplicaSpec, group: Group, tree: Tree, applied: int) -> None:
         super().__init__(host, spec, group, spec.group)
@@ -140,7 +140,7 @@ class Replica(GroupDriver):
     # --- what the host calls ---
 
     def turn(self, now: float) -> None:
-        """Carry on as far as possible without waiting for anything."""
+        """Process pending work without blocking: propose, persist, send, apply committed entries and respond."""
         self.changes += 1
         if self.proposer.batch_due:
             self._propose(now)
@@ -170,7 +170,7 @@ class Replica(GroupDriver):
             self._check_watchers()
 
     def stepped(self) -> None:
-        """The group took an event: give this replica a turn, if that is for anything."""
+        """Schedule this replica after a Paxos event, if there are effects to execute or waiters to check."""
         if self.group.has_effects or self._watchers:
             self.host.touch(self)
 
@@ -184,19 +184,19 @@ class Replica(GroupDriver):
         self.host.touch(self)
 
     def take_again(self) -> None:
-        """Decide the commands that waited for a hand-over: refuse them where another one leads by now."""
+        """Resume the requests held during a leadership transfer. They are refused if another replica now leads."""
         self.yielding = False
         waiting, self._waiting = self._waiting, []
         for again in waiting:
             again()
 
     def hold_back(self, again: Callable[[], None]) -> None:
-        """Let a request wait while :attr:`yielding` is set."""
+        """Queue a request during a leadership transfer or a split, while :attr:`yielding` is set."""
         self._waiting.append(again)
 
     @property
     def readable(self) -> bool:
-        """Whether its rows are a state that the group's keys once had."""
+        """Whether this replica can serve eventual reads: its rows are a valid, if stale, state of the partition."""
         return self.caught_up and not self.damaged and not (self.dormant and self.unborn)
 
     @property
@@ -263,11 +263,11 @@ class Replica(GroupDriver):
         return self._propose_alone(payload.BARRIER, [])
 
     def end_segment(self) -> int:
-        """Propose a barrier that has all before it archived at once; its slot. Raises NotLeader and Busy."""
+        """Propose a barrier that has the log before it archived now; return its slot. Raises NotLeader and Busy."""
         return self._propose_alone(payload.SEGMENT_END, [])
 
     def reshape(self, shape: Shape) -> int:
-        """Propose the group's new shape; its slot. Raises NotLeader and Busy; the caller has seen to its version."""
+        """Propose a schema whose version the caller has checked; return its slot. Raises NotLeader and Busy."""
         return self._propose_alone(payload.SHAPE, [(SHAPE, payload.encode_shape(shape))])
 
     def tell_time(self, at_least_ms: int) -> int:
@@ -275,13 +275,13 @@ class Replica(GroupDriver):
         return self._propose_alone(payload.WRITES, [], at_least_ms)
 
     def propose_kin(self, kind: int, writes: list[payload.Write], wall_ms: int) -> None:
-        """Propose a split or a birth, which bear the same time. Raises NotLeader and Busy."""
+        """Propose a split or a child's first entry; both carry the split's time. Raises NotLeader and Busy."""
         self.time.date_entry(wall_ms)
         self.group.propose([payload.encode((kind, wall_ms, writes))], self.host.world.now())
         self.host.touch(self)
 
     def _propose_alone(self, kind: int, writes: list[payload.Write], at_least_ms: int = 0) -> int:
-        """Propose an entry of its own, behind what has gathered."""
+        """Propose a separate log entry, after the current write batch if that is due, and return its slot."""
         if self.dormant or self.damaged:  # one that is damaged may not know that its group has ended
             raise NotLeader("")
         self._propose(self.host.world.now())
@@ -400,7 +400,7 @@ class Replica(GroupDriver):
                 outbox.end()  # the children send what is left
 
     def learned(self, slot: int, rows: Mapping[bytes, bytes]) -> None:
-        """The group's own rows as the B-tree holds them as of ``slot``: what of them is kept in memory."""
+        """Load the schema, clock, transaction intents and split state from the system keys as of ``slot``."""
         if self.unborn and BIRTH not in rows:
             return  # left by a copy of its parent's rows that a restart cut short
         shape = self.shape
@@ -413,7 +413,7 @@ class Replica(GroupDriver):
             self.host.changed(self)
 
     def reshaped(self, slot: int, row: bytes | None) -> None:
-        """What the group's shape row holds as of ``slot``; from here on the leader's decisions follow it."""
+        """Adopt the partition schema stored in ``row`` as of ``slot``. The leader uses it for later commands."""
         if slot >= self._shape_slot:
             self._shape_slot = slot
             self.shape = payload.decode_shape(row) if row is not None else None
@@ -432,7 +432,7 @@ class Replica(GroupDriver):
             self._trim_marks.append(slot)
 
     def trimmable(self, checkpoint: int) -> int:
-        """Up to where :meth:`trim_below` would go if all were archived; 0: nowhere."""
+        """The last slot that :meth:`trim_below` would trim if the whole log were archived; 0 if none."""
         older = list(self._trim_marks)[: max(0, len(self._trim_marks) - self._limits.tail_steps)]
         return max((mark for mark in older if mark <= checkpoint), default=0)
 
@@ -462,7 +462,7 @@ class Replica(GroupDriver):
         return target
 
     def seal(self) -> None:
-        """Close the newest generation, so that it is written to the B-tree."""
+        """Seal the active memtable, and schedule it to be written to the B-tree."""
         if self._seal_timer is not None:
             self._seal_timer.cancel()
             self._seal_timer = None
@@ -535,7 +535,7 @@ class Replica(GroupDriver):
         self._loading = False
 
     def wrote(self, generation: Generation) -> None:
-        """A generation is in the B-tree."""
+        """Record that a memtable has been written to the B-tree."""
         self.rows.written(generation)
         self.tree_position = generation.upto
 
@@ -554,13 +554,13 @@ class Replica(GroupDriver):
         self.host.needs_flush(self)
 
     def census(self) -> Census | None:
-        """What counts the rows beside the next digest; None where that is not for this replica to do."""
+        """Create a row counter to run with the next digest; None unless this is a table's serving leader."""
         if not self.serving or not self.spec.table:
             return None
         return Census(locals=self.shape is not None and bool(self.shape.locals))
 
     def digested(self, slot: int, digest: Digest, census: Census | None = None) -> None:
-        """The rows as of a barrier were summed up, and counted where that was to be."""
+        """Record the digest of the rows at a scrub barrier, and the row counts if they were taken."""
         self.changes += 1
         self.digests[slot] = digest
         if census is not None:
@@ -570,7 +570,7 @@ class Replica(GroupDriver):
         self._check_watchers()
 
     def standing(self) -> GroupStanding:
-        """What this replica, as leader, tells MemDS."""
+        """This leader's announcement to the metadata service (MemDS): its ballot, node and group members."""
         config = self.group.config
         # Log replicas serve nobody: routing need not know them.
         views = [MemberView(m.replica, m.node, m.zone, m.rack, "voter") for m in config.voting() if not m.log_only]

@@ -30,7 +30,7 @@ class ReplicaReport(NamedTuple):
 
 
 class Report(NamedTuple):
-    """One node. ``disk`` identifies the life of its data volume."""
+    """A node's status report to the control plane. ``disk`` identifies the incarnation of its data volume."""
 
     node: str
     role: str

@@ -18,7 +18,7 @@ ROW_OVERHEAD_BYTES = 120
 
 
 class Miss:
-    """The answer when only the B-tree knows."""
+    """Sentinel type for a row that is not in memory and must be read from the B-tree."""
 
 
 MISS = Miss()
@@ -26,7 +26,7 @@ MISS = Miss()
 
 @dataclass(slots=True)
 class Generation:
-    """Writes of consecutive log positions, the last being ``upto`` once sealed."""
+    """A memtable: the writes of consecutive log positions, ending at ``upto`` once it is sealed."""
 
     upto: int = 0
     sealed: bool = False
@@ -36,8 +36,8 @@ class Generation:
     _order: list[bytes] = field(default_factory=list)
 
     def order(self) -> list[bytes]:
-        """The keys in order. Made when it is asked for: rows are only ever added, so what is not in it yet are the last
-        ones in the dict, and writing costs nothing."""
+        """The memtable's keys, sorted lazily so that writes cost nothing extra. Rows are only ever added, so the keys
+        not yet sorted are the last ones in the dict."""
         missing = len(self.rows) - len(self._order)
         if missing:
             self._order += islice(reversed(self.rows), missing)
@@ -45,7 +45,7 @@ class Generation:
         return self._order
 
     def between(self, start: bytes, end: bytes, reverse: bool) -> Iterator[tuple[bytes, bytes | None]]:
-        """Its rows with ``start <= key < end`` (``b""``: no end), in order. Nothing may be written meanwhile."""
+        """Iterate in order over rows with ``start <= key < end`` (``b""``: no end). Do not write meanwhile."""
         order = self.order()
         places = range(bisect_left(order, start), bisect_left(order, end) if end else len(order))
         return ((order[at], self.rows[order[at]]) for at in (reversed(places) if reverse else places))
@@ -64,12 +64,12 @@ class Rows:
 
     @property
     def dirty(self) -> int:
-        """Rows not yet in the B-tree."""
+        """The number of rows not yet written to the B-tree."""
         return sum(len(g.rows) for g in self._generations)
 
     @property
     def newest_rows(self) -> int:
-        """Rows in the generation that is still open."""
+        """The number of rows in the active memtable."""
         return len(self._generations[-1].rows)
 
     def get(self, key: bytes) -> bytes | Miss | None:
@@ -80,7 +80,7 @@ class Rows:
         return self._cache.get(key, MISS)
 
     def layers(self, start: bytes, end: bytes, reverse: bool) -> list[Iterator[tuple[bytes, bytes | None]]]:
-        """What is in front of the B-tree in a range of keys, newest first."""
+        """One iterator over a key range for each non-empty memtable, newest first."""
         return [g.between(start, end, reverse) for g in reversed(self._generations) if g.rows]
 
     def apply(self, position: int, key: bytes, image: bytes | None) -> None:
@@ -89,11 +89,11 @@ class Rows:
         newest.rows[key] = image
 
     def advance(self, position: int) -> None:
-        """A position that writes nothing was applied."""
+        """Advance the active memtable's log position without writing a row."""
         self._generations[-1].upto = position
 
     def seal(self, *, barrier: bool = False) -> None:
-        """Close the newest generation at its position, if it has one, and open the next."""
+        """Seal the active memtable and start a new one. An empty memtable is sealed only for a scrub barrier."""
         newest = self._generations[-1]
         if newest.rows or barrier:
             newest.sealed = True
@@ -101,7 +101,7 @@ class Rows:
             self._generations.append(Generation(upto=newest.upto))
 
     def underlay(self, position: int, rows: dict[bytes, bytes | None]) -> None:
-        """Put rows beneath all that were applied: with them the B-tree is whole as of ``position``."""
+        """Insert rows as the oldest memtable. Writing it makes the B-tree complete as of ``position``."""
         self._generations.insert(0, Generation(position, sealed=True, rows=rows))
 
     def oldest_sealed(self) -> Generation | None:
@@ -110,7 +110,7 @@ class Rows:
         return first if first.sealed else None
 
     def written(self, generation: Generation) -> None:
-        """The oldest generation is in the B-tree: its rows become clean."""
+        """Move the oldest memtable's rows to the clean cache, after they were written to the B-tree."""
         assert generation is self._generations[0]
         self._generations.pop(0)
         for key, image in generation.rows.items():

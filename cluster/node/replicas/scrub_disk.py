@@ -23,7 +23,7 @@ REST_MAX_S = 1.0
 
 
 class DiskScrub:
-    """One round at a time: :meth:`once` for the scrub in the background, the rpc ``scrub-disk`` on demand."""
+    """Scans a node's disk for damage, one pass at a time: :meth:`once` in the background, ``scrub-disk`` on demand."""
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
@@ -38,7 +38,7 @@ class DiskScrub:
         return await self.once(float(params.get("bytes_per_s") or NO_LIMIT))
 
     async def once(self, bytes_per_s: float = NO_LIMIT) -> dict[str, Any]:
-        """Read everything, at most so many bytes a second: bytes read, seconds taken, number of damaged places.
+        """Scrub the disk at a limited rate; return the bytes read, seconds taken and number of damaged places.
 
         A caller that comes during a round waits for its end, and hurries it if it has no limit itself. It is told of
         what that round still found, too: its own finds none of it, as it is being mended.
@@ -55,7 +55,7 @@ class DiskScrub:
             self._hurried -= urgent
 
     async def _round(self, bytes_per_s: float) -> int:
-        """The bytes read."""
+        """Scrub every B-tree and the write-ahead log once, and return the number of bytes read."""
         read = 0
         for name, replica in sorted(self._host.replicas.items()):
             if self._host.replicas.get(name) is replica:
@@ -97,7 +97,7 @@ class DiskScrub:
         return read
 
     async def _rest(self, size: int, bytes_per_s: float) -> None:
-        """Sleep for as long as the bytes should have taken, unless a caller is in a hurry."""
+        """Sleep to keep the scrub within its rate limit, unless a caller is waiting for an unthrottled pass."""
         world = self._host.world
         until = world.now() + size / bytes_per_s
         while not self._hurried and (left := until - world.now()) > 0:

@@ -52,7 +52,7 @@ TOGETHER = 32
 
 @dataclass(slots=True)
 class ShortGroup:
-    """What is remembered of one group that is not whole."""
+    """The leader's bookkeeping for one under-replicated group."""
 
     ready: list[Member] = field(default_factory=list)
     """Log replicas that were made for it and are to join."""
@@ -60,7 +60,7 @@ class ShortGroup:
     """When the group was last looked at, and what was decided by then."""
 
     def caught_up(self, replica: Replica, well: Collection[int], now: float) -> set[int]:
-        """The learners that may vote: they have all that was decided at the last look, and nearly all of the log."""
+        """The learners ready to vote: they have all entries committed at the last check, and nearly all the log."""
         group = replica.group
         at, slot = self.decided
         self.decided = now, group.commit
@@ -69,7 +69,7 @@ class ShortGroup:
 
 
 class StandIns:
-    """See the module's text."""
+    """Adds log replicas in place of unavailable members of the groups that this node leads, and retires them."""
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
@@ -130,7 +130,7 @@ class StandIns:
     # --- one group ---
 
     async def _see_to(self, name: str) -> bool:
-        """Do what can be done now for a group; whether to look again soon."""
+        """Make the log replica changes now possible for a group; return whether to check it again soon."""
         replica = self._host.replicas.get(name)
         while replica is not None and replica.leading and await self._step(replica):
             # One change after the other, each as soon as the one before is decided.
@@ -145,7 +145,7 @@ class StandIns:
         return not _settled(replica) or bool(config.held()) or bool(absent(config, self._well(replica)))
 
     def _rests(self, name: str) -> bool:
-        """Whether all is done for a group until somebody comes back."""
+        """Whether a group needs no further membership change until an unavailable member returns."""
         replica = self._host.replicas.get(name)
         if replica is None or self._made_at or not replica.serving or not _settled(replica):
             return False
@@ -164,8 +164,8 @@ class StandIns:
         return self._propose(replica, well, case)
 
     def _well(self, replica: Replica) -> set[int]:
-        """Members whose nodes support this one, and have them; this replica among them. A log replica on the node of a
-        storage replica is not: a node has one vote, so it must make way for whoever is to vote there."""
+        """The ids of healthy members, this one included: their nodes grant this node a lease and still hold them.
+        Excludes a log replica on a storage replica's node, which must make way since a node has one vote."""
         now, liveness, me = self._world.now(), self._host.liveness, self._host.name
         gone = {member.replica for member in replica.missing}
         taken = {member.node for member in _placed(replica) if not member.log_only}
@@ -184,7 +184,7 @@ class StandIns:
         }
 
     def _long_enough(self, config: Configuration, well: Collection[int]) -> bool:
-        """Whether whoever is away has been for long enough to be stood in for."""
+        """Whether a voter has been unavailable for long enough to be replaced by a log replica."""
         now = self._world.now()
         since = [self._away_since.get(m.node) for m in config.voters if m.replica not in well]
         return any(
@@ -193,7 +193,7 @@ class StandIns:
         )
 
     async def _make(self, replica: Replica, well: Collection[int], lost: int) -> list[Member]:
-        """Have log replicas made that stand in for ``lost``; those that now exist."""
+        """Ask other nodes to create log replicas in place of replica ``lost``; return those that were created."""
         group, config = replica.group, replica.group.config
         free = self._free(replica, well)
         zones = places(config, well, lost, free.keys())
@@ -232,7 +232,7 @@ class StandIns:
         return None
 
     def _propose(self, replica: Replica, well: Collection[int], case: ShortGroup) -> bool:
-        """Propose the next change, if there is one; the group may have moved on meanwhile."""
+        """Propose the next membership change, if any, after checking that the group is still ready for one."""
         group = replica.group
         config = group.config
         if not replica.serving or not _settled(replica):
@@ -268,7 +268,7 @@ class StandIns:
 
 
 def _placed(replica: Replica) -> list[Member]:
-    """The members that take up their nodes. A learner that its node has lost does not: it will never vote."""
+    """The group members that occupy a node. Excludes a learner that its node has lost, since it will never vote."""
     config, gone = replica.group.config, {member.replica for member in replica.missing}
     return [m for m in config.members() if m.log_only or m.replica not in gone or config.votes(m.replica)]
 

@@ -46,7 +46,7 @@ _chunk = msgspec.msgpack.Decoder(list[tuple[bytes, bytes]])
 
 
 class _Session:
-    """A view that one receiver is reading."""
+    """The sender's state of one snapshot transfer: an open B-tree view and the last chunk read."""
 
     __slots__ = ("chunk", "number", "replica", "tree", "used_at", "view")
 
@@ -81,7 +81,7 @@ class Transfer:
         hears_from: Callable[[str], bool],
         rows_per_chunk: int,
     ) -> None:
-        """``name``: this node's. ``hears_from``: whether another node is there, as far as is known."""
+        """Register the snapshot RPCs of node ``name``. ``hears_from`` tells whether a peer seems to be alive."""
         self._world = world
         self._rpc = rpc
         self._name = name
@@ -197,7 +197,7 @@ class Transfer:
         return group in self._taking
 
     def _take(self, group: str, sources: list[str]) -> None:
-        """Take the group's rows from one of ``sources``. Where that is under way already, these are asked next."""
+        """Start fetching a group's snapshot from one of ``sources``. A fetch in progress tries these nodes next."""
         under_way = group in self._taking
         self._taking[group] = sources
         if not under_way:
@@ -213,7 +213,7 @@ class Transfer:
             self._taking.pop(group, None)
 
     async def _attempt(self, replica: Replica) -> bool:
-        """Ask each source once. True where there is nothing more to do."""
+        """Try each source node once for a snapshot. Return True if no retry is needed."""
         group = replica.spec.group
         if replica.damaged:
             # Gone for good, so that no restart takes it for sound. Of one that has none the log is applied from the
@@ -232,7 +232,7 @@ class Transfer:
 
     @asynccontextmanager
     async def _beside(self, group: str) -> AsyncIterator[Tree]:
-        """A new B-tree to be filled; unless it has replaced the group's own by the end, it is gone again."""
+        """Provide a temporary B-tree to fill. It is deleted on exit unless it has replaced the group's B-tree."""
         offload = self._world.offload
         tree = await offload(Tree.beside, self._trees.pool, group)
         try:
@@ -285,7 +285,7 @@ class Transfer:
         return False
 
     async def _pull(self, replica: Replica, source: str) -> None:
-        """Replace the rows by a source's, unless the log brings them sooner."""
+        """Download and install a snapshot from ``source``, unless the replica catches up from the log first."""
         group = replica.spec.group
         session, snapshot = await self._rpc.start(source, "snapshot-open", group, CALL_TIMEOUT_S, _opened)
         slot = snapshot.slot
@@ -309,8 +309,8 @@ class Transfer:
         self._world.event("snapshot-installed", group=group, source=source, slot=slot, rows=count)
 
     async def _until_ready(self, replica: Replica, slot: int) -> None:
-        """A replica that was elected while the rows came does not install a state ahead of its own, since its log has
-        all of that. Wait until it has applied as much, or stops leading."""
+        """Wait until a replica has applied ``slot`` or is not the leader. One elected during a transfer must not
+        install a snapshot ahead of its applied state, since its log has all those entries."""
 
         def ready() -> bool:
             return slot <= replica.applied or replica.group.role is not Role.LEADER
@@ -339,7 +339,7 @@ class Transfer:
         return count
 
     async def _put(self, tree: Tree, position: int, writes: Iterable[Write]) -> None:
-        """Apply writes to a B-tree that is being filled. What it holds in its -wal, a checkpoint reads as a whole."""
+        """Write to a B-tree being filled; checkpoint when its -wal file grows, as a checkpoint reads all of it."""
         await self._world.offload(tree.apply, position, writes)
         if tree.wal_bytes > FILLED_BYTES_MAX:
             await self._world.offload(tree.checkpoint)
@@ -357,7 +357,7 @@ class Transfer:
         raise AssertionError("the last attempt returns or raises")
 
     def _installed(self, replica: Replica, snapshot: Snapshot, own: Mapping[bytes, bytes]) -> None:
-        """The B-tree holds the state of ``snapshot``. Where the log has come further meanwhile, only it changed."""
+        """Update a replica whose B-tree now holds ``snapshot``. Its log is unchanged if it is already past that."""
         now = self._world.now()
         replica.turn(now)
         slot, config, ballot, as_of = snapshot

@@ -108,7 +108,7 @@ class Trees:
                     await self.flush(replica)
 
     async def flush(self, replica: Replica) -> None:
-        """Write every sealed generation, and digest at each barrier."""
+        """Write a replica's sealed memtables to its B-tree, and start a digest at each scrub barrier."""
         async with replica.tree_lock:
             while not replica.damaged:
                 generation = replica.rows.oldest_sealed()
@@ -126,7 +126,7 @@ class Trees:
             world.spawn(self._digest(replica, view), "digest")
 
     async def _digest(self, replica: Replica, view: TreeView) -> None:
-        """Sum up the rows as of a barrier, piece by piece: what needs the B-tree meanwhile does not wait for it."""
+        """Compute the digest of the rows at a scrub barrier, in chunks so that other B-tree work is not blocked."""
         world, tree = self._world, replica.tree
         digester, census = self.digester(replica.watched_leaf), replica.census()
 
@@ -160,8 +160,8 @@ class Trees:
             return images
 
     async def recall(self, replica: Replica) -> None:
-        """Load the rows of the group itself that a restored replica keeps in memory. Where the B-tree cannot be read,
-        it is being replaced, and they come with the new one."""
+        """Load the system keys that a recovered replica keeps in memory. If its B-tree is unreadable, they are loaded
+        later from the replacement."""
         async with replica.tree_lock:
             if not replica.damaged:
                 rows = await self._guard(replica, self._world.offload(own_rows, replica.tree))
@@ -183,8 +183,8 @@ class Trees:
     async def read_range(
         self, replica: Replica, start: bytes, end: bytes, reverse: bool, rows_max: int, bytes_max: int
     ) -> tuple[list[tuple[bytes, bytes]], bool] | None:
-        """Rows of a range and whether these are all; None where the B-tree cannot be read. No generation is written
-        while this reads, so what is in memory afterwards belongs exactly on top of it."""
+        """Read a key range from the B-tree: the rows and whether they are complete, or None if it is unreadable. No
+        memtable is flushed during the read, so the memtables can be merged over the result."""
         async with replica.tree_lock:
             if replica.damaged:
                 return None
@@ -193,7 +193,7 @@ class Trees:
             return found
 
     async def scan(self, replica: Replica, after: bytes | None) -> list[tuple[bytes, bytes]]:
-        """Some of the rows behind a key; the caller holds the tree's lock. Empty at the end, and where the B-tree
+        """Read the next page of rows after a key; the caller holds the tree's lock. Empty at the end, and if the B-tree
         cannot be read: the replica is then ``damaged``."""
         if replica.damaged:
             return []
@@ -217,7 +217,7 @@ class Trees:
         return None
 
     def give_up(self, replica: Replica, error: ImageDamaged, by: str) -> None:
-        """Say what was found, by whom, and have the B-tree rebuilt."""
+        """Report damage to a replica's B-tree, with the operation that found it, and start a rebuild."""
         if replica.closed:  # its B-tree was removed with it, under whoever still worked there
             replica.damaged = str(error)
             return
@@ -225,7 +225,7 @@ class Trees:
         self.rebuild(replica, str(error))
 
     def tell_damage(self, group: str, error: ImageDamaged, by: str) -> None:
-        """Put on record what was found, where, and by what: read, write, checkpoint, scrub, transfer, recovery."""
+        """Log where a B-tree is damaged, and what found it: read, write, checkpoint, scrub, transfer, recovery."""
         where = (
             {"file": error.file, "page": error.page, "offset": error.offset} if isinstance(error, PageCorrupt) else {}
         )

@@ -34,7 +34,7 @@ class WriteBatch:
         self.bytes += len(key) + (len(image) if image is not None else 0) + ROW_OVERHEAD_BYTES
 
     def note(self, stream: StreamShape, envelope: Envelope | None, before: bytes | None, origin: str) -> None:
-        """Make a record of the write that was added last."""
+        """Add a change stream record for the last write in the batch."""
         if self.noted is None:
             self.noted = Notes(stream.id, stream.view, [])
         if envelope is not None:
@@ -44,7 +44,7 @@ class WriteBatch:
         self.bytes += len(old or b"")
 
     def encode(self, wall_ms: int) -> bytes:
-        """The payload of its entry."""
+        """Encode the write batch as the payload of a log entry."""
         if self.noted is None:
             return payload.encode((self.kind, wall_ms, self.writes))
         return payload.encode((self.kind, wall_ms, self.writes, self.noted))

@@ -1,4 +1,4 @@
-"""Bringing the items that were there before a global index into it.
+"""Backfills a new global secondary index with the table's existing items.
 
 Each group's leader goes through its items in key order and, for each, puts the change that a write of the item *as it
 is at that moment in proposed state* would have made into the outbox. From there it goes the way of all changes, in the
@@ -34,7 +34,7 @@ GOING, DONE = b"\x00", b"\x01"
 
 
 class _Work(NamedTuple):
-    """One back-fill of one group, in one life of its leader's outbox."""
+    """The backfill of one index from one group, during one leader term."""
 
     replica: Replica
     outbox: IndexOutbox
@@ -64,7 +64,7 @@ class Backfills:
         host.rpc.register("backfilled", self._backfilled, tuple[str, str])
 
     def look(self, replica: Replica) -> None:
-        """A replica's leadership or shape changed."""
+        """Start any index backfills that are due after a replica's leadership or schema changed."""
         outbox = replica.proposer.outbox
         if outbox is None or not replica.leading:
             return
@@ -113,7 +113,7 @@ class Backfills:
             del self._running[key]
 
     async def _progress(self, work: _Work) -> bytes | None:
-        """The last key that is in; empty at the beginning, None where all are."""
+        """Read the last backfilled key: empty if the backfill has not started, None if it is complete."""
         row: bytes | None = None
         while work.wanted:
             page = await read_rows(self._host, work.replica, work.row, work.row + b"\0")
@@ -126,7 +126,7 @@ class Backfills:
         return None if row[:1] == DONE else row[1:]
 
     async def _step(self, work: _Work, cursor: bytes) -> bytes | None:
-        """Bring in some items behind ``cursor``; how far that went, None at the end."""
+        """Backfill the next batch of items after ``cursor``; return the new cursor, or None at the end."""
         replica = work.replica
         start = max(cursor + b"\0" if cursor else b"", END, replica.spec.start)
         page = await read_rows(self._host, replica, start, replica.spec.end)
@@ -146,7 +146,7 @@ class Backfills:
         return last if rest is not None else None
 
     async def bring(self, work: _Work, key: bytes) -> bool:
-        """Put one item, as it is now, into the outbox. False where that is not wanted any more."""
+        """Queue an item's current value for the index being backfilled. False if the backfill cannot continue now."""
         machine = work.replica.proposer
         images: list[bytes | None] | None = None
         while images is None:

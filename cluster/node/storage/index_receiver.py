@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class _Heard:
-    """The marks of a group over proposed state, while its replica here leads under one ballot."""
+    """An index group's high-water marks of received changes, uncommitted ones included, for one leader term."""
 
     __slots__ = ("ballot", "marks", "proposed", "replica")
 
@@ -36,7 +36,7 @@ class _Heard:
 
 
 class IndexReceiver:
-    """Served by storage nodes: ``index-apply``."""
+    """Serves the RPC ``index-apply``, which applies a table's changes to a partition of a global index."""
 
     def __init__(self, host: ReplicaHost, admission: Admission) -> None:
         self._admission = admission
@@ -82,7 +82,7 @@ class IndexReceiver:
             raise not_leader(replica)
 
     async def _hear(self, replica: Replica) -> _Heard:
-        """The group's marks, read from its rows when this replica has begun to lead."""
+        """Return an index group's high-water marks, loading them from its rows on first use in a leader term."""
         self._check(replica)
         group, ballot = replica.spec.group, replica.group.ballot
         known = self._heard.get(group)
@@ -108,7 +108,7 @@ class IndexReceiver:
         self._void.pop(group, None)
 
     def _forget(self, group: str, heard: _Heard) -> None:
-        """A proposal came to nothing, or may have: its mark may be one that is not in the rows."""
+        """Drop cached high-water marks after a failed or uncertain write, as they may be ahead of the stored rows."""
         if self._heard.get(group) is heard:
             del self._heard[group]
             self._void[group] = heard

@@ -37,7 +37,7 @@ BURST_S = 300.0
 
 
 class IndexSender:
-    """A node's sender."""
+    """Runs a sender of global index changes for each indexed group that this node leads."""
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
@@ -49,7 +49,7 @@ class IndexSender:
         host.on_gone.append(lambda group: self._leading.pop(group, None))
 
     def look(self, replica: Replica) -> None:
-        """A replica's leadership or shape changed: begin or end its sending."""
+        """Start or stop sending a replica's index changes after its leadership or schema changed."""
         group, outbox = replica.spec.group, replica.proposer.outbox
         if outbox is None:
             return
@@ -62,7 +62,7 @@ class IndexSender:
 
 
 class GroupSender:
-    """The sending of one group's changes for as long as its replica here leads."""
+    """Sends one group's changes to its table's global indexes for as long as the local replica leads."""
 
     def __init__(self, host: ReplicaHost, routes: Routes, replica: Replica, outbox: IndexOutbox) -> None:
         self._host = host
@@ -76,18 +76,18 @@ class GroupSender:
         outbox.wake = self._wake
 
     def alive(self) -> bool:
-        """Whether what the outbox holds in memory is still what this sender began with."""
+        """Whether the index outbox is still in the leader term for which this sender was created."""
         return self.outbox.life == self._life
 
     async def run(self) -> None:
-        """Take up what predecessors left, then keep every lane going."""
+        """Recover the index changes left by earlier leaders, then start sending to every index."""
         if not await self.recover():
             return
         self._world.spawn(self._delete_forever(), "propagate-delete")
         self._wake()
 
     async def recover(self) -> bool:
-        """Bring the rows that earlier leaders left in the outbox into the lanes. False where this life ended."""
+        """Queue the index changes that earlier leaders left in the outbox. False if this leader's term ended."""
         at: bytes | None
         at, end = bounds(OUTBOX)
         found: list[tuple[bytes, bytes]] = []
@@ -134,7 +134,7 @@ class GroupSender:
         self._signals.pop(target, None)
 
     async def _deliver(self, target: str, window: list[SentChange]) -> bool:
-        """Send a window until all of it is acknowledged. False where that is not wanted any more."""
+        """Send a batch of index changes until all are acknowledged. False if the term ends or the index is gone."""
         left = window
         fresh = False
         while left:
@@ -177,8 +177,8 @@ class GroupSender:
         return [sent for sent in window if id(sent) not in done]
 
     async def _routes_of(self, table: CachedTable, window: list[SentChange], fresh: bool) -> list[Route]:
-        """Where the first changes of a window go, up to one of which nobody knows. ``fresh``: each group is asked for
-        anew."""
+        """Look up the route of each index change in a batch, stopping at the first unknown one. With ``fresh``, fetch
+        each group's route again instead of using the cache."""
         routes: list[Route] = []
         known: set[str] = set()
         for sent in window:
@@ -198,8 +198,8 @@ class GroupSender:
             return table.route(key)
 
     async def _ask(self, route: Route, part: list[SentChange]) -> bool:
-        """Hand a part of a window to whoever leads the group: who is said to, else who is named, else each in turn. The
-        map may be old, or nobody may be there to ask for a newer one; being handed it twice does a group no harm."""
+        """Send index changes to a group's leader: try the cached leader, then any redirect, then each member, since the
+        map may be stale and impossible to refresh. Duplicate delivery is harmless."""
         spec = self._replica.spec
         nodes = dict.fromkeys([route.leader, *route.nodes] if route.leader else route.nodes)
         waiting, asked = list(nodes), set[str]()
@@ -217,7 +217,7 @@ class GroupSender:
         return False
 
     async def _delete_forever(self) -> None:
-        """Delete rows that every lane is done with."""
+        """Keep deleting the outbox rows whose changes every index has acknowledged."""
         signal, outbox = self._signals[""], self.outbox
         while self.alive():
             if not outbox.finished:

@@ -30,7 +30,7 @@ class _Held:
 
 
 class Keyring:
-    """Ciphers by envelope. A node without an encrypted table has nothing to do here."""
+    """Caches a node's table ciphers by wrapped data key (envelope). Idle if no table is encrypted."""
 
     def __init__(self, host: ReplicaHost, hand_overs: HandOvers) -> None:
         self._host = host
@@ -45,7 +45,7 @@ class Keyring:
         replica.proposer.cipher_of = self.cipher_of
 
     def cipher_of(self, envelope: Envelope) -> ImageCipher:
-        """At once; its key may follow. It is kept for as long as a replica here uses it, or it is asked for."""
+        """Return a table's cipher at once; its key may arrive later. It is cached while in use or requested."""
         held = self._held.get(envelope)
         if held is None:
             held = self._held[envelope] = _Held(ImageCipher(self._world.rng), 0.0)
@@ -54,7 +54,7 @@ class Keyring:
         return held.cipher
 
     async def unlocked(self, envelope: Envelope) -> ImageCipher:
-        """A cipher with its key, to be used at once. Raises :class:`RpcError`."""
+        """Return a table's cipher with its data key loaded, for immediate use. Raises :class:`RpcError`."""
         cipher = self.cipher_of(envelope)
         if cipher.refusal == NO_KEY:
             await self._refresh(envelope, self._held[envelope])
@@ -80,7 +80,7 @@ class Keyring:
         return [replica for replica in self._host.replicas.values() if replica.proposer.cipher is held.cipher]
 
     async def _refresh(self, envelope: Envelope, held: _Held) -> bool:
-        """Whether the key service answered."""
+        """Fetch a data key, and unlock or lock its cipher accordingly; return whether the key service answered."""
         cipher = held.cipher
         try:
             data_key = await self._service.ask("unwrap", envelope, refreshing=cipher.refusal != NO_KEY)
@@ -97,7 +97,7 @@ class Keyring:
         return True
 
     async def _step_aside(self, replica: Replica) -> None:
-        """A node that started during an outage must not lead where another member still has the key."""
+        """Transfer leadership to a member with the data key, which a node started during an outage lacks."""
         for member in replica.group.config.voters:
             if replica.serving and member.replica != replica.spec.replica and not member.log_only:
                 with suppress(RpcError):

@@ -18,14 +18,14 @@ def _is_plain(key: bytes, image: bytes | None) -> bool:
 
 
 class LateEncryption:
-    """Served by storage nodes: ``encrypt-rows``."""
+    """Serves the RPC ``encrypt-rows``, which encrypts rows written before their table had a key."""
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
         host.rpc.register_async("encrypt-rows", self._encrypt, tuple[str, bytes])
 
     async def _encrypt(self, sender: str, params: tuple[str, bytes]) -> bytes:
-        """Some rows from a key on; the key to go on with, empty at the end of the table. Repeats safely."""
+        """Encrypt one page of rows from a key on; return the next key, empty at the end of the table. Idempotent."""
         group, start = params
         replica = replica_of(self._host, group)
         page = await read_rows(self._host, replica, start, replica.spec.end)

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
 
 class StorageNode:
-    """The role ``storage``."""
+    """A node with the role ``storage``: hosts the replicas of table partitions and serves requests for them."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self.host = ReplicaHost(world, config, rpc)

@@ -33,7 +33,7 @@ PIECE_ROWS_MIN = 8
 
 
 class RangeReads:
-    """The rpc ``range`` of a node that holds replicas."""
+    """Serves the RPC ``range``, which reads a key range from a replica on this node."""
 
     def __init__(self, host: ReplicaHost, admission: Admission) -> None:
         self._host = host
@@ -55,8 +55,8 @@ class RangeReads:
         self._host.world.spawn(self._serve(params, responder), "range")
 
     async def _group_rows(self, sender: str, params: tuple[str, bytes, bytes]) -> Any:
-        """A piece of a group's rows, decrypted, its own rows included, and where to go on: for who verifies.
-        Only the leader under its lease answers, with what is committed."""
+        """Return a page of a group's decrypted rows, system keys included, and the next key, for verification tools.
+        Only the leader with a valid lease answers, and only with committed data."""
         group, start, end = params
         replica = replica_of(self._host, group)
         if not replica.serving:
@@ -86,8 +86,8 @@ class RangeReads:
 
 
 async def read_range(host: ReplicaHost, replica: Replica, read: RangeRead) -> RangePage:
-    """One page. Raises :class:`RpcError`: ``no-replica`` where the range begins elsewhere, ``not-leader``,
-    ``not-serving``."""
+    """Read one page of a key range from a replica. Raises :class:`RpcError`: ``no-replica`` if the range begins in
+    another partition, ``not-leader``, ``not-serving``."""
     part = clip(read, replica.spec.start, replica.spec.end)
     if part is None:
         raise RpcError("no-replica", replica.spec.group)
@@ -121,7 +121,7 @@ async def read_range(host: ReplicaHost, replica: Replica, read: RangeRead) -> Ra
 
 
 def decrypted(replica: Replica, rows: Iterable[Row]) -> Iterable[Row]:
-    """Rows with plain images, to be gone through at once. Raises :class:`RpcError` where the key is not here."""
+    """Decrypt rows lazily; consume the result at once. Raises :class:`RpcError` if the data key is unavailable."""
     cipher = replica.proposer.cipher
     if cipher is None:
         return rows
@@ -133,8 +133,8 @@ def decrypted(replica: Replica, rows: Iterable[Row]) -> Iterable[Row]:
 async def read_rows(
     host: ReplicaHost, replica: Replica, start: bytes, end: bytes
 ) -> tuple[list[tuple[bytes, bytes]], bytes | None] | None:
-    """A piece of a range as it is stored, whatever part of the key space the group is for (its own rows lie outside
-    it), and where to go on (None at the end); None where the B-tree cannot be read."""
+    """Read a page of rows as stored, ignoring the partition's key bounds (system keys lie outside them). Return the
+    rows and the next key (None at the end), or None if the B-tree cannot be read."""
     piece = await host.trees.read_range(replica, start, end, False, PIECE_ROWS, PIECE_BYTES)
     if piece is None:
         return None

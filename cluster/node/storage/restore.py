@@ -46,7 +46,7 @@ Rows = dict[bytes, bytes | None]
 
 
 class _Work:
-    """The restore of one group, in one life of its leader."""
+    """The state of one group's restore during one leader term."""
 
     def __init__(self, replica: Replica, source: RestoreSource, problem: str) -> None:
         self.replica = replica
@@ -98,7 +98,7 @@ class Restorer:
         work.ended_at = self._world.now()
 
     async def _restore(self, work: _Work) -> bool:
-        """Carry the group on from where it is; False where this replica does not lead any more."""
+        """Resume a group's restore from its saved progress. Return False if this replica no longer leads."""
         replica, source = work.replica, work.source
         found = await self._progress(work)
         if found is None:
@@ -130,7 +130,7 @@ class Restorer:
         return True
 
     async def _progress(self, work: _Work) -> tuple[int, bool] | None:
-        """The position up to which the group has everything, and whether it is done."""
+        """Read the log position up to which a group has been restored, and whether the restore is complete."""
         while work.wanted:
             page = await read_rows(self._host, work.replica, RESTORED, RESTORED + b"\0")
             if page is not None:
@@ -142,7 +142,7 @@ class Restorer:
     # --- the archive ---
 
     async def _steps(self, place: ChainOwner, source: RestoreSource) -> tuple[Manifest, ...]:
-        """What there is to apply. Raises :class:`Damaged` where more is missing than was known."""
+        """List the archived segments and images to restore. Raises :class:`Damaged` on unexpected gaps."""
         return steps_of(place, await self._manifests(place), source)
 
     async def _manifests(self, place: ChainOwner) -> list[Manifest]:
@@ -164,7 +164,7 @@ class Restorer:
     # --- the group ---
 
     async def _write(self, work: _Work, rows: Rows, clock: int, upto: int) -> bool:
-        """Write rows, and behind the last of them how far the group is."""
+        """Write restored rows in batches, and record the restore's progress with the last batch."""
         some: Rows = {}
         size = 0
         for key, image in rows.items():
@@ -205,12 +205,12 @@ def _code_to(decided: asyncio.Future[str]) -> Done:
 
 
 def is_done(rows: Rows) -> bool:
-    """Whether these rows say that the group they are from has all it was to have."""
+    """Whether a group's rows contain the marker of a completed restore."""
     return len(rows.get(RESTORED) or b"") > 8
 
 
 def rows_of(step: Manifest, part: archive.ManifestPart, data: bytes) -> Rows:
-    """Of each row what it is at the end."""
+    """Decode an archived log segment, or part of an image, into the final value of each row."""
     if step.kind == IMAGE:
         if archive.sha256_of(data) != part.sha256:
             raise Damaged(f"the image at position {step.first} is not what its manifest sums up")

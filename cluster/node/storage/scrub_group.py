@@ -1,4 +1,4 @@
-"""Scrubbing one group: everybody digests at a barrier, whoever differs is located to the item, healed, looked at again.
+"""Scrubs one group: compares replica digests at a log barrier, locates differing items, repairs and rechecks.
 
 The one procedure for all who scrub: the leader's node in the background, the controller on demand and after a run, on
 real clusters and simulated ones. It knows nodes only by what it may call on them (:class:`ScrubCalls`).
@@ -32,7 +32,7 @@ HEAL_LOOK_MAX_S = 4.0
 
 
 class ScrubCalls(Protocol):
-    """What scrubbing needs of the world. ``call`` raises whatever it likes where there is no answer."""
+    """The RPC and clock interface that a scrub uses. ``call`` may raise any exception if a node does not answer."""
 
     async def call(self, node: str, method: str, params: Any, timeout_s: float) -> Any: ...
 
@@ -47,7 +47,7 @@ Rebuild = Callable[[int], Awaitable[Reference]]
 
 @dataclass(slots=True)
 class BarrierAnswer:
-    """What one replica says it held at the barrier, or why it said nothing."""
+    """One replica's digest of its rows at a scrub barrier, or the reason why it gave none."""
 
     node: str
     digest: str | None = None
@@ -74,7 +74,7 @@ class ReplicaDifference:
 
 @dataclass(slots=True)
 class Scrubbed:
-    """One group's result."""
+    """The result of scrubbing one replication group."""
 
     group: str
     slot: int = 0
@@ -148,7 +148,7 @@ async def scrub_group(
 
 
 async def _barrier(calls: ScrubCalls, group: str, leader: str, members: Sequence[str]) -> int:
-    """A barrier's slot, from whoever leads by now, or soon will."""
+    """Ask the leader to propose a scrub barrier and return its slot, retrying across leader changes."""
     refusal: Exception = LookupError("the group has no members")
     for asked in range(BARRIER_ROUNDS):
         if asked:
@@ -162,7 +162,7 @@ async def _barrier(calls: ScrubCalls, group: str, leader: str, members: Sequence
 
 
 async def _digest(calls: ScrubCalls, group: str, node: str, slot: int, within_s: float) -> BarrierAnswer:
-    """Ask repeatedly while the replica says that it is still working: nodes limit how long one call may wait."""
+    """Fetch a replica's digest, asking again while it is still working: nodes limit how long one call may wait."""
     wait_s = min(within_s, DIGEST_S)
     params = {"group": group, "slot": slot, "timeout_s": wait_s}
     try:
@@ -178,7 +178,7 @@ async def _digest(calls: ScrubCalls, group: str, node: str, slot: int, within_s:
 
 
 async def _reference(result: Scrubbed, rebuild: Rebuild, slot: int) -> str | None:
-    """The reference's digest, where the archive is whole enough to have one."""
+    """Rebuild a group's rows from the archive and return their digest; None if it is incomplete or unreadable."""
     try:
         copy = await rebuild(slot)
     except Exception as error:
@@ -201,7 +201,7 @@ async def _locate(
     agreement: scrub.Agreement,
     rebuild: Rebuild | None,
 ) -> None:
-    """Range by range, then row by row, for every replica that differs; what cannot be located is still told."""
+    """Find each divergent replica's first differing key range and row. The replica is reported even if that fails."""
     group = result.group
     for node in agreement.bad:
         difference = ReplicaDifference(node, result.slot)

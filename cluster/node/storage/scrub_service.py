@@ -29,7 +29,7 @@ DIGEST_MAX_S = 1200.0
 
 
 class ScrubService:
-    """See the module's text. It is its own :class:`cluster.node.storage.scrub_group.ScrubCalls`."""
+    """Runs a node's background scrub and scrub RPCs. Implements :class:`.scrub_group.ScrubCalls`."""
 
     def __init__(self, host: ReplicaHost, disk: DiskScrub) -> None:
         self._host = host
@@ -79,7 +79,7 @@ class ScrubService:
         return list(digest.leaves.items())
 
     async def _on_watch(self, sender: str, params: dict[str, Any]) -> bool:
-        """Keep the rows of a range at the next barriers."""
+        """Make a replica keep per-row digests of one key range at the next scrub barriers."""
         self._replica(params).watched_leaf = int(params["leaf"])
         return True
 
@@ -176,7 +176,7 @@ class ScrubService:
 
 
 def as_event(group: str, difference: ReplicaDifference) -> dict[str, Any]:
-    """A difference as the timeline and the nodes' records have it; keys in hex."""
+    """Convert a replica difference found by a scrub to event fields for the timeline and node logs; keys in hex."""
     return {
         "group": group,
         "node_damaged": difference.node,

@@ -1,4 +1,4 @@
-"""A group's shape as its own nodes keep it: the control plane sets it, the group's log carries it."""
+"""Partition schema changes on a storage node: the control plane sets a schema, the group's log replicates it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ COMMIT_WAIT_S = 1.5
 
 
 class ShapeServices:
-    """Served by storage nodes: ``set-shape``."""
+    """Serves the RPC ``set-shape``, by which the control plane changes a partition's schema."""
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
@@ -23,7 +23,7 @@ class ShapeServices:
         host.rpc.register_async("set-shape", self._set_shape, tuple[str, Shape])
 
     async def _set_shape(self, sender: str, params: tuple[str, Shape]) -> int:
-        """Make a shape the group's; answers with its version once it is committed, and repeats safely.
+        """Set a partition's schema, and return its version once it is committed; idempotent.
 
         Refused as ``stale-plan`` where the group has a newer one, ``not-leader`` with a hint where this replica does
         not lead, ``not-yet`` where it was not committed in time.

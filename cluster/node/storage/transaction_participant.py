@@ -106,7 +106,7 @@ class TransactionParticipant:
         *,
         write: bool | None = None,
     ) -> None:
-        """``write``: how the step is admitted. None for the end of a transaction, which is never throttled."""
+        """Run a transaction step. ``write`` selects the capacity to charge; None (final steps) is never throttled."""
         replica = self._host.replicas.get(group)
         if replica is None or replica.damaged or not replica.spec.holds(keys[0]):
             responder.refuse("no-replica", group)
@@ -156,7 +156,7 @@ class TransactionParticipant:
 
 
 class _Accepted(NamedTuple):
-    """A group's part of a transaction, all of which it votes for, by item."""
+    """The per-item images, intents and votes for a group's part of a transaction, when every item was accepted."""
 
     current: list[bytes | None]
     held: list[Pending | None]
@@ -213,9 +213,9 @@ def _carry_out(machine: Proposer, key: bytes, current: bytes | None, pending: Pe
 
 
 def whole(machine: Proposer, request: PrepareItems, keys: Sequence[bytes], done: Done, home: bytes = b"") -> None:
-    """Vote on a transaction whose items are all here and, if all of it is accepted, carry it out in the same entry;
-    answers with the votes. One without an id is not recorded: nobody will ask what became of it. ``home``: the
-    item with which the record goes in a split."""
+    """Vote on a single-partition transaction and, if every item is accepted, commit it in the same log entry; reply
+    with the votes. A transaction without an id is not recorded, since its outcome is never queried. ``home`` is the
+    item that the record follows in a split."""
     place = record_key(request.id)
     if request.id and place in machine.held:  # it was carried out before
         if machine.admits(done):
@@ -234,8 +234,7 @@ def whole(machine: Proposer, request: PrepareItems, keys: Sequence[bytes], done:
 
 
 def settle(machine: Proposer, request: Finish, done: Done) -> None:
-    """Whether a transaction whose items are all here was carried out; once it was answered that it was not, it never
-    will be."""
+    """Reply whether a single-partition transaction was committed. After a negative reply, it can never commit."""
     if not machine.admits(done):
         return
     place = record_key(request.id)
@@ -257,7 +256,7 @@ def settle(machine: Proposer, request: Finish, done: Done) -> None:
 
 
 def _index_vote(outbox: IndexOutbox, command: Command, current: bytes | None, pending: Pending, vote: Vote) -> Vote:
-    """A vote once it is known whether the table's indexes can hold what the item would become, and what they take."""
+    """Revise a transaction's vote on an item: refuse if the indexes cannot take the write, else add their units."""
     if pending.check:
         return vote
     if outbox.full:
@@ -272,8 +271,8 @@ def _index_vote(outbox: IndexOutbox, command: Command, current: bytes | None, pe
 
 
 def commit(machine: Proposer, request: Finish, done: Done) -> None:
-    """Apply what the transaction holds here and let go of it, and of the record of it. What it does not hold was
-    committed before."""
+    """Apply a transaction's intents in this group, then remove them and the transaction's record. Items without an
+    intent were committed earlier."""
     if not machine.admits(done):
         return
     current = machine.gather(request.keys, lambda: commit(machine, request, done))
@@ -294,7 +293,7 @@ def commit(machine: Proposer, request: Finish, done: Done) -> None:
 
 
 def cancel(machine: Proposer, request: Finish, done: Done) -> None:
-    """Let go of what the transaction holds here, by this attempt or an earlier one."""
+    """Remove a transaction's intents in this group, whether from this attempt or an earlier one."""
     if not machine.admits(done, needs_key=False):
         return
     staged = False

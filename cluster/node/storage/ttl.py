@@ -66,7 +66,7 @@ class Expirer:
                 self._leads.clear()
 
     async def _sweep(self, replica: Replica) -> None:
-        """Once over a group's rows, or until it is led elsewhere or expires nothing any more."""
+        """Scan a group once and delete expired items, stopping early if leadership moves or TTL is disabled."""
         before = self.expired
         start = max(END, replica.spec.start)
         while True:

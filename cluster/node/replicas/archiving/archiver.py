@@ -1,4 +1,4 @@
-"""The archive's agent on every replica: committed log goes to the object store, checked, and nobody waits for it.
+"""Uploads each replica's committed log to the object store and verifies it, without delaying writes.
 
 The leader's replica uploads each segment as soon as it is whole; a follower does so where the leader has not for a
 while. Whoever finds a segment there already compares it with its own log: everybody the manifest, one of them (the
@@ -51,7 +51,7 @@ SEGMENTS_PER_STEP = 4
 
 
 class Archiver:
-    """See the module's text."""
+    """Uploads the committed log of a node's replicas to the archive, and verifies what other nodes uploaded."""
 
     def __init__(self, host: ReplicaHost, store: ObjectStore) -> None:
         config = host.config.archive
@@ -83,7 +83,7 @@ class Archiver:
         return {name: lane.tip.last if lane.tip else -1 for name, lane in sorted(self._lanes.items())}
 
     def trim(self, replica: Replica, checkpoint: int) -> None:
-        """Let go of the log below ``checkpoint`` as far as it is archived or spooled, or the limit forces it."""
+        """Trim a replica's log below ``checkpoint`` as far as it is archived, spooled or over the memory limit."""
         group = replica.spec.group
         first, last = max(self._saved(replica) + 1, replica.group.first_slot), replica.trimmable(checkpoint)
         if first > last or not self.spool.share or self._host.format < SPOOL:
@@ -100,7 +100,7 @@ class Archiver:
             self._let_go(replica, checkpoint)
 
     def _saved(self, replica: Replica) -> int:
-        """The slot behind which the archive still needs the replica's log."""
+        """The last slot of a replica's log that the archiver no longer needs: archived or spooled to disk."""
         lane = self._lanes.get(replica.spec.group)
         tip = lane.tip if lane is not None and lane.replica is replica else None
         return max(tip.last if tip is not None else replica.group.first_slot - 1, self.spool.last(replica.spec.group))
@@ -120,7 +120,7 @@ class Archiver:
         return lane.tip.last if lane is not None and lane.tip is not None else 0
 
     def _on_archived(self, sender: str, group: str, responder: Any) -> None:
-        """Somebody uploaded a segment of a group: look soon."""
+        """Wake the archiver when another node reports that it uploaded a log segment of a group."""
         if group in self._lanes:
             self._wake.set()
 
@@ -168,7 +168,7 @@ class Archiver:
         return lane
 
     async def _step(self, lane: ArchiveLane) -> None:
-        """Carry a group's archive on by a few segments."""
+        """Upload or verify the next few log segments of a group."""
         now = self._world.now()
         if now < lane.not_before:
             return
@@ -191,7 +191,7 @@ class Archiver:
         self._wake.set()  # there may be more, after the other groups had their turn
 
     async def _awaits_parent(self, lane: ArchiveLane) -> bool:
-        """A child's archive begins with a pointer into its parent's, which must never point at nothing."""
+        """Whether a split's child must wait until the parent's log, which its archive refers to, is archived."""
         birth = lane.replica.birth
         if birth is None or lane.tip != archive.ORIGIN:
             return False
@@ -217,8 +217,8 @@ class Archiver:
         return True
 
     def _end_idle(self, lane: ArchiveLane) -> None:
-        """A segment ends with an entry that comes a span after its first. Where none comes, the leader writes an empty
-        one: so what was written last before a pause is archived as soon as anything else.
+        """As leader, close an idle log segment by proposing an empty entry once the segment's time span has passed, so
+        that the last writes before a pause are archived as promptly as any others.
 
         The wall clock may have been set back since, or be behind the last leader's, so the boot clock counts, too.
         """
@@ -265,7 +265,7 @@ class Archiver:
     # --- one segment ---
 
     async def _settle(self, lane: ArchiveLane, segment: Segment) -> bool:
-        """See that a segment is archived, as this replica has it; False where that has to wait."""
+        """Upload a log segment, or verify the archived copy against this replica; False if that has to wait."""
         found = await self._store.get(archive.manifest_name(lane.place, segment.first))
         if found is None:
             if not self._may_upload(lane, segment):
@@ -286,12 +286,12 @@ class Archiver:
         return await self._world.offload(archive.seal, lane.place, lane.tip, entries, *times)
 
     def _gone(self, lane: ArchiveLane, segment: Segment) -> bool:
-        """Whether the log or the lane moved on while we waited."""
+        """Whether a pending segment is obsolete because the log was trimmed or the archive advanced meanwhile."""
         return lane.whole is not segment or (not lane.spooled and segment.first < lane.replica.group.first_slot)
 
     def _may_upload(self, lane: ArchiveLane, segment: Segment) -> bool:
-        """The leader may at once; the others in turn, where the leader has not for a while. Whoever was patient once
-        goes on until somebody else archives."""
+        """Whether this replica may upload a segment: the leader at once, followers after staggered delays. A follower
+        that has taken over continues without delay until another replica uploads."""
         replica = lane.replica
         if replica.leading or (lane.stands_in_for is not None and lane.stands_in_for == replica.group.leader):
             return True
@@ -299,13 +299,13 @@ class Archiver:
         return self._world.now() - segment.since >= PATIENCE_S + rank * PATIENCE_STEP_S
 
     def _others(self, replica: Replica) -> list[int]:
-        """The group's voters but its leader, in order: the first of them is the second agent."""
+        """The ids of a group's voting storage followers, in order. The first verifies uploaded segments in full."""
         leader = replica.group.leader
         voting = [m.replica for m in replica.group.config.voting() if not m.log_only]
         return [replica_id for replica_id in voting if leader is None or replica_id != leader.replica]
 
     async def _upload(self, lane: ArchiveLane, segment: Segment, entries: list[Entry]) -> bool:
-        """Check the segment, then upload it, then its manifest, which makes it count."""
+        """Validate a log segment and upload it, followed by the manifest that commits it to the archive."""
         world = self._world
         manifest, data = await self._seal(lane, segment, entries)
         if not await self._is_fit(lane, segment, entries, manifest):
@@ -348,7 +348,7 @@ class Archiver:
         await self._store.put(archive.manifest_name(lane.place, manifest.first), archive.encode_manifest(manifest))
 
     async def _compare(self, lane: ArchiveLane, segment: Segment, entries: list[Entry], found: bytes) -> bool:
-        """A segment is there already: is it what this replica's log says?"""
+        """Verify an already archived segment against this replica's log, and repair it if it is damaged."""
         lane.stands_in_for = None
         world = self._world
         name = archive.manifest_name(lane.place, segment.first)
@@ -377,7 +377,7 @@ class Archiver:
         return True
 
     async def _mend(self, lane: ArchiveLane, segment: Segment, entries: list[Entry], name: str, why: str) -> bool:
-        """What is stored is damaged, and this replica still has it: store it again."""
+        """Repair a damaged segment in the archive by uploading it again from this replica's log."""
         mine, data = await self._seal(lane, segment, entries)
         group, first = lane.place.group, mine.first
         self._world.event("archive-damage", group=group, object=name, by="archive compare", first=first, detail=why)
@@ -389,7 +389,7 @@ class Archiver:
         return True
 
     async def _disagree(self, lane: ArchiveLane, theirs: Manifest, entries: list[Entry]) -> None:
-        """What is stored is sound, but not what this replica's log says: never overwritten, always told."""
+        """Report an intact archived segment that differs from this replica's log. It is never overwritten."""
         held = await self._store.get(archive.object_name(lane.place, theirs.first, "log"))
         slot = None
         try:
@@ -402,7 +402,7 @@ class Archiver:
                           by="archive compare", first=theirs.first, slot=slot, detail=detail)  # fmt: skip
 
     async def _on_mend(self, sender: str, params: tuple[str, int]) -> str:
-        """The segment that begins at a slot is damaged or gone: store it again, where this replica's log has it."""
+        """Handle a request to upload a damaged or missing segment again, if this replica's log still has it."""
         group, first = params
         lane = self._lanes.get(group)
         if lane is None or lane.tip is None:
@@ -413,7 +413,7 @@ class Archiver:
             raise RpcError("archive-away", str(error)) from error
 
     async def _rewrite(self, lane: ArchiveLane, first: int) -> str:
-        """Cut the segment from the log again, behind what stands before it in the archive."""
+        """Rebuild a segment from the local log, chained to its predecessor in the archive, and upload it."""
         replica, place = lane.replica, lane.place
         before, _ = read_manifests(await self._manifests(place, first))
         tip = archive.tip_after(max(before, key=lambda m: m.first)) if before else archive.ORIGIN
@@ -445,7 +445,7 @@ class Archiver:
     # --- the chain's end ---
 
     async def _overtaken(self, lane: ArchiveLane) -> bool:
-        """Whether an image begins the chain anew where this lane ends, or beyond: then it goes on from there."""
+        """Skip to an image that restarts the archive at or after its known end; return whether one was found."""
         tip = lane.tip
         assert tip is not None
         names = [name for name in await self._store.list(lane.place.prefix) if name.endswith(".manifest")]

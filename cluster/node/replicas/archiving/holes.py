@@ -1,5 +1,5 @@
-"""Log that no replica has any more. The archive then has a hole, which is not papered over: the leader goes on with an
-image of the group's rows, whose manifest names the positions that are missing.
+"""Handles gaps in the archive, where no replica has the log any more. The leader resumes archiving with an image of the
+group's rows, whose manifest records the missing positions.
 
 It does so once the other replicas have said that they lack that log, too. One that does not say so is waited for, but
 only for a while: until the chain goes on, nothing later is archived, and restores of the table cannot end.
@@ -33,7 +33,7 @@ IMAGE_ROWS = 512
 
 
 class Holes:
-    """Of one node. ``lanes`` are its archiver's, by group."""
+    """Detects and bridges gaps in a node's archived logs. ``lanes`` is the archiver's state for each group."""
 
     def __init__(self, host: ReplicaHost, store: ObjectStore, lanes: Mapping[str, ArchiveLane]) -> None:
         self._host = host
@@ -43,7 +43,7 @@ class Holes:
         host.rpc.register("archive-lacks", self._on_lacks, tuple[str, int])
 
     async def lacking(self, lane: ArchiveLane, early: bool) -> None:
-        """The log that comes next is not here: this replica was made of a snapshot, or had to let go of it."""
+        """Handle unarchived log lost to a snapshot or trimming: wait for peers, or as leader archive an image."""
         now = self._world.now()
         if lane.lacking_since is None:
             lane.lacking_since = now
@@ -63,7 +63,7 @@ class Holes:
             await self.restart(lane, tip)
 
     async def _others_lack(self, replica: Replica, tip: Tip) -> bool:
-        """Whether every other storage replica says that it cannot go on behind ``tip`` either."""
+        """Whether every other storage replica confirms that it also lacks the log after ``tip``."""
         host, now = self._host, self._world.now()
         if host.format < LACKING_LOG:
             return False
@@ -79,7 +79,7 @@ class Holes:
         return replica.leading
 
     def _on_lacks(self, sender: str, params: tuple[str, int], responder: Responder) -> None:
-        """Whether the replica here has found that it lacks the log behind a slot."""
+        """Reply whether the local replica has found that it lacks the log after a slot."""
         group, last = params
         lane = self._lanes.get(group)
         if lane is None or lane.tip is None or lane.replica.damaged:
@@ -88,7 +88,7 @@ class Holes:
             responder.reply(lane.tip.last == last and lane.lacking_since is not None)
 
     async def restart(self, lane: ArchiveLane, tip: Tip) -> None:
-        """Nobody has the log that comes next: go on with an image of the rows, and say what is missing."""
+        """Resume a group's archive after lost log: upload an image of its rows, and record the missing slots."""
         world, replica, place = self._world, lane.replica, lane.place
         replica.seal()
         sealed_ms = replica.time.now_ms()

@@ -28,7 +28,7 @@ class Segment:
 
 
 class ArchiveLane:
-    """What one replica's agent knows: where the archive ends, and how far its own log was cut."""
+    """One replica's archiving state: where the archive ends, and how much of its log is cut into segments."""
 
     __slots__ = (
         *("cutter", "ended_ms", "lacking_since", "leads", "limit_told", "looked_at", "not_before", "place", "replica"),
@@ -57,13 +57,13 @@ class ArchiveLane:
         """The end of the archive at which it was last said that log beyond it had to go."""
 
     def at_rest(self, replica: Replica) -> bool:
-        """Whether nothing in the replica's log was not looked at, and no segment waits for its end."""
+        """Whether the archiver has examined all of a replica's log, and no segment is open or pending."""
         cutter = self.cutter
         known = self.replica is replica and self.tip is not None and self.whole is None and not cutter.begun_ms
         return known and replica.applied < cutter.next and replica.group.first_slot <= cutter.first
 
     def move(self, tip: Tip) -> None:
-        """The archive ends at ``tip``: the next segment begins behind it."""
+        """Record that the archive ends at ``tip``, and start the next segment after it."""
         self.tip = tip
         self.cutter = Cutter(tip.last + 1, self.cutter.span_ms)
         self.ended_ms = 0

@@ -1,4 +1,4 @@
-"""One group's chain in the archive, with the snapshots beside it.
+"""Reads one group's archived log segments, and reads and writes the snapshots stored with them.
 
 A snapshot is the group's rows at the end of a segment, in key order. It has the manifest of an image, but no hole, and
 the chain's sum at that position: the next segment follows it as it follows the log. Its manifest is written last, as
@@ -26,7 +26,7 @@ Page = list[tuple[bytes, bytes]]
 
 
 class ArchivedLog:
-    """What one listing showed. Reading raises :class:`Damaged` and what the store raises."""
+    """A group's archived log as of one object listing. Reads raise :class:`Damaged` and the store's errors."""
 
     def __init__(self, bench: Workbench, place: ChainOwner, names: list[str]) -> None:
         self._bench = bench
@@ -43,7 +43,7 @@ class ArchivedLog:
         return [archive.first_of(name) for name in self.names if name.endswith(f".{suffix}")]
 
     async def _manifests(self, positions: Iterable[int], suffix: str = "manifest") -> list[Manifest]:
-        """Those of them that can be read."""
+        """Fetch the manifests at the given log positions, skipping missing or damaged ones."""
         names = [archive.object_name(self.place, position, suffix) for position in positions]
         return read_manifests(list(zip(names, await self._bench.get_all(names), strict=True)))[0]
 
@@ -52,7 +52,7 @@ class ArchivedLog:
         return max((manifest.last for manifest in await self._manifests(self.firsts[-1:])), default=0)
 
     async def images(self) -> list[Manifest]:
-        """Where the chain begins anew: behind holes, and where older log was deleted."""
+        """The manifests of the full images at which the archived log restarts, after a gap or after trimming."""
         trimmed = [first for first in self.firsts[:1] if first > 1]
         found = await self._manifests(sorted({*trimmed, *self._positions("image-0")}))
         return [manifest for manifest in found if manifest.kind == IMAGE]
@@ -70,13 +70,13 @@ class ArchivedLog:
                     yield snapshot, True
 
     async def base(self, upto: int) -> Manifest | None:
-        """The closest one."""
+        """The manifest of the newest snapshot or image at or before log position ``upto``, if any."""
         async for manifest, _ in self.bases(upto):
             return manifest
         return None
 
     async def segments(self, base: Manifest | None, upto: int) -> AsyncIterator[Manifest]:
-        """The segments behind ``base``, or from the beginning, until one holds position ``upto``."""
+        """Yield the manifests of the log segments after ``base``, or from the start, through position ``upto``."""
         tip = archive.tip_after(base) if base is not None else archive.ORIGIN
         firsts = self.firsts[bisect_right(self.firsts, tip.last) : bisect_right(self.firsts, upto)]
         for at in range(0, len(firsts), AT_ONCE):
@@ -113,7 +113,7 @@ class ArchivedLog:
             yield page
 
     async def withdraw(self, position: int) -> bool:
-        """Have a snapshot count no more; False where the chain begins with it."""
+        """Invalidate a snapshot by deleting its manifest. Return False instead if the archived log starts with it."""
         if not self.firsts or self.firsts[0] >= position:
             return False
         await self._bench.store.remove(archive.object_name(self.place, position, SNAPSHOT))
@@ -161,7 +161,7 @@ class SnapshotWriter:
         self._rows, self._bytes = [], 0
 
     async def finish(self, wall_ms: int = 0) -> Manifest:
-        """Write the manifest, which makes the snapshot count."""
+        """Upload the remaining rows, then the manifest that makes the snapshot valid."""
         if self._rows:
             await self._flush()
         place, tip = self._place, self._tip

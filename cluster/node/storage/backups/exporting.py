@@ -34,7 +34,7 @@ Change = tuple[bytes | None, bytes | None, int]
 
 
 async def export_items(bench: Workbench, task: ExportItems) -> tuple[list[dict[str, Any]], int]:
-    """Carry the task out."""
+    """Write one partition's export files; return their manifest entries and the total size of the items."""
     files = _DataFiles(bench, task)
     some: list[Change] = []
     size = 0
@@ -82,7 +82,7 @@ async def _changes(bench: Workbench, task: ExportItems) -> AsyncIterator[Change]
 
 
 class _DataFiles:
-    """Those of one partition."""
+    """Writes the compressed data files of one partition's export."""
 
     def __init__(self, bench: Workbench, task: ExportItems) -> None:
         self._bench = bench
@@ -111,7 +111,7 @@ class _DataFiles:
         return decode(image_body(image)) if image else {}
 
     def _line(self, before: bytes | None, after: bytes | None, stamp: int) -> bytes:
-        """Empty for a change that the filter leaves out."""
+        """Encode an item or a change as one line of an export file; empty if the export's filter excludes it."""
         old, new, projected = self._item(before), self._item(after), self._filter.projected
         if not any(item and self._filter.passes(item) for item in (old, new)):
             return b""
@@ -142,7 +142,7 @@ class _DataFiles:
         self._lines, self._bytes = [], 0
 
     async def finish(self) -> list[dict[str, Any]]:
-        """The files' lines in the manifest. An empty partition has a file, too."""
+        """Write the last export file and return all files' manifest entries. An empty partition gets a file, too."""
         if self._lines or not self._written:
             await self._flush()
         return self._written

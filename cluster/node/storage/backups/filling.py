@@ -29,7 +29,7 @@ LOOK_S = 0.02
 
 
 async def fill_group(bench: Workbench, task: FillGroup) -> None:
-    """Carry the task out."""
+    """Write the items of a restore or an import into a new group that this node leads."""
     replica = bench.host.replicas.get(task.group)
     if replica is None or not replica.serving:
         raise _deposed(task.group)
@@ -48,7 +48,7 @@ def _deposed(group: str) -> TaskFailed:
 
 
 class _Filling:
-    """In one term of the leader."""
+    """Loads restored or imported items into a new group during one leader term."""
 
     def __init__(self, bench: Workbench, task: FillGroup, replica: Replica) -> None:
         self._bench = bench
@@ -82,7 +82,7 @@ class _Filling:
         await self._write(items, ALL)
 
     async def _pages(self) -> AsyncIterator[Page]:
-        """The source may have split since this group was planned, so there can be several leaves."""
+        """Yield pages of the items to load, from several source partitions if the source split after planning."""
         bench, task = self._bench, self._task
         for leaf in task.family.leaves:
             if self._replica.spec.holds(leaf.start):

@@ -25,7 +25,7 @@ PROBLEM_CHARACTERS = 300
 
 
 async def parse_files(bench: Workbench, task: ParseFiles) -> dict[str, Any]:
-    """Carry the task out."""
+    """Parse an import's files into one archived copy per partition; return the counts for DescribeImport."""
     source = task.wanted["S3BucketSource"]
     bucket = bucket_prefix(bench.cluster, task.wanted["TableArn"], source["S3Bucket"])
     there, prefix = await bench.store.list(bucket), source.get("S3KeyPrefix") or ""
@@ -86,7 +86,7 @@ class _Sorter:
             self._problems.append(problem[:PROBLEM_CHARACTERS])
 
     def summary(self) -> dict[str, Any]:
-        """Members of the import's description."""
+        """The counts and failure fields of an import's DescribeImport response."""
         if not self._problems:
             return dict(self._counts)
         message = f"Some of the items failed validation checks and were not imported: {'; '.join(self._problems)}"

@@ -22,7 +22,7 @@ SAMPLE_S = 0.25
 
 
 class Pacer:
-    """One node's. A leader knows of clients by their requests; a follower sees only its logs grow."""
+    """Throttles a node's backup work while it serves clients, as seen from requests or, on followers, log growth."""
 
     def __init__(self, host: ReplicaHost, admission: Admission) -> None:
         self._host = host
@@ -41,7 +41,7 @@ class Pacer:
         return self._logs_grow or bool(self._admission.heats)
 
     async def moved(self, size: int) -> None:
-        """Rest after a request of so many bytes."""
+        """Throttle background work after an archive request of ``size`` bytes, if the node is busy."""
         await self._rest((size + REQUEST_BYTES) / BYTES_PER_S)
 
     async def computed(self, seconds: float) -> None:
@@ -57,7 +57,7 @@ class Pacer:
 
 
 class PacedStore:
-    """Implements :class:`cluster.world.ObjectStore` at a pacer's speed."""
+    """A :class:`cluster.world.ObjectStore` wrapper whose requests are rate-limited by a :class:`Pacer`."""
 
     def __init__(self, store: ObjectStore, pacer: Pacer) -> None:
         self._store = store

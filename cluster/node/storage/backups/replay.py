@@ -1,4 +1,4 @@
-"""A partition's rows at a cut, in key order: the closest snapshot, merged with the log behind it.
+"""Reconstructs a partition's rows at a point in time, in key order, from the closest snapshot and later log.
 
 A child of a split that has no snapshot yet begins with its share of the parent. Snapshot and log are read once:
 the log is sorted (:mod:`.sorting`), and the snapshot streamed past it.
@@ -28,7 +28,7 @@ Changes = dict[bytes, bytes | None]
 
 
 class _Leg(NamedTuple):
-    """What is read of one group."""
+    """The part of one group's archive to replay: a base snapshot, if any, and the log through ``upto``."""
 
     log: ArchivedLog
     base: Manifest | None
@@ -36,7 +36,7 @@ class _Leg(NamedTuple):
 
 
 class Replay:
-    """See the module's text."""
+    """Reconstructs a partition's rows at a point in time (a cut) from an archived snapshot and log."""
 
     def __init__(self, bench: Workbench, family: Family, leaf: Range, cut: Cut) -> None:
         self._bench = bench
@@ -45,7 +45,7 @@ class Replay:
         self._cut = cut
 
     async def items(self) -> AsyncIterator[Page]:
-        """The items alone, with the cut's transactions carried out."""
+        """Yield pages of items, without system or index rows, completing the transactions committed in the cut."""
         carried: Changes = {}
         async for page in self.rows():
             carried |= self._carried(page)  # side rows come before all items
@@ -62,7 +62,7 @@ class Replay:
         }
 
     async def rows(self) -> AsyncIterator[Page]:
-        """All rows, as a replica has them. No page is empty."""
+        """Yield non-empty pages of all reconstructed rows, including system keys, as a replica stores them."""
         legs = await self._legs(self._cut.upto)
         sorter = WriteSorter(self._bench)
         async for _, writes in self._entries(legs):
@@ -72,14 +72,14 @@ class Replay:
             self._bench.share = SORTING_SHARE + (1 - SORTING_SHARE) * _share(self._leaf, page[-1][0])
 
     async def deletions(self, since: Cut) -> dict[bytes, int]:
-        """When each key was last deleted, in milliseconds, of those that were deleted behind an earlier cut."""
+        """Map each key deleted after the earlier cut ``since`` to the time of its last deletion, in milliseconds."""
         found: dict[bytes, int] = {}
         async for wall_ms, writes in self._entries(await self._legs(since.upto)):
             found.update((key, wall_ms) for key, image in writes if image is None and not is_side(key))
         return found
 
     async def _legs(self, begin: Mapping[str, int]) -> list[_Leg]:
-        """The leaf and as many ancestors as it takes to find a snapshot up to ``begin``, the oldest first."""
+        """The logs to replay, oldest first: the partition's and its ancestors', back to a snapshot up to ``begin``."""
         legs: list[_Leg] = []
         group = self._leaf
         while True:

@@ -27,7 +27,7 @@ SEGMENTS_MAX = 2048
 
 
 async def tend_log(bench: Workbench, task: TendLog) -> int:
-    """Carry the task out."""
+    """Snapshot an archived log if due, and delete expired log. Return the time since which the log has no gap."""
     log = await _open(bench, task.family, task.leaf)
     end = await log.end()
     base = await log.base(end)
@@ -69,7 +69,7 @@ async def _snapshot(bench: Workbench, task: TendLog, place: ChainOwner, last: Ma
 
 
 async def _trim(bench: Workbench, log: ArchivedLog, snapshot: Manifest) -> None:
-    """Have the chain begin with a snapshot."""
+    """Verify a snapshot, make it the start of the archived log, and delete all older objects."""
     older = [name for name in log.names if archive.first_of(name) < snapshot.first]
     if older:
         async for _ in log.pages(snapshot):
@@ -98,7 +98,7 @@ async def _remove(bench: Workbench, names: list[str]) -> None:
 
 
 async def copy_items(bench: Workbench, task: CopyItems) -> tuple[int, int]:
-    """Carry the task out."""
+    """Copy one partition's items for a backup; return their number and total size."""
     writer = SnapshotWriter(bench, copy_place(bench.cluster, task.job, task.leaf))
     size = 0
     async for page in Replay(bench, task.family, task.leaf, task.cut).items():
@@ -108,7 +108,7 @@ async def copy_items(bench: Workbench, task: CopyItems) -> tuple[int, int]:
 
 
 async def read_copy(bench: Workbench, job: str, leaf: Range) -> AsyncIterator[Page]:
-    """The items that a job has copied of one leaf."""
+    """Yield pages of one partition's items from the copy that a backup or import job stored in the archive."""
     log = await ArchivedLog.open(bench, copy_place(bench.cluster, job, leaf))
     copy = await log.base(0)
     if copy is None:

@@ -29,7 +29,7 @@ _key = itemgetter(0)
 
 
 class WriteSorter:
-    """Takes a log's writes, and makes runs of them."""
+    """Sorts a log's writes by key into runs for an external merge sort, spilling to the archive if needed."""
 
     def __init__(self, bench: Workbench) -> None:
         self._bench = bench
@@ -47,7 +47,7 @@ class WriteSorter:
             self._stored.append(dict([await self._store(part) async for part in self._from_memory()]))
 
     def runs(self) -> list[Run]:
-        """All that was added, the oldest run first."""
+        """Return all added writes as sorted runs, oldest first."""
         return [*map(self._from_archive, self._stored), self._from_memory()]
 
     async def _store(self, part: Sequence[Write]) -> tuple[str, str]:
@@ -66,7 +66,7 @@ class WriteSorter:
 
 
 async def merge(runs: Sequence[Run]) -> AsyncIterator[Page]:
-    """The rows that runs leave, of which a later one overrides an earlier one. No page is empty."""
+    """Merge sorted runs into non-empty pages of rows. Later runs override earlier ones; deleted keys are dropped."""
     heads: dict[Run, Sequence[Write]] = {run: await anext(run, []) for run in runs}
     while heads := {run: head for run, head in heads.items() if head}:
         known = min(head[-1][0] for head in heads.values())  # no run has an unread key up to this one

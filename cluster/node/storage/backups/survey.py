@@ -1,4 +1,4 @@
-"""Finds the cut of a moment (:mod:`cluster.core.backups.cut`) in the archived logs of a table."""
+"""Finds a point in time's consistent cut (:mod:`cluster.core.backups.cut`) in a table's archived logs."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ARCHIVED_LOOK_S = 0.1
 
 
 async def find_cut(bench: Workbench, task: FindCut) -> Cut:
-    """Carry the task out."""
+    """Find the log positions that give a transactionally consistent state of a table at a point in time."""
     survey = Survey(bench, task, task.moment.wall_ms - SKEW_MS)
     trails = await survey.trails()
     cut = close(task.family, trails)
@@ -32,7 +32,7 @@ async def find_cut(bench: Workbench, task: FindCut) -> Cut:
 
 
 class Survey:
-    """One reading of all logs, from ``since_ms`` or earlier."""
+    """One pass over a table's archived logs, from ``since_ms`` or earlier, to find a consistent cut."""
 
     def __init__(self, bench: Workbench, task: FindCut, since_ms: int) -> None:
         self._bench = bench
@@ -52,7 +52,7 @@ class Survey:
         return list(self._trails.values())
 
     def _counts(self, group: str, slot: int, wall_ms: int) -> bool:
-        """Whether an entry is no later than the moment."""
+        """Whether a log entry is at or before the requested point in time."""
         return slot <= self._pinned[group] if group in self._pinned else wall_ms <= self._task.moment.wall_ms
 
     async def _trail(self, group: Range) -> Trail:
@@ -102,7 +102,7 @@ class Survey:
                     break
 
     async def _follow(self, trail: Trail, log: ArchivedLog, base: Manifest | None) -> bool:
-        """Read on to the moment, and what transactions need beyond it; whether that was to the end."""
+        """Read a log to the requested time, and further as transactions need; return whether its end was reached."""
         task, group = self._task, trail.group
         passed = False  # by the first later entry: where times go back, that is their running maximum
         try:

@@ -1,4 +1,4 @@
-"""What every task works with: the archive, a share of the node's time, and a measure of its progress."""
+"""The execution context of a backup task: archive access, rate limiting and progress tracking."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ T = TypeVar("T")
 
 
 def without_key(disabled: str) -> TaskFailed:
-    """The task waits for a table's data key; ``disabled`` is the customer key that keeps it, if one does."""
+    """Build a task's retryable error for a missing data key. ``disabled`` names the disabled customer key, if any."""
     return TaskFailed(AWAY, f"the key {disabled} is disabled" if disabled else "the key service does not answer")
 
 
@@ -24,8 +24,8 @@ def encrypted_meanwhile() -> TaskFailed:
 
 
 class Workbench:
-    """One task's. Without a ``pacer`` it goes as fast as it can. ``scratch`` begins the names of objects that last
-    only as long as the task."""
+    """The execution context of one backup task. Without a ``pacer`` the task is not rate-limited. ``scratch`` is the
+    name prefix of its temporary objects."""
 
     def __init__(self, host: ReplicaHost, keyring: Keyring, pacer: Pacer | None = None, scratch: str = "") -> None:
         assert host.world.objects is not None, "tasks are taken only where there is an archive"
@@ -41,7 +41,7 @@ class Workbench:
         self.scratch_count = 0
 
     def scratch_name(self) -> str:
-        """A new one."""
+        """Return a new name for a temporary object in the archive."""
         self.scratch_count += 1
         return f"{self.scratch}{self.scratch_count}"
 
@@ -54,5 +54,5 @@ class Workbench:
         return result
 
     async def get_all(self, names: Sequence[str]) -> list[bytes | None]:
-        """Several objects, side by side."""
+        """Fetch several objects from the archive concurrently."""
         return await asyncio.gather(*map(self.store.get, names))

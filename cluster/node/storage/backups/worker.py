@@ -1,4 +1,4 @@
-"""A storage node as the control plane's worker (:mod:`cluster.core.backups.tasks`), and as a leader that it asks.
+"""Runs the control plane's tasks (:mod:`cluster.core.backups.tasks`), and answers its requests to leaders.
 
 ``backup-task`` begins a task unless it is under way, and answers when it ends or a moment has passed. A task that
 nobody asks about any more is given up. The code of a task is loaded when the first one of its kind comes.
@@ -55,7 +55,7 @@ class _Running:
 
 
 class BackupWorker:
-    """See the module's text."""
+    """Runs backup, restore, export and import tasks on a storage node for the control plane."""
 
     def __init__(self, host: ReplicaHost, keyring: Keyring, admission: Admission) -> None:
         self._host = host
@@ -84,11 +84,11 @@ class BackupWorker:
         return replica
 
     async def _on_position(self, sender: str, group: str) -> int:
-        """A position that has all that was acknowledged until now."""
+        """Return a log position that covers every write that the group has acknowledged so far."""
         return self._serving(group).applied
 
     async def _on_barrier(self, sender: str, params: tuple[str, int]) -> int:
-        """The position of a committed entry that is later than a moment, and ends a segment."""
+        """Commit a log entry after a given time that closes the archive segment, and return its position."""
         group, wall_ms = params
         early_ms = wall_ms + 2 - self._serving(group).time.now_ms()
         if early_ms > 0:
@@ -116,7 +116,7 @@ class BackupWorker:
             raise RpcError("archive-away", str(error)) from error
 
     async def _on_withdraw(self, sender: str, params: tuple[ChainOwner, int]) -> None:
-        """A snapshot is damaged."""
+        """Handle a request to invalidate a damaged snapshot in the archive, unless it is the only copy."""
         place, position = params
         with self._archive():
             log = await ArchivedLog.open(Workbench(self._host, self._keyring), place)
@@ -156,8 +156,8 @@ class BackupWorker:
         return running.ended or TaskState(share=running.bench.share)
 
     def _under_way(self, task: tasks.Task) -> _Running | None:
-        """After a timeout, or a change in the control plane, a task comes again under a new number. It must not run
-        twice: the slower of two that fill a group would go on writing when the table already serves."""
+        """Find an equal running task: after a timeout or a control-plane change, tasks are resent under new numbers. If
+        one ran twice, the slower run could still be filling a group when the table already serves."""
         return next((one for one in self._running.values() if one.ended is None and one.task == task), None)
 
     def _begin(self, number: int, task: tasks.Task, urgent: bool) -> _Running:
@@ -197,7 +197,7 @@ class BackupWorker:
         running.news.set()
 
     async def carry_out(self, bench: Workbench, task: tasks.Task) -> Any:
-        """The task's result."""
+        """Import and run the handler for a backup task, and return its result."""
         module, name = KINDS[type(task).__name__]
         work: Callable[[Workbench, Any], Awaitable[Any]] = getattr(import_module(module), name)
         return await work(bench, task)

@@ -25,7 +25,7 @@ Allocations = dict[str, tuple[float, float]]
 
 
 class Admission:
-    """One node's. Pairs are of reads and writes, and are indexed by ``write``."""
+    """Meters and throttles requests on one storage node. Pairs are (reads, writes), indexed by ``write``."""
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
@@ -57,11 +57,11 @@ class Admission:
         host.rpc.register("allocations", self._on_allocations, tuple[int, Allocations])
 
     def heat(self, group: str) -> Heat:
-        """What was asked of a replica here in the last interval."""
+        """The read and write load on a group's local replica in the last reporting interval."""
         return self.heats.get(group, COLD)
 
     def admit(self, replica: Replica, keys: Sequence[bytes], write: bool, units: float) -> bool | None:
-        """Take the least that a request costs. Returns whether it bursts, or None if it is throttled."""
+        """Charge a request's minimum cost. Return whether it uses burst capacity, or None if it is throttled."""
         spec, bursting = replica.spec, False
         if self.watchers and (watcher := self.watchers.get(spec.group)) is not None:
             for key in keys:
@@ -79,7 +79,7 @@ class Admission:
         return bursting
 
     def charge(self, replica: Replica, write: bool, units: float, bursting: bool = False) -> None:
-        """Account for work that is done or will be."""
+        """Charge capacity units for completed or upcoming work to a partition and its nodes."""
         served = self._served.get(replica.spec.group)
         if served is None:
             served = self._served[replica.spec.group] = [0.0, 0.0]

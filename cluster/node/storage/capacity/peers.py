@@ -24,7 +24,7 @@ _answer = msgspec.msgpack.Decoder(tuple[float, float])
 
 
 class PeerBuckets:
-    """Both ends of the rpc ``write-bucket``; ``own`` is this node's bucket."""
+    """Exchanges write token bucket levels between nodes by the RPC ``write-bucket``; ``own`` is this node's bucket."""
 
     def __init__(self, host: ReplicaHost, own: NodeBucket) -> None:
         self._host = host
@@ -41,7 +41,7 @@ class PeerBuckets:
         host.rpc.register("write-bucket", self._on_asked, dict[str, float])
 
     def of(self, replica: Replica) -> list[NodeBucket]:
-        """The buckets of a group's other nodes, as far as they answer."""
+        """The write token buckets of a group's other nodes, omitting nodes that do not respond."""
         return [self._parts[m.node] for m in replica.group.config.voters if m.node in self._parts]
 
     def spend(self, replica: Replica, units: float, now: float) -> None:

@@ -20,7 +20,7 @@ from cluster.node.storage.capacity.admission import Admission
 
 
 def admit_command(admission: Admission, replica: Replica, command: Command, done: Done) -> Done | None:
-    """An operation on one item."""
+    """Apply admission control to a single-item operation. Return its reply callback, or None if throttled."""
     write = command.kind != "get"
     eventual = not write and not command.consistent
     if not eventual and not replica.leading:
@@ -42,7 +42,7 @@ def admit_command(admission: Admission, replica: Replica, command: Command, done
 def admit_transaction(
     admission: Admission, replica: Replica, keys: Sequence[bytes], done: Done, *, write: bool
 ) -> Done | None:
-    """A group's part of a transaction: the vote on a write, or a round of a read."""
+    """Apply admission control to a group's part of a transaction: the vote on a write, or one round of a read."""
     if not replica.leading:
         return done
     least = len(keys) * (TRANSACTION_FACTOR if write else 1.0)

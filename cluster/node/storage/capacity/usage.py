@@ -19,7 +19,7 @@ SAMPLES = 4
 
 
 class UsageWatch:
-    """One node's. Without a budget it only tells its replicas' sizes to tools that ask."""
+    """Reports a node's throughput and size to the control plane. With no budget, only answers size queries."""
 
     def __init__(self, host: ReplicaHost, admission: Admission) -> None:
         self._host = host

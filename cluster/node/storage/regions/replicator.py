@@ -25,8 +25,8 @@ from cluster.node.storage.regions.term import Found, NotServing, Over, Term, dec
 
 
 class Replicator:
-    """Served by storage nodes: ``replicate-apply`` for routers, ``replicated`` for the control plane, ``item-sums`` for
-    the scrub."""
+    """Replicates global tables between regions on a storage node. Serves ``replicate-apply`` for routers,
+    ``replicated`` for the control plane and ``item-sums`` for the scrub."""
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
@@ -76,7 +76,7 @@ class Replicator:
     # --- writes ---
 
     def _written(self, replica: Replica, key: bytes, image: bytes | None) -> None:
-        """The item's own stamp would not do: a transaction's is from its beginning, and checks stamp items, too."""
+        """Version a local write. Item timestamps will not do: transactions use their start, and checks set them."""
         proposer = replica.proposer
         proposer.clock = max(proposer.clock + 1, int(replica.time.wall() * 1e6))
         self._keep(replica, ItemUpdate(key, image, Version(proposer.clock, self._host.config.region)), "")
@@ -91,7 +91,7 @@ class Replicator:
                 senders[link.region].owe(update.key)
 
     async def _apply(self, sender: str, params: tuple[str, UpdateBatch]) -> list[bytes]:
-        """The keys of the updates that are committed here, or have lost to what is."""
+        """Apply updates from another region; return the keys of those committed or superseded by a local version."""
         group, delivery = params
         replica = replica_of(self._host, group)
         if not replica.serving:
@@ -129,7 +129,7 @@ class Replicator:
     # --- what others want to know ---
 
     def _progress(self, sender: str, group: str, responder: Responder) -> None:
-        """By the id of each other replica: whether it was sent all that there was, and whether nothing is owed."""
+        """Reply, by remote replica id, whether the initial copy is complete and whether no updates are pending."""
         term, senders = self._led.get(group, (None, {}))
         if term is None or not term.lasts or not term.replica.serving:
             responder.refuse("not-leader", "")
@@ -139,7 +139,7 @@ class Replicator:
             )
 
     async def _sums(self, sender: str, params: tuple[str, bytes]) -> tuple[dict[bytes, Any], bytes | None]:
-        """Of the items from a key on: their checksums and versions. And where to go on; None at the end."""
+        """Return the checksums and versions of a page of items from a key on, and the next key (None at the end)."""
         group, start = params
         if group not in self._led:
             raise RpcError("not-leader", "")

@@ -1,4 +1,4 @@
-"""What one group sends to one other region: first all that it holds, and for ever what is marked as owed.
+"""Replicates one group to one other region: an initial copy of all items, then each item marked as pending.
 
 An item is read when it is sent, so several writes may travel as one. Its mark goes only if the version that was
 acknowledged is still the item's. Memory holds a bounded queue of keys; the marks are the truth, and are read again by
@@ -34,7 +34,7 @@ ALL = b"\xff" * 17
 
 
 class RegionSender:
-    """All coroutines but :meth:`_send` raise :class:`Over`."""
+    """Sends one group's items to one other region. All coroutines but :meth:`_send` raise :class:`Over`."""
 
     def __init__(self, term: Term, link: RegionLink) -> None:
         config = term.host.config
@@ -59,7 +59,7 @@ class RegionSender:
         return self.copied and not (self._queue or self._under_way or self._overflowed or self._unread)
 
     def owe(self, key: bytes) -> None:
-        """An item was marked."""
+        """Queue the key of an item that was marked as pending for the other region."""
         if len(self._queue) < QUEUE_KEYS:
             self._queue[key] = None
         else:
@@ -67,7 +67,7 @@ class RegionSender:
         self.wake.set()
 
     async def run(self) -> None:
-        """Send what is owed."""
+        """Send pending items to the other region until the leader's term ends."""
         term = self._term
         while term.lasts:
             self.wake.clear()
@@ -115,7 +115,7 @@ class RegionSender:
         self.copied = True
 
     async def _deliver(self, keys: list[bytes]) -> list[bytes]:
-        """Send some items as they are now; the keys that are still to be sent."""
+        """Send the current values of a batch of items to the other region; return the keys still to be sent."""
         term = self._term
         sent_at = term.replica.time.wall()
         updates, unsent = await self._read(keys)
@@ -128,7 +128,7 @@ class RegionSender:
         return unsent + refused
 
     async def _read(self, keys: list[bytes]) -> tuple[list[ItemUpdate], list[bytes]]:
-        """As many of the items as a delivery holds, once they are committed, and the other keys."""
+        """Read as many items as fit in one message, once they are committed; return them and the remaining keys."""
         updates: list[ItemUpdate] = []
         size = 0
         while keys and size < DELIVERY_BYTES:

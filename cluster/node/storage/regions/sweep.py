@@ -15,7 +15,7 @@ ROWS_PER_S = 2000
 
 
 async def sweep_forever(term: Term) -> None:
-    """Raises :class:`~cluster.node.storage.regions.term.Over`."""
+    """Delete a group's obsolete replication metadata. Raises :class:`~cluster.node.storage.regions.term.Over`."""
     linked = [link.number for link in term.links]
     unused = [owed(number) for number in range(REGIONS_MAX) if number not in linked]
     for family in unused if linked else [*unused, VERSION, DELETED]:

@@ -18,16 +18,16 @@ Found = dict[bytes, bytes | None]
 
 
 class Over(Exception):
-    """The replica does not lead any more, or what it leads by has changed."""
+    """Raised when a leader's term ends: the replica no longer leads, or its ballot or regions have changed."""
 
 
 class NotServing(Exception):
-    """It cannot decide anything at this moment."""
+    """Raised when a replica cannot process commands at the moment, for example without a valid lease."""
 
 
 async def decide(host: ReplicaHost, replica: Replica, keys: Sequence[bytes], act: Callable[[Found], T]) -> T:
-    """Let ``act`` look at rows in proposed state, and write some of them, with nothing in between; its result once all
-    that it saw and did is committed. Raises :class:`NotServing`."""
+    """Run ``act`` as an atomic read-modify-write over rows, including uncommitted state. Return its result once all
+    that it read and wrote is committed. Raises :class:`NotServing`."""
     proposer = replica.proposer
     decided: asyncio.Future[tuple[str, Any]] = asyncio.get_running_loop().create_future()
 
@@ -49,14 +49,14 @@ async def decide(host: ReplicaHost, replica: Replica, keys: Sequence[bytes], act
 
 
 def propose(replica: Replica, rows: Rows) -> None:
-    """Put rows into the batch, for a caller that waits for it in another way."""
+    """Add rows to the leader's write batch. The caller waits for the commit by other means."""
     if rows:
         replica.proposer.write(rows, lambda code: None)
 
 
 class Term:
-    """Lasts while a replica leads under one ballot, with the same regions. Its methods wait out a lapse of the lease or
-    a hand-over that came to nothing, and raise :class:`Over` at its end."""
+    """Access to a group's rows while a replica leads under one ballot with the same regions. Methods retry through a
+    lapsed lease or a failed leadership transfer, and raise :class:`Over` when the term ends."""
 
     def __init__(self, host: ReplicaHost, replica: Replica) -> None:
         stream = replica.proposer.stream
@@ -103,7 +103,7 @@ class Term:
         raise Over
 
     async def keys(self, start: bytes, end: bytes) -> tuple[list[bytes], bytes | None]:
-        """The first keys of a range as it is applied, and where to go on; None at its end."""
+        """Return the first page of applied keys in a range, and the key to continue from (None at the end)."""
         while self.lasts:
             page = await read_rows(self.host, self.replica, start, end) if self.replica.serving else None
             if page is not None:

@@ -38,7 +38,7 @@ REPEAT_S = 2.0
 
 @dataclass(slots=True)
 class _Sample:
-    """The latest keys of a warm replica: those read, and those written."""
+    """The keys most recently read and written on a heavily loaded replica, sampled to choose a split point."""
 
     keys: tuple[deque[bytes], deque[bytes]] = field(
         default_factory=lambda: (deque(maxlen=choice.SAMPLE_MAX), deque(maxlen=choice.SAMPLE_MAX))
@@ -50,7 +50,7 @@ class _Sample:
 
 
 class SplitAdvisor:
-    """One node's."""
+    """Advises the control plane to split partitions on this node that are too hot or too large."""
 
     def __init__(self, host: ReplicaHost, admission: Admission) -> None:
         self._host = host
@@ -151,5 +151,5 @@ def _range(replica: Replica) -> Range:
 
 
 def _whole(replica: Replica) -> bool:
-    """Whether its item collections must stay whole."""
+    """Whether a split must keep item collections together, because the table has local secondary indexes."""
     return replica.shape is not None and bool(replica.shape.locals)

@@ -27,7 +27,7 @@ FOLLOW_S = 0.25
 
 
 class SplitCopy:
-    """For one plan, on one node."""
+    """Copies a parent partition's rows into its children's B-trees on one node, for one planned split."""
 
     def __init__(self, host: ReplicaHost, plan: Split, parent: Replica, children: list[Replica], size: int) -> None:
         self._host = host
@@ -49,7 +49,7 @@ class SplitCopy:
         parent.tap = self._changed
 
     def serves(self, child: Replica) -> bool:
-        """Whether this copy is still good for a child. A snapshot on either side passes it by."""
+        """Whether a split's copy is still valid for a child. A snapshot installed on either side invalidates it."""
         parent = self.parent
         if parent.closed or parent.damaged or parent.tree is not self._source or parent.tap is not self._changed:
             return False
@@ -61,7 +61,7 @@ class SplitCopy:
         return any(self.serves(child) for child in self._trees)
 
     async def run(self) -> None:
-        """Copy, and follow the parent until no child has any use for it."""
+        """Copy the parent partition's rows, then keep copying its new writes until no child needs them."""
         world = self._host.world
         at: bytes | None = b""
         await self._write(None)
@@ -88,7 +88,7 @@ class SplitCopy:
         return inherited(self.plan.child(child.spec.group), rows)
 
     def hand_to(self, child: Replica, slot: int, birth: list[Write]) -> None:
-        """Complete a child that was born at ``slot``, by the entry with these writes. The parent has ended."""
+        """Give a child its stopped parent's last writes, and ``birth``, the writes of its first entry at ``slot``."""
         del self._trees[child]
         last = [*self._writing, *self._changed.items()]
         self._note(last)

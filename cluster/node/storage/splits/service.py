@@ -48,7 +48,7 @@ HOMELESS_WAIT_MS = 600_000
 
 
 def _awaits_ledger(parent: Replica) -> bool:
-    """Whether it has the record of a transaction that cannot go with an item, and will be gone soon."""
+    """Whether a split must wait for a short-lived transaction record that has no item to follow into a child."""
     since_us = (parent.time.now_ms() - HOMELESS_WAIT_MS) * 1000
     return any(is_homeless(*held) and unpack_pending(held[1]).stamp > since_us for held in parent.proposer.held.items())
 
@@ -85,7 +85,7 @@ class SplitService:
     # --- the parent ---
 
     async def _prepare(self, sender: str, plan: Split) -> SplitProgress:
-        """See that the rows are being copied."""
+        """Start copying a partition's rows to its children unless that is under way, and return the progress."""
         self._allow(sender)
         parent = replica_of(self._host, plan.parent.group)
         size, children = await self._size(parent), self._children(plan)
@@ -108,7 +108,7 @@ class SplitService:
             return 0  # the copy finds that out, and has it rebuilt
 
     def _check_room(self, size: int) -> None:
-        """A copy that filled the disk would do so on all of the parent's nodes at once."""
+        """Refuse a split if disk space is short: its copy would fill the disks of all the parent's nodes at once."""
         free, whole = self._world.log.space()
         needed = size + sum(copy.size for copy in self._copies.values() if copy.wanted and not copy.ready)
         if free - needed < whole * SPARE_SHARE:
@@ -119,7 +119,7 @@ class SplitService:
         return parent.split
 
     async def _split(self, sender: str, plan: Split) -> Split | None:
-        """Split a group that is led here. The split that ended it; None where the plan was given up."""
+        """Split a group that this node leads. Return the committed split, or None if the plan was aborted."""
         self._allow(sender)
         parent = replica_of(self._host, plan.parent.group)
         if ended := self.ended(parent, plan):
@@ -147,8 +147,8 @@ class SplitService:
         return split
 
     async def decide(self, parent: Replica, plan: Split) -> Split:
-        """Propose the parent's last entry. Raises :class:`RpcError` only once this replica cannot serve again without
-        knowing what became of it: the entry was not proposed, or the ballot is over."""
+        """Commit a split as the parent's last log entry. Raises :class:`RpcError` only if the entry was not proposed or
+        the term has ended, so the replica never serves again without knowing the outcome."""
         group, ballot = parent.group, parent.group.ballot
 
         def deposed() -> bool:
@@ -168,7 +168,7 @@ class SplitService:
         return parent.split
 
     async def _fence(self, parent: Replica) -> int:
-        """The newest plan that was given up, in proposed state. On return the replica serves."""
+        """Read the version of the last aborted split plan, even if uncommitted. On return the replica is serving."""
         while parent.serving:
             loaded = asyncio.Event()
             found = parent.proposer.gather([FENCE], loaded.set)
@@ -178,7 +178,7 @@ class SplitService:
         raise not_leader(parent)
 
     async def _give_up(self, sender: str, plan: Split) -> Split | None:
-        """None once the plan can never be carried out; the split where it is too late for that."""
+        """Abort a split plan permanently and return None, or return the split if it is already committed."""
         self._allow(sender)
         parent = replica_of(self._host, plan.parent.group)
         if parent.split is not None:
@@ -191,7 +191,7 @@ class SplitService:
     # --- the children ---
 
     def _changed(self, replica: Replica) -> None:
-        """A parent has ended, or a child may have been elected."""
+        """Schedule the initialisation of a split's children when a parent stops or a child may have been elected."""
         if replica.dormant:
             self._world.soon(self._bear_all)
 
@@ -201,8 +201,8 @@ class SplitService:
                 self.bear(replica.split)
 
     def bear(self, split: Split) -> None:
-        """Propose the birth of the children that are led here. A leader has applied whatever its predecessors decided,
-        so once in a ballot is once in all."""
+        """Propose the initial log entry of each child of a split that this node leads. Once per ballot prevents
+        duplicates, since a leader has applied all that its predecessors committed."""
         writes: list[payload.Write] = [(BIRTH, payload.encode(split)), (CLOCK, split.clock.to_bytes(8, "big"))]
         for child in self._children(split):
             name, ballot = child.spec.group, child.group.ballot
@@ -213,7 +213,7 @@ class SplitService:
                     self._proposed[name] = ballot
 
     def _born(self, child: Replica, slot: int, body: payload.Payload) -> None:
-        """A child applies its first entry."""
+        """Give a split's child the rows inherited from its parent, when it applies its first log entry."""
         if child.damaged:
             return  # the rebuild that is under way goes on until it has the inherited rows
         copy = self._copies.get(payload.split_of(body).parent.group)
@@ -242,15 +242,15 @@ class SplitService:
         self._host.touch(child)
 
     async def _decided(self, sender: str, split: Split) -> bool:
-        """The parent has ended, which a child's leader may have no other way to learn. Whether its log is known here to
-        be archived, or needs not be."""
+        """Initialise the children of a committed split, which their leaders may not otherwise learn of. Return whether
+        the parent's log is known to be archived, or there is no archive."""
         self._allow(sender)
         self.bear(split)
         archived = self._host.archived(split.parent.group)
         return archived is None or archived >= split.slot
 
     async def _secure(self, sender: str, split: Split) -> list[tuple[str, int]]:
-        """Make the inherited rows durable. The children's replicas here that need their parent no more."""
+        """Make the rows inherited in a split durable; return the local children that no longer need their parent."""
         self._allow(sender)
         born = [child for child in self._children(split) if child.birth is not None and not child.damaged]
         for child in born:

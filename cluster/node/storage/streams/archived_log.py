@@ -15,7 +15,7 @@ SEGMENTS_KEPT = 4
 
 
 class MissingPosition(NamedTuple):
-    """The archive has not got a position."""
+    """The result of looking up a log position that is not in the archive."""
 
     resumes: int | None
     """The next one that it has; None where it ends before."""
@@ -24,7 +24,7 @@ class MissingPosition(NamedTuple):
 
 
 class SegmentReader:
-    """All methods raise :class:`~cluster.world.ObjectFailed` and :class:`Damaged`."""
+    """Reads archived log segments. All methods raise :class:`~cluster.world.ObjectFailed` and :class:`Damaged`."""
 
     def __init__(self, world: World, store: ObjectStore) -> None:
         self._world = world
@@ -90,7 +90,7 @@ class SegmentReader:
 
 
 def _before(manifest: Manifest) -> MissingPosition:
-    """What is missing before a manifest. An image that names no hole stands for log that was pruned."""
+    """Describe the archive's gap before a manifest. An image that records no hole means that old log was pruned."""
     if manifest.kind == archive.LOG:
         return MissingPosition(manifest.first)
     return MissingPosition(manifest.last + 1, aged=manifest.hole is None)

@@ -38,7 +38,7 @@ _notes = msgspec.msgpack.Decoder(Notes).decode
 
 
 class StreamService:
-    """Served by storage nodes: ``stream-read`` and ``stream-read-led`` for routers; ``stream-end`` and
+    """Serves change streams on a storage node: ``stream-read`` and ``stream-read-led`` for routers; ``stream-end`` and
     ``stream-archived`` for the control plane."""
 
     def __init__(self, host: ReplicaHost, keyring: Keyring, spool: Spool | None) -> None:
@@ -62,14 +62,14 @@ class StreamService:
             self._streamed[replica.spec.group] = None
 
     def _trim(self, replica: Replica, checkpoint: int) -> None:
-        """The log is all that there is of a stream."""
+        """Trim a replica's log, keeping extra for a change stream: without an archive the log is its only copy."""
         if replica.spec.group in self._streamed:
             replica.trim_below(checkpoint, 0, HOLD_BYTES // len(self._streamed))
         else:
             replica.trim_below(checkpoint)
 
     async def _read_led(self, sender: str, params: tuple[str, Read]) -> Page:
-        """A page from the leader of the group that has the shard's keys now."""
+        """Read a page of stream records, as the leader of the group that now holds the shard's keys."""
         group, read = params
         replica = replica_of(self._host, group)
         if not replica.serving:
@@ -80,7 +80,7 @@ class StreamService:
         return (await self.read(read))._replace(open=True)
 
     async def read(self, read: Read) -> Page:
-        """A page, with plain images. Raises :class:`RpcError`."""
+        """Read a page of stream records, with item images decrypted. Raises :class:`RpcError`."""
         page = await self._as_stored(read)
         if page.envelope is None:
             return page
@@ -130,7 +130,7 @@ class StreamService:
         return _beyond_reach(read, position, TRIMMED if found.aged else LOST, found.resumes)
 
     def page(self, read: Read, position: Position, entries: list[Entry]) -> Page:
-        """The records of the entries from ``position`` on."""
+        """Build a page of stream records from log entries, starting at ``position``."""
         paging = Paging(read, position)
         for entry in entries:
             if paging.full or (read.last is not None and entry.slot > read.last):
@@ -143,8 +143,8 @@ class StreamService:
         return paging.page()
 
     async def _end(self, sender: str, params: tuple[str]) -> int:
-        """A slot behind which no write that the group has taken so far can be decided. The archive's segment
-        ends there, too: the group may be about to go."""
+        """Return an end slot for a stream shard: no write accepted so far can commit after it. Also close the archive
+        segment, since the group may be about to be deleted."""
         (group,) = params
         replica = replica_of(self._host, group)
         if await replica.write([(NO_ROW, None)]):
@@ -155,7 +155,7 @@ class StreamService:
         return replica.applied
 
     def _archived(self, sender: str, params: tuple[str, int], responder: Responder) -> None:
-        """Whether waiting any longer would bring no more of the log up to a slot into an archive."""
+        """Reply whether a group's log is archived up to a slot, or there is no archive to wait for."""
         group, slot = params
         archived = self._host.archived(group)
         responder.reply(archived is None or archived >= slot)

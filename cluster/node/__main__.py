@@ -5,7 +5,7 @@ import sys
 
 
 def start() -> int:
-    """Load the node's code and run it; the exit status.
+    """Import the node's code, run the node and return its exit status.
 
     Nothing that is loaded is ever let go of, so that a collector which looks for garbage meanwhile finds none: it is a
     fifth of a node's start, and a cluster starts two dozen nodes at once. The node turns it on when it serves.

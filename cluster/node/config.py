@@ -40,7 +40,7 @@ class LeaseTiming(msgspec.Struct, frozen=True):
 
 
 class IdentityConfig(msgspec.Struct, frozen=True):
-    """The one customer of a test cluster. Only identity nodes are told the secret."""
+    """Credentials of a test cluster's only customer. Only identity nodes are given the secret."""
 
     access_key: str
     secret_key: str
@@ -50,7 +50,7 @@ class IdentityConfig(msgspec.Struct, frozen=True):
 
 
 class ArchiveConfig(msgspec.Struct, frozen=True):
-    """Where committed log goes (nodes with replicas), or what the object store is to be (the archive's own node).
+    """Log archive settings: the upload target for nodes with replicas, or the store that the archive node serves.
 
     ``hold_bytes``: log that this node keeps beyond its usual tail while the archive cannot take it; after that it is
     dropped, and the archive has a hole. ``span_ms``: a segment ends with the first entry written so much later than its
@@ -81,16 +81,16 @@ class ScrubConfig(msgspec.Struct, frozen=True):
 
 
 class SlownessConfig(msgspec.Struct, frozen=True):
-    """When a replica that answers is replaced all the same: its disk or a link is slower than its peers by ``factor``,
-    and has been for ``after_s`` seconds (:mod:`cluster.core.slowness`)."""
+    """Thresholds for replacing a responsive but slow replica: its disk or a link has been slower than its peers by
+    ``factor`` for ``after_s`` seconds (:mod:`cluster.core.slowness`)."""
 
     factor: float = 10.0
     after_s: float = 300.0
 
 
 class Limits(msgspec.Struct, frozen=True):
-    """How much a node with replicas gathers before it clears up. Simulated nodes may have lower limits, so that seconds
-    of light load reach what takes a real node minutes."""
+    """Size and time thresholds for log rotation, checkpoints and snapshots. Simulated nodes may have lower limits, so
+    that seconds of light load reach what takes a real node minutes."""
 
     log_segment_bytes: int = 64 << 20
     """The write-ahead log goes on in a new file after so much."""
@@ -111,7 +111,7 @@ class Limits(msgspec.Struct, frozen=True):
 
 
 class NodeConfig(msgspec.Struct, frozen=True):
-    """``node.json``. ``key`` is the cluster's own key in hex; it authenticates nodes to each other."""
+    """A node's configuration (``node.json``). ``key``, the cluster key in hex, authenticates nodes to each other."""
 
     cluster: str
     region: str
@@ -152,8 +152,8 @@ class NodeConfig(msgspec.Struct, frozen=True):
     """The nodes of the other regions, once :meth:`at_home` has taken them out of ``peers``."""
 
     def at_home(self) -> NodeConfig:
-        """The configuration by which the node works. A region is a cluster of its own, with its own name on disks and
-        in the archive; only global tables look beyond it."""
+        """Return this configuration narrowed to the node's own region. Each region is a separate cluster, with its own
+        name on disks and in the archive; only global tables look beyond it."""
         own = self._region_of(self.az)
         if own is None:
             return msgspec.structs.replace(self, peers=list(self.peers))
@@ -167,7 +167,7 @@ class NodeConfig(msgspec.Struct, frozen=True):
 
     @property
     def later_region(self) -> str:
-        """Its region's name, unless that is the first or the only one."""
+        """The name of the node's region; empty if that is the cluster's first or only region."""
         return self.region if self.regions and self.region != self.regions[0].name else ""
 
     def abroad(self, region: str, role: str) -> list[str]:
@@ -181,14 +181,14 @@ class NodeConfig(msgspec.Struct, frozen=True):
         return own.latency_s[region] if own is not None and region != own.name else 0.0
 
     def latencies(self) -> dict[str, float]:
-        """The same by node, for those that are far away."""
+        """Return the one-way latency in seconds to each node in another region."""
         regions = {peer.name: self._region_of(peer.az) for peer in (*self.peers, *self.foreigners)}
         return {name: s for name, region in regions.items() if region and (s := self.latency_to(region.name))}
 
     @property
     def disk_of(self) -> str:
-        """What a disk of this node says it belongs to. One of an earlier generation says something else, and is
-        refused: its replicas could elect leaders of their own."""
+        """The cluster name and generation that label this node's disk. A disk of an earlier generation has a different
+        label and is refused: its replicas could elect their own leaders."""
         return self.cluster if self.generation == 1 else f"{self.cluster}.{self.generation}"
 
     def peer(self, name: str) -> Peer | None:

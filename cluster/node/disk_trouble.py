@@ -1,4 +1,4 @@
-"""What a node with replicas does about a disk in trouble: it steps aside, and comes back by itself.
+"""Handling of a failing or full disk: the node transfers leadership, restarts, and rejoins once the disk works.
 
 After a failed write or fsync nobody knows what is on the disk. The kernel may have dropped the pages it could not write
 and call them clean, so that a second fsync succeeds and proves nothing. Recovery does know: it reads the log from the
@@ -35,10 +35,10 @@ HAND_OVER_MAX_S = 1.5
 
 
 class DiskTrouble:
-    """Watches over one node's disk. ``what`` is wrong with it, in words; empty while nothing is."""
+    """Monitors one node's disk. ``what`` describes the current problem, and is empty while the disk is healthy."""
 
     def __init__(self, world: World, rpc: Rpc, stop: Callable[[str], Awaitable[None]]) -> None:
-        """``stop`` hands over what the node leads, and says why."""
+        """``stop(reason)`` is the callback that transfers leadership of the node's replication groups."""
         self.what = ""
         self.serving = False
         """Whether the node has something to hand over."""
@@ -48,7 +48,7 @@ class DiskTrouble:
         world.on_disk_failed = self.step_aside
 
     def status(self) -> dict[str, Any]:
-        """For ``status``: what is wrong, and how much room there is."""
+        """Return the disk's current problem, free space and size, for the node's ``status``."""
         try:
             free, size = self._world.log.space()
         except DiskFailed:
@@ -56,7 +56,7 @@ class DiskTrouble:
         return {"disk_trouble": self.what, "disk_free_bytes": free, "disk_bytes": size}
 
     async def wait_until_sound(self) -> None:
-        """Return where the disk works. Where it does not, wait until it does, and begin anew."""
+        """Return at once if the disk works. Otherwise wait until it does, then restart the node."""
         self._notice(self._ask(RESERVE))
         if not self.what:
             return
@@ -67,7 +67,7 @@ class DiskTrouble:
         self._world.restart("the disk works again")
 
     def step_aside(self, what: str) -> None:
-        """Hand over what this node leads, and begin anew."""
+        """React to a disk failure: transfer leadership of this node's groups, then restart the node."""
         if self.what:
             return  # already on its way
         self._notice(what)
@@ -85,7 +85,7 @@ class DiskTrouble:
         world.restart(why)
 
     def _ask(self, share: int) -> str:
-        """What is wrong with the disk now."""
+        """Probe the disk and describe its failure or lack of space; empty if it is healthy."""
         try:
             return lack_of_room(self._world.log.prove(), share)
         except DiskFailed as error:

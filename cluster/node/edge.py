@@ -90,7 +90,7 @@ class EdgeConnection(asyncio.Protocol):
         self._edge.forget(self)
 
     def eof_received(self) -> bool:
-        """A half-closed client still gets what it asked for."""
+        """Handle a client's half-close: keep the connection open until its pending responses are sent."""
         self._closing = True
         self._half_closed = True
         if self._draining:
@@ -99,7 +99,7 @@ class EdgeConnection(asyncio.Protocol):
         return bool(self._queue)
 
     def pause_writing(self) -> None:
-        """The client does not read: nothing more is read from it, so that answers cannot pile up here."""
+        """Stop reading from a client that is not reading its responses, so that they cannot pile up."""
         self._choked = True
         self._buffered = sys.maxsize
         self._progress_at = self._edge.world.now()
@@ -178,15 +178,15 @@ class EdgeConnection(asyncio.Protocol):
             transport.close()
 
     def _is_deaf(self, now: float) -> bool:
-        """Whether nothing of what waits to be sent has gone for long."""
+        """Whether the client has stopped reading: the write buffer has not shrunk within the request timeout."""
         size = self._transport.get_write_buffer_size() if self._transport is not None else 0
         if size < self._buffered:
             self._buffered, self._progress_at = size, now
         return now - self._progress_at > REQUEST_TIMEOUT_S
 
     def expire(self, now: float) -> bool:
-        """Close a connection whose request does not arrive, or that has been idle for long; answer what nobody did.
-        Whether the rest of a request is waited for no more."""
+        """Enforce timeouts: answer overdue requests, and close the connection if it is stalled or idle. Return whether
+        a partly received request was cut off."""
         for slot in list(self._queue):
             if slot.answer is None and slot.request is not None and now - slot.began_at > ANSWER_TIMEOUT_S:
                 self._answered(slot, self._edge.give_up(slot.request))
@@ -236,7 +236,7 @@ class Edge:
                 return
 
     def keep_deadlines(self) -> None:
-        """For whoever listens in the place of :meth:`start`."""
+        """Start the task that enforces connection timeouts. Call this when listening without :meth:`start`."""
         self.world.spawn(self._expire_forever(), "edge-expire")
 
     def admit(self, connection: EdgeConnection) -> bool:

@@ -17,12 +17,12 @@ MAX_TABLES = 10_000
 
 
 def home(table_id: str, nodes: list[str], attempt: int = 0) -> str:
-    """The node that vends for a table; the next one round the ring for each attempt that failed."""
+    """Return the admission control node that grants a table's tokens; each failed attempt moves to the next node."""
     return nodes[(crc32(table_id.encode()) + attempt) % len(nodes)]
 
 
 class GlobalAdmissionControl:
-    """The role ``gac``."""
+    """The ``gac`` node role: global admission control, which grants routers read and write tokens for each table."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self._world = world
@@ -31,10 +31,10 @@ class GlobalAdmissionControl:
         rpc.register("vend", self._vend, list[tuple[str, float, float, float, float]])
 
     async def start(self) -> None:
-        """Nothing to do: it serves from memory."""
+        """Do nothing at startup: admission control serves from memory."""
 
     async def stop(self) -> None:
-        """Nothing is kept that would have to be saved."""
+        """Do nothing at shutdown: admission control has no state to save."""
 
     def status(self) -> dict[str, Any]:
         return {"tables": len(self._tables), "vended": self._vended}

@@ -25,7 +25,7 @@ _directory = msgspec.msgpack.Decoder(Directory)
 
 
 class IdentityService:
-    """The role ``identity``."""
+    """The ``identity`` node role: serves credentials to routers, and wraps and unwraps data keys."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self._rpc = rpc
@@ -49,10 +49,10 @@ class IdentityService:
         rpc.register_async("unwrap", self._unwrap, tuple[int, Envelope])
 
     async def start(self) -> None:
-        """Nothing to do: it serves from memory."""
+        """Do nothing at startup: the identity service serves from memory."""
 
     async def stop(self) -> None:
-        """Nothing is kept that would have to be saved."""
+        """Do nothing at shutdown: the identity service has no state to save."""
 
     def status(self) -> dict[str, Any]:
         return {"keys": len(self._secrets) + len(self._users), "customer_keys": len(self._keys), "asked": self._asked}
@@ -61,7 +61,7 @@ class IdentityService:
         await self._reach(params[0])
 
     async def _reach(self, version: int) -> None:
-        """Have the directory of this version or a later one. Raises :class:`RpcError`."""
+        """Update the local directory of users and keys to at least ``version``. Raises :class:`RpcError`."""
         if self._directory.version < version:
             pulls = self._pulls
             async with self._pulling:
@@ -89,7 +89,7 @@ class IdentityService:
     # --- identity ---
 
     def _secret(self, sender: str, access_key: str, responder: Responder) -> None:
-        """Of the cluster's own access key, which needs no directory."""
+        """Give a router the secret for the cluster's own access key, which needs no directory lookup."""
         self._asked += 1
         if not sender.startswith("router-"):
             responder.refuse("forbidden", "secrets are handed to routers only")
@@ -110,13 +110,13 @@ class IdentityService:
     # --- keys ---
 
     async def _wrap(self, sender: str, params: tuple[str, Envelope | None]) -> Envelope:
-        """Under a key: a new data key, or that of another envelope. The caller knows that both are enabled."""
+        """Wrap a new data key, or another envelope's, under a customer key. The caller checks both are enabled."""
         self._serve(sender, "autoadmin")
         key, before = params
         return self._vault.wrap(key, self._vault.new_data_key() if before is None else self._open(before))
 
     async def _unwrap(self, sender: str, params: tuple[int, Envelope]) -> tuple[int, bytes | None]:
-        """The data key; None while its customer key is disabled."""
+        """Return the directory version and an envelope's data key (None while its customer key is disabled)."""
         self._serve(sender, "storage")
         version, envelope = params
         await self._reach(version)

@@ -60,7 +60,7 @@ class NothingArchived(Exception):
 
 
 class FoundGroup(NamedTuple):
-    """A group of the catalog, and what is left of it."""
+    """A replication group from the catalog, and the part of its log that survives in the archive."""
 
     table: str
     group: str
@@ -75,7 +75,7 @@ class FoundGroup(NamedTuple):
 
     @property
     def logs(self) -> list[tuple[ChainOwner, Remains]]:
-        """Its ancestors' and its own."""
+        """The archived logs of the group's split ancestors, followed by its own."""
         return [
             *((place_of(self.place, split.parent), left) for split, left in self.ancestors),
             (self.place, self.remains),
@@ -101,7 +101,7 @@ class FoundGroup(NamedTuple):
 
 
 class Inventory(NamedTuple):
-    """All that a recovery needs to know."""
+    """A cluster's archived catalog and group logs, with their gaps: the input to disaster recovery."""
 
     cluster: str
     generation: int
@@ -184,7 +184,7 @@ class _Reading:
     # --- the catalog ---
 
     async def _catalog(self) -> tuple[int, list[Row], Remains]:
-        """The newest generation whose catalog was archived at all: one that was begun and came to nothing has none."""
+        """Read the newest archived catalog, skipping generations that were started but never archived one."""
         own = f"{archive.safe(self._cluster)}/{archive.safe('')}/"
         generations = sorted((_generation(path) for path in self._names if path.startswith(own)), reverse=True)
         for generation in generations:
@@ -214,8 +214,8 @@ class _Reading:
                 yield name, place
 
     async def _has_all(self, place: ChainOwner) -> bool:
-        """Whether a group that was restored has all that came back in its own archive, too; until then its source's has
-        it. Where something is missing in its own, later writes may stand behind that, and it is to be named."""
+        """Whether to read a restored group from its own archive, not its source's: true once that holds all restored
+        data. Also true if its own has gaps, since later writes may follow them and the loss must be reported."""
         manifests, lost = await self._manifests(place)
         left = remains_of(place, manifests, lost)
         if left.gaps:
@@ -230,7 +230,7 @@ class _Reading:
         return False
 
     async def _unknown(self, catalog: Catalog, own: Remains) -> list[str]:
-        """Tables of which there are newer chains than the catalog knows of."""
+        """Return the tables that are missing from the archived catalog and have archived log newer than it."""
         known = {f"{archive.safe(self._cluster)}/{archive.safe(name)}" for name in ("", *catalog.tables)}
         found: dict[str, None] = {}
         for path in sorted(self._names):
@@ -257,7 +257,7 @@ class _Reading:
         return sorted((key, row) for key, row in known.items() if row is not None)
 
     async def _end_of(self, place: ChainOwner) -> Split | None:
-        """The split with which a chain ends. What cannot be read here is named later, as a gap."""
+        """Return the split that ends a group's archived log, if any. Unreadable data is reported later as a gap."""
         newest = sorted(self._names.get(place.prefix, []))[-1:]
         manifests, _ = read_manifests([fetched async for fetched in self._fetch(newest)])
         async for manifest, parts in self._contents(place, manifests):
@@ -277,7 +277,7 @@ class _Reading:
         return tuple(reversed(found))
 
     async def _parent(self, place: ChainOwner, slot: int) -> Remains:
-        """What is left of a group that was split at ``slot``."""
+        """Return the surviving archived log of a parent group that was split at ``slot``."""
         if place not in self._parents:
             manifests, lost = await self._manifests(place)
             left = remains_of(place, manifests, lost | await self._broken(place, manifests))
@@ -289,14 +289,14 @@ class _Reading:
     # --- chains ---
 
     async def _manifests(self, place: ChainOwner) -> tuple[list[Manifest], dict[int, str]]:
-        """The readable manifests of a chain, and by first position what is wrong with the others."""
+        """Return a group's readable archive manifests, and the errors of the others by first log position."""
         names = sorted(self._names.get(place.prefix, []))
         fetched = [(name, data) async for name, data in self._fetch(names)]
         manifests, damaged = read_manifests(fetched)
         return manifests, {archive.first_of(name): "its manifest is damaged" for name in damaged}
 
     async def _broken(self, place: ChainOwner, manifests: Sequence[Manifest]) -> dict[int, str]:
-        """What is wrong with segments and images, by first position."""
+        """Verify archived segments and snapshots; return the errors found, by first log position."""
         broken = {}
         async for manifest, parts in self._contents(place, manifests):
             try:
@@ -324,14 +324,14 @@ class _Reading:
     async def _contents(
         self, place: ChainOwner, manifests: Sequence[Manifest]
     ) -> AsyncIterator[tuple[Manifest, list[bytes | None]]]:
-        """Each manifest with its objects."""
+        """Yield each archive manifest with the contents of its objects."""
         names = [archive.object_name(place, m.first, part.suffix) for m in manifests for part in m.parts]
         fetched = self._fetch(names)
         for manifest in manifests:
             yield manifest, [(await anext(fetched))[1] for _ in manifest.parts]
 
     async def _fetch(self, names: Sequence[str]) -> AsyncIterator[tuple[str, bytes | None]]:
-        """Objects in order, some of them on their way at once."""
+        """Fetch archive objects in concurrent batches, and yield them in order."""
         for at in range(0, len(names), AT_ONCE):
             some = names[at : at + AT_ONCE]
             for name, data in zip(some, await asyncio.gather(*map(self._store.get, some)), strict=True):

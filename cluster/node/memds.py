@@ -31,7 +31,7 @@ COLD_RETRY_S = 0.2
 
 
 class MemDS:
-    """The role ``memds``."""
+    """The ``memds`` node role: answers routers' lookups from an in-memory routing map."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self.world = world
@@ -60,7 +60,7 @@ class MemDS:
         self.world.spawn(self._pull_forever(), "memds-pull")
 
     async def stop(self) -> None:
-        """Nothing is kept that would have to be saved."""
+        """Do nothing at shutdown: MemDS has no state to save."""
 
     def status(self) -> dict[str, Any]:
         return {
@@ -158,7 +158,7 @@ class MemDS:
                 self.map.install(version, tables)
 
     def _tell_of_load(self) -> None:
-        """Evidence for the check ``dependencies``: pairs of how long ago a second began, and its lookups."""
+        """Log recent load for the ``dependencies`` check: an (age, lookup count) pair for each second."""
         if self._recent:
             now = self.world.now()
             self.world.event("lookups", seconds=[(round(now - second, 3), n) for second, n in self._recent.items()])
@@ -166,7 +166,7 @@ class MemDS:
 
 
 def map_document(routing: RoutingMap) -> dict[str, Any]:
-    """The map as the controller and its tools read it."""
+    """Return the routing map as a plain dictionary for the controller and its tools."""
     tables = []
     for table in filter(None, map(routing.table, routing.tables)):
         partitions = []

@@ -38,7 +38,7 @@ FIGURES: Final[dict[str, tuple[str, str, Callable[[Any], float] | None]]] = {
 
 
 class NodeMetrics:
-    """The metrics of one life of a node. Only from here on a router counts: simulated ones need not."""
+    """Prometheus metrics of one node incarnation. Turns on a router's request counting, which simulations skip."""
 
     def __init__(self, node: Node) -> None:
         self._node = node
@@ -46,7 +46,7 @@ class NodeMetrics:
         self._meter = cast("Router", node.role).metered() if node.config.role == "router" else None
 
     def families(self) -> Iterator[MetricFamily]:
-        """As they are now."""
+        """Yield the node's Prometheus metric families with their current values."""
         config, status = self._node.config, self._node.status()
         if config.role == "storage":
             status["scrub_incomplete"] = cast("StorageNode", self._node.role).scrubber.incomplete
@@ -63,7 +63,7 @@ class NodeMetrics:
         await self._node.world.listen(METRICS_PORT, self._connected)
 
     def _connected(self) -> EdgeConnection:
-        """HTTP is loaded for the first scrape: most nodes never see one, and dozens of them start at once."""
+        """Accept a scrape connection. HTTP is imported lazily: most nodes are never scraped, and many boot at once."""
         from cluster.node.edge import Edge, EdgeConnection
 
         if self._edge is None:

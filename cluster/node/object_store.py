@@ -23,7 +23,7 @@ FAILED = S3Refusal(500, "InternalError", "We encountered an internal error. Plea
 
 
 class ObjectStoreNode:
-    """The role ``archive``."""
+    """The ``archive`` node role: a minimal S3-compatible object store."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         if config.archive is None:
@@ -42,7 +42,7 @@ class ObjectStoreNode:
         await self._edge.start(self._port)
 
     async def stop(self) -> None:
-        """What it acknowledged is on the disk; there is nothing else."""
+        """Do nothing at shutdown: every acknowledged object is already on disk."""
 
     def status(self) -> dict[str, Any]:
         return {"connections": self._edge.open_connections, **self._served}

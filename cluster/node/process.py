@@ -1,4 +1,4 @@
-"""A node's life: build the role over a World, start it, answer for its status."""
+"""A node's lifecycle: build its role on a World, start it, and serve its status."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ if TYPE_CHECKING:
 
 
 class NodeRole(Protocol):
-    """What every role offers."""
+    """The interface that every node role implements: start, stop and status."""
 
     async def start(self) -> None: ...
 
     async def stop(self) -> None:
-        """Prepare for a clean end; a role that is not stopped loses nothing either."""
+        """Prepare the node for a clean shutdown. No data is lost if this is never called."""
 
     def status(self) -> dict[str, Any]: ...
 
 
 class HasReplicas(Protocol):
-    """A role that leads groups, and says why it leaves them (:mod:`cluster.core.paxos.causes`)."""
+    """A node role whose ``stop`` takes the reason for giving up leadership (:mod:`cluster.core.paxos.causes`)."""
 
     async def stop(self, why: str = ...) -> None: ...
 
@@ -91,7 +91,7 @@ class Node:
         responder.reply(self.status())
 
     def status(self) -> dict[str, Any]:
-        """What the node says of itself."""
+        """Return the node's status: identity, uptime, resource usage, disk health and role-specific fields."""
         config = self.config
         return {
             "name": config.name,

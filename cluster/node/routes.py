@@ -1,4 +1,4 @@
-"""A router's view of the routing map: a cache in front of MemDS that never spares MemDS the work [P22 §6.6].
+"""A router's cache of the routing map. Hits also query MemDS, so its load ignores the hit ratio [P22 §6.6].
 
 Every request's lookup is also sent on to MemDS, hit or miss, so that the load on MemDS does not depend on the hit
 ratio. Nor does the number of messages: lookups travel together, one message each *turn*, and a miss waits for the next.
@@ -102,7 +102,7 @@ class CachedTable:
         return self._starts
 
     def learn(self, route: Route) -> None:
-        """Take a route unless a later one of its group is known.
+        """Cache a route, unless a newer one is known for its replication group.
 
         It may be of another table of this name, whose keys may be others: commands made for this one must never get
         there."""
@@ -121,7 +121,7 @@ class CachedTable:
 
 
 class Routes:
-    """Tables and routes by name and key."""
+    """A router's cache of tables by name, and of their partition routes by key."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self._world = world
@@ -175,7 +175,7 @@ class Routes:
         return self._tables.get(name)
 
     async def _fetch_table(self, name: str) -> bool:
-        """Bring the cache up to date; False if nobody answered."""
+        """Refresh a cached table from MemDS; return False if no MemDS node answered."""
         answers = 0
         newest = -1
         self._owe()
@@ -225,13 +225,13 @@ class Routes:
         return None
 
     def expect(self, table: CachedTable, keys: Iterable[bytes]) -> None:
-        """Have the next message ask for these routes, too, so that they are not missed one after the other."""
+        """Prefetch these keys' routes with the next MemDS request, to avoid one cache miss after another."""
         self._pending += [(table.table.name, key) for key in keys if table.route(key) is None]
         if self._pending:
             self._await_turn()
 
     def look(self, table: CachedTable, key: bytes) -> Route | None:
-        """The cached route, which MemDS is asked for all the same. After a miss, :meth:`fetch_route` asks."""
+        """Return a key's cached route, and queue a MemDS lookup anyway. After a miss, call :meth:`fetch_route`."""
         route = table.route(key)
         if route is not None:
             if not self._turn_comes:
@@ -260,7 +260,7 @@ class Routes:
             self._world.call_at(next_turn(self._world.now(), TURN_S), lambda: self._turn(may_leave_out))
 
     def _turn(self, may_leave_out: bool) -> None:
-        """Never two are left out in a row: the answers keep the routes fresh."""
+        """Send or skip this tick's batch of MemDS lookups. Never skip two in a row: replies keep routes fresh."""
         self._turn_comes = False
         if len(self._missed) > self._prompt:
             self._owed -= 1  # this message is in turn
@@ -315,7 +315,7 @@ class Routes:
         return False
 
     def changed(self, version: int) -> None:
-        """There is a map of this version: tables are to be asked for anew before they are used."""
+        """Note a routing map version. If it is new, mark all cached tables to be fetched again before use."""
         if version > self._version:
             self._version = version
             for table in list(self._tables.values()):

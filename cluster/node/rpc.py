@@ -1,4 +1,4 @@
-"""Calls between nodes on top of :meth:`World.send`, which promises nothing.
+"""Remote procedure calls between nodes, on top of the unreliable :meth:`World.send`.
 
 A call is answered, refused or timed out; a timed-out call may still have been carried out. The envelope is a msgpack
 array ``[kind, id, name, body]``: for requests and notices ``name`` is the method, for answers it is an error code or
@@ -43,8 +43,8 @@ class RpcTimeout(RpcError):
 
 
 class Responder(msgspec.Struct, eq=False):
-    """Answers one request, once. Later answers are dropped, as are answers to notices. A struct, since those are made
-    without a call."""
+    """Sends the reply to one RPC, once. Later replies are dropped, as are replies to notifications. A struct, since
+    constructing one needs no Python call."""
 
     _rpc: Rpc
     _sender: str
@@ -76,7 +76,7 @@ TAKEN_MAX = 2048
 
 
 class Rpc:
-    """The node's end of all calls, made and answered."""
+    """A node's RPC endpoint, for both outgoing and incoming calls."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -99,7 +99,7 @@ class Rpc:
         world.on_message(self._on_message)
 
     def register(self, name: str, method: Method, params: Any = Any, *, repeated: bool = False) -> None:
-        """Serve ``name``; params are decoded as the given type, and a call that does not fit it is refused.
+        """Register the handler of RPC ``name``. A call whose params do not decode as the given type is dropped.
 
         ``repeated``: senders mostly say what they said before. Then the very object that was decoded then is handed
         over again, which ``method`` must leave as it is, and can tell by ``is``."""
@@ -132,7 +132,7 @@ class Rpc:
         self.world.send(peer, _encode((NOTICE, 0, method, params)))
 
     def new_id(self) -> int:
-        """A number for something that peers come back to, and that they cannot know from an earlier life."""
+        """Return a new id for peers to refer to, distinct from the ids of this node's earlier incarnations."""
         self._next_id += 1
         return self._next_id
 
@@ -178,7 +178,7 @@ class Rpc:
         return await self.start(peer, method, params, timeout_s)
 
     def _expire(self, timeout_s: float) -> None:
-        """Give up on the calls of one timeout that are due, and look again when the next unanswered one is."""
+        """Time out the overdue calls that have this timeout, and set a timer for the next unanswered one."""
         queue, waiting, now = self._expiring[timeout_s], self._waiting, self.world.now()
         while queue:
             due, call_id, peer, method = queue[0]

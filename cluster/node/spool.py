@@ -25,7 +25,7 @@ _NAME = re.compile(r"spool\+(.+)\+([0-9]+)\+([0-9]+)\+([0-9]+)")
 
 
 class Piece(NamedTuple):
-    """Slots ``first`` to ``last`` of a group. All of this is in its file's name."""
+    """One spool file, with log slots ``first`` to ``last`` of a group. Its file name encodes all fields."""
 
     group: str
     first: int
@@ -38,7 +38,7 @@ class Piece(NamedTuple):
 
 
 class Spool:
-    """Takes up to ``share`` of the disk. Whatever touches that raises :class:`~cluster.world.DiskFailed`."""
+    """Buffers unarchived log on up to ``share`` of the disk. I/O can raise :class:`~cluster.world.DiskFailed`."""
 
     def __init__(self, world: World, share: float) -> None:
         self._world = world
@@ -47,7 +47,7 @@ class Spool:
         """Those of a group in order."""
 
     def open(self) -> None:
-        """Find what earlier lives have left."""
+        """Find the spool files left by the node's earlier incarnations."""
         found = filter(None, map(_NAME.fullmatch, self._world.log.list() if self.share else ()))
         self._pieces = sorted(Piece(name[1], *map(int, name.groups()[1:])) for name in found)
 
@@ -56,11 +56,11 @@ class Spool:
         return sum(piece.size for piece in self._pieces)
 
     def last(self, group: str) -> int:
-        """The last slot of a group that is here; 0 for none."""
+        """Return a group's last spooled log slot, or 0 if there is none."""
         return max((piece.last for piece in self._pieces if piece.group == group), default=0)
 
     async def keep(self, group: str, entries: list[Entry]) -> None:
-        """Make entries durable here, from the first on, as far as there is room."""
+        """Write log entries durably to the spool, in order, until it runs out of room."""
         world, begin, size = self._world, 0, 0
         for end, entry in enumerate(entries, start=1):
             size += len(entry.payload)
@@ -99,7 +99,7 @@ class Spool:
         return entries
 
     async def clear(self, is_needed: Callable[[Piece], bool]) -> None:
-        """Remove what is not needed, and from the newest on what the disk has no room for any more."""
+        """Delete spool files that are no longer needed, then the newest ones while the disk is short of space."""
         for piece in [piece for piece in self._pieces if not is_needed(piece)]:
             await self._remove(piece)
         while self._pieces and (space := self._world.log.space()).free < FREE_TO_STAY * space.size:

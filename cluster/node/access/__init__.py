@@ -1,1 +1,1 @@
-"""Both ends of the identity and key services (:mod:`cluster.node.identity`)."""
+"""Client and server-side helpers for the identity and key services (:mod:`cluster.node.identity`)."""

@@ -18,8 +18,8 @@ class IdentityUnavailable(Exception):
 
 
 class IdentityClient:
-    """Never goes back to an older directory than it has heard of, so that nothing revoked returns from a node that is
-    behind. Successive refreshes begin with different nodes, so that none of these hides a change for long."""
+    """Client of the identity nodes. Rejects directory versions older than the newest seen, so a lagging node cannot
+    undo a revocation. Successive refreshes start at different nodes, so that none hides a change for long."""
 
     def __init__(self, config: NodeConfig, rpc: Rpc) -> None:
         self._rpc = rpc
@@ -30,7 +30,7 @@ class IdentityClient:
         self._version = max(self._version, version)
 
     async def ask(self, method: str, subject: object, *, refreshing: bool = False) -> Any:
-        """What the directory says of a subject. Raises :class:`IdentityUnavailable`."""
+        """Ask the identity nodes in turn about an access key or a data key. Raises :class:`IdentityUnavailable`."""
         first = int(self._rpc.world.now() / REFRESH_AFTER_S) % max(1, len(self.nodes)) if refreshing else 0
         for node in self.nodes[first:] + self.nodes[:first]:
             try:

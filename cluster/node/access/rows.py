@@ -18,7 +18,7 @@ def row_of(record: User | CustomerKey, *, gone: bool = False) -> Write:
 
 
 class AccessRows:
-    """That part of a catalog."""
+    """The part of the catalog that holds users and customer keys."""
 
     def __init__(self) -> None:
         self.users: dict[str, User] = {}
@@ -37,7 +37,7 @@ class AccessRows:
             self.keys[name] = msgspec.json.decode(image, type=CustomerKey)
 
     def rows(self) -> list[Write]:
-        """For a catalog that goes on from this one."""
+        """Return all users and customer keys as rows, to seed a successor catalog."""
         return [*map(row_of, self.users.values()), *map(row_of, self.keys.values())]
 
     def directory(self) -> Directory:

@@ -12,7 +12,7 @@ from cluster.world import Rng
 
 
 class Vault:
-    """The same on all identity nodes of a cluster."""
+    """Derives secret keys and wraps data keys, from a root secret shared by all identity nodes of a cluster."""
 
     def __init__(self, config: NodeConfig, rng: Rng) -> None:
         secret = config.identity.secret_key if config.identity else ""
@@ -26,7 +26,7 @@ class Vault:
         return urlsafe_b64encode(self._derive("secret access key", access_key)[:30]).decode()
 
     def new_data_key(self) -> bytes:
-        """The world's random numbers make it unique, and the root makes it unpredictable."""
+        """Generate a data key. Random bits make it unique, and the root secret makes it unpredictable."""
         return self._derive("data key", f"{self._rng.getrandbits(256):x}")
 
     def wrap(self, key: str, data_key: bytes) -> Envelope:
@@ -35,7 +35,7 @@ class Vault:
         return Envelope(key, aes_key_wrap(self._derive("customer key", key), data_key))
 
     def unwrap(self, envelope: Envelope) -> bytes | None:
-        """None for an envelope that was not made under this key by this cluster."""
+        """Decrypt an envelope's data key; None if this cluster did not wrap it under the named customer key."""
         from cryptography.hazmat.primitives.keywrap import InvalidUnwrap, aes_key_unwrap
 
         try:

@@ -20,7 +20,7 @@ WITHOUT_FORMAT = ("archive", "client")
 
 
 class Activation:
-    """The format as the acting control plane decides and spreads it."""
+    """Upgrades the cluster's data format: the control plane's leader commits it, then updates every disk."""
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
@@ -49,7 +49,7 @@ class Activation:
             await self._raise([r.node for r in state.fleet.alive() if self._raised.get(r.node) != (r.disk, wanted)])
 
     async def _unready(self) -> dict[str, str]:
-        """Why, by name, nodes are not known to read the newest format."""
+        """Return the nodes not known to read the newest data format, each with the reason."""
         nodes = [peer.name for peer in self._state.config.peers if peer.role not in WITHOUT_FORMAT]
         found = await asyncio.gather(*(self._objection(node) for node in nodes))
         return {node: why for node, why in zip(nodes, found, strict=True) if why}
@@ -63,7 +63,7 @@ class Activation:
         return "" if reads >= NEWEST else f"reads formats up to {reads}"
 
     async def _raise(self, nodes: list[str]) -> list[str]:
-        """Have these nodes raise the format of their disks; those that have not."""
+        """Ask nodes to upgrade their disk format; return those that did not confirm."""
         done = await asyncio.gather(*(self._raise_one(node, self._state.acting().format) for node in nodes))
         return [node for node, raised in zip(nodes, done, strict=True) if not raised]
 

@@ -52,7 +52,7 @@ LOOP_S = 0.5
 
 
 class AutoAdmin:
-    """The role ``autoadmin``."""
+    """The control plane service (role ``autoadmin``): its reconciliation loop and RPC handlers."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc, host: ReplicaHost) -> None:
         self.state = state = ControlState(world, config, rpc, host)
@@ -126,8 +126,8 @@ class AutoAdmin:
                 self._world.event("control-plane-stopped", why=str(stop))
 
     async def _until_due(self) -> None:
-        """Wait for a kick, or the next turn; whoever does not lead the system group is kicked when that changes, and
-        has nothing to do before."""
+        """Wait until the control loop is woken or its next tick is due. A node that does not lead the system group has
+        no work and no tick; it is woken when leadership changes."""
         replica = self._host.replicas.get(SYSTEM_GROUP)
         idle = self.state.catalog is None and (replica is None or not replica.leading)
         timer = None if idle else self._world.call_at(next_turn(self._world.now(), LOOP_S), self.state.kick)
@@ -173,7 +173,7 @@ class AutoAdmin:
         await self.state.push_map_if_due()
 
     async def _record_system_group(self) -> None:
-        """The system group's own members, once every one of them has said which disk it is on."""
+        """Record the system group's members in the catalog, once each has reported which disk it is on."""
         config = self._host.replicas[SYSTEM_GROUP].group.config
         # One that is away at this moment may be a learner, with log replicas in its place.
         members = sorted(member for member in config.members() if not member.log_only)
@@ -212,7 +212,7 @@ class AutoAdmin:
             comparison.answer(self.state.published(self.state.catalog).map, question, responder)
 
     def _map(self, sender: str, params: Any, responder: Responder) -> None:
-        """The placement as the acting node knows it, for the controller and its tools."""
+        """Reply with the partition placement known to the control plane's leader, for the controller and its tools."""
         if self.state.catalog is None:
             responder.refuse("not-leader", self._hint())
             return
@@ -232,8 +232,8 @@ class AutoAdmin:
         self.state.slowness.heard(sender, pace, self._world.now())
 
     async def _control(self, sender: str, params: tuple[str, Any]) -> Any:
-        """Carry out an operation. Refused as ``not-leader`` where nothing can have come of it, as ``deposed`` where it
-        may have happened, both with a hint whom to ask."""
+        """Execute a control plane operation. Refused as ``not-leader`` if it had no effect, or as ``deposed`` if it may
+        have happened, both with a hint naming the leader."""
         name, request = params
         if name not in (ENSURE_LEDGER, FILTERED_EXPORT) and name not in OPERATIONS and name not in STREAM_ANSWERS:
             raise RpcError("api-error", ("UnknownOperationException", ""))
@@ -261,7 +261,7 @@ class AutoAdmin:
         return await self._failed.next(after_s)
 
     async def _drain(self, sender: str, params: dict[str, Any]) -> dict[str, Any]:
-        """Drain ``nodes``, or take them back where ``undo`` is set. Answers how far the nodes ``of`` are."""
+        """Drain ``nodes``, or undrain them if ``undo`` is set. Return the drain progress of the nodes in ``of``."""
         if self.state.catalog is None:
             raise RpcError("not-leader", self._hint())
         try:
@@ -284,7 +284,7 @@ class AutoAdmin:
     async def _recover(
         self, sender: str, params: tuple[list[tuple[bytes, bytes]], dict[str, RestoreSource] | None]
     ) -> None:
-        """Begin with an archived catalog: see :meth:`Restoration.seed`."""
+        """Initialize the control plane from an archived catalog: see :meth:`Restoration.seed`."""
         await self._restoration.seed(*params)
 
     def _recovery(self, sender: str, params: Any, responder: Responder) -> None:

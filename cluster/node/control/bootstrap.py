@@ -30,7 +30,7 @@ EMPTY, INITIAL, USED = "empty", "initial", "used"
 
 
 class Bootstrap:
-    """Founds the system group when it is this node's turn."""
+    """Creates the control plane's replication group in a new cluster, if this is its first node by name."""
 
     def __init__(
         self, world: World, config: NodeConfig, rpc: Rpc, host: ReplicaHost, placed: Callable[[], bool]
@@ -72,7 +72,7 @@ class Bootstrap:
         return self.lost
 
     def _left_replicas(self) -> bool:
-        """A later generation is meant to find the replicas of the one before."""
+        """Whether storage replicas show that a control plane was lost. Not after a recovery: they are expected then."""
         return self._config.generation == 1 and self._placed()
 
     async def _was_archived(self, store: ObjectStore, began: float) -> bool:

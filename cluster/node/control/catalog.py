@@ -111,7 +111,7 @@ class TableRecord(msgspec.Struct, frozen=True):
 
     @property
     def shown_status(self) -> str:
-        """Its status as callers know it."""
+        """The table status shown to clients, in which RESTORING and FILLING appear as CREATING."""
         return CREATING if self.status in (RESTORING, FILLING) else self.status
 
 
@@ -126,7 +126,7 @@ class DrainRecord(msgspec.Struct, frozen=True):
 
 
 class SplitRecord(msgspec.Struct, frozen=True):
-    """A split, from its plan on, for as long as its table is there. Written from format 4 on.
+    """The catalog record of a partition split, kept from planning until table deletion. Written from format 4 on.
 
     A table's ``groups`` are those that serve. The catalog also has the children's :class:`GroupRecord` while the split
     is planned, and the parent's until its replicas are gone.
@@ -151,7 +151,7 @@ _encode = msgspec.json.Encoder().encode
 
 
 class Catalog:
-    """An in-memory copy of the rows, valid while this node leads the system group."""
+    """An in-memory copy of the control plane's catalog, valid while this node leads the system group."""
 
     def __init__(self, rows: list[tuple[bytes, bytes]]) -> None:
         self.version = 0
@@ -217,7 +217,7 @@ class Catalog:
         replications: tuple[Replication, ...] = (),
         drop_replications: tuple[str, ...] = (),
     ) -> list[Write]:
-        """The rows of one change; :meth:`take` it once it is committed."""
+        """Encode one catalog change as rows. Pass them to :meth:`take` once they are committed."""
         rows: list[Write] = [(VERSION_KEY, str(self.version + 1).encode()), *access]
         rows += [(FORMAT_KEY, str(format).encode())] if format is not None else []
         rows += [(b"table/" + table.name.encode(), _encode(_written(table))) for table in tables]
@@ -239,7 +239,7 @@ class Catalog:
         return rows
 
     def take(self, rows: list[Write]) -> None:
-        """Make a committed change true here too."""
+        """Apply a committed change to the in-memory catalog."""
         for key, image in rows:
             kind, _, name = key.decode().partition("/")
             if kind == "group":
@@ -283,31 +283,31 @@ class Catalog:
         return [record for parent, record in self.splits.items() if parent in self.groups]
 
     def replication_of(self, table: TableRecord) -> Replication | None:
-        """Of a table that is global, or was. Another table of its name has none."""
+        """Return the replication record of a current or former global table; None for another table of that name."""
         return self.replications.get(table.name) if "GlobalTableVersion" in table.description else None
 
     def status_of(self, table: TableRecord) -> str:
-        """A table's status, in which the coming and going of its replicas counts."""
+        """Return a table's status, taking into account regional replicas that are being added or removed."""
         row = self.replication_of(table)
         return table.status if row is None else row.status(table.status)
 
     def drain_rows(self) -> list[Write]:
-        """The rows of all drains, for a catalog that goes on from this one."""
+        """Return the records of all node drains as rows, to seed a successor catalog."""
         return [(b"drained/" + drain.node.encode(), _encode(drain)) for drain in self.drains.values()]
 
     def is_restored(self, table: TableRecord) -> bool:
-        """Whether a table is to be there again when this catalog comes from the archive. Indexes are made anew; of a
-        catalog with gaps, something may be missing."""
+        """Whether a table is restored when this catalog is recovered from the archive. Indexes are rebuilt instead, and
+        a catalog with gaps may lack some of a table's groups."""
         whole = all(group in self.groups for group in table.groups)
         return whole and table.status != "DELETING" and not is_index_table(table.name)
 
     @property
     def drained(self) -> list[str]:
-        """Nodes that are to be left, by name."""
+        """The sorted names of the drained nodes."""
         return sorted(drain.node for drain in self.drains.values() if not drain.back)
 
     def load(self) -> Mapping[str, int]:
-        """Replicas per node, those on their way included."""
+        """Return the number of replicas on each node, including those being added."""
         if self._load is None:
             self._load = counts = dict[str, int]()
             for group in self.groups.values():

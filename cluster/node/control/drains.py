@@ -22,7 +22,7 @@ FORMAT = 2
 
 
 class Drains:
-    """What is asked of drained nodes, and how far they are."""
+    """Drains and undrains nodes, and reports their progress."""
 
     def __init__(self, state: ControlState, repair: Repair, leaders: LeaderSpread) -> None:
         self._state = state
@@ -47,8 +47,8 @@ class Drains:
         await state.revise(revised)
 
     def status(self, of: list[str]) -> dict[str, Any]:
-        """How far the drained ones of these nodes are (without a name: all), and which groups could not do without all
-        drained nodes at once."""
+        """Return the drain progress of these nodes (of all if none is named), and the groups that would lose their
+        quorum if all drained nodes stopped at once."""
         catalog = self._state.acting()
         drained = [node for node in catalog.drained if not of or node in of]
         held = [group for group in catalog.groups.values() if any(m.node in drained for m in group.members)]
@@ -75,7 +75,7 @@ class Drains:
         return group.swap is not None and group.swap.remove == replica
 
     def _can_do_without(self, group: GroupRecord, away: list[str]) -> bool:
-        """Whether the members that are well, but for those nodes, are a quorum."""
+        """Whether a group's healthy members still form a quorum without the nodes in ``away``."""
         fleet = self._state.fleet
         config = Configuration(tuple(Member(m.replica, m.node, m.az, m.rack) for m in group.members))
         there = {

@@ -20,7 +20,7 @@ LOOKS: Final = 5
 
 
 class FailedNodes:
-    """As the acting control plane sees them."""
+    """The control plane leader's failure detector, which picks unresponsive nodes for replacement."""
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
@@ -28,8 +28,8 @@ class FailedNodes:
         """By silent node: since when, and in how many looks."""
 
     async def next(self, after_s: float) -> str | None:
-        """Look at all nodes, and name the one that has been silent longest, if for ``after_s``. Its successor has as
-        long again. Drained nodes are meant to be stopped."""
+        """Probe all nodes; return the one unresponsive longest, if for at least ``after_s``. The timer restarts for its
+        replacement. Drained nodes are skipped, since they are meant to be stopped."""
         state = self._state
         away = (state.config.name, *state.acting().drained)
         nodes = [peer.name for peer in state.config.peers if peer.role != "client" and peer.name not in away]

@@ -19,7 +19,7 @@ SETTLED_AFTER_S = 2.5
 
 @dataclass(slots=True)
 class _Heard:
-    """What one node has said."""
+    """One node's last two reports to the control plane, and their timing."""
 
     at: float
     report: Report
@@ -49,7 +49,7 @@ class Fleet:
         """Leaders by group that have not reported since they were elected."""
 
     def heard(self, report: Report) -> bool:
-        """Take a report; True if it says something worth acting on at once: a new node, disk or life."""
+        """Record a node's report. Return True if it needs immediate action: a new node, disk or incarnation."""
         now, known = self._world.now(), self._heard.get(report.node)
         if known is None:
             self._said += 1
@@ -75,12 +75,12 @@ class Fleet:
         return news
 
     def state(self, *, placement: bool = False) -> tuple[int, tuple[str, ...]]:
-        """What is another than before as soon as any report says something new, or a node falls silent or returns.
-        ``placement``: only where it says something new about which disk holds which replicas."""
+        """Return a token that changes whenever a node reports something new, falls silent or returns. With
+        ``placement``, reports count only if they change which disk holds which replicas."""
         return self._placed if placement else self._said, tuple(self.names())
 
     def settled(self, expected: Collection[str]) -> bool:
-        """Whether who has not reported is away, rather than not heard yet by a control plane that has just started."""
+        """Whether all nodes have reported, or the control plane has run long enough to treat the rest as down."""
         listened_s = self._world.now() - self._started
         return listened_s >= SETTLED_AFTER_S or all(node in self._heard for node in expected)
 
@@ -114,7 +114,7 @@ class Fleet:
         return self._world.now() - (heard.at if heard is not None else self._started)
 
     def steady_s(self, node: str) -> float:
-        """For how long a node has been well; 0 where it is silent now."""
+        """Seconds for which a node has reported without a gap or restart; 0 if it is silent now."""
         heard = self._lately(node)
         return self._world.now() - heard.steady_since if heard is not None else 0.0
 
@@ -124,7 +124,7 @@ class Fleet:
         return heard.held.get(group) if heard is not None else None
 
     def leading(self, group: str) -> tuple[Report, ReplicaReport] | None:
-        """Who says to lead a group; under the highest ballot where two do (the lower one has just not heard yet)."""
+        """Return the node and replica that claim to lead a group. The highest ballot wins: lower claims are stale."""
         held = [(heard.report, heard.held.get(group)) for heard in self._alive()]
         claims = [(report, replica) for report, replica in held if replica is not None and replica.leading]
         return max(claims, key=lambda claim: claim[1].round, default=None)
@@ -138,8 +138,8 @@ class Fleet:
         return found
 
     def decided_before(self) -> dict[str, int]:
-        """What each group had decided a report ago. A member that has less is behind; one that has less than the newest
-        report says may only have reported earlier."""
+        """Return each group's commit position as of the previous reports. A member below it is lagging; one that is
+        only below the newest report's position may just have reported earlier."""
         found: dict[str, int] = {}
         for heard in self._heard.values():
             for replica in heard.earlier.replicas if heard.earlier is not None else ():
@@ -147,7 +147,7 @@ class Fleet:
         return found
 
     def elected(self, group: str, node: str) -> None:
-        """A node has answered that it leads a group. Its reports say so only seconds later."""
+        """Record that a node was elected leader of a group, which its reports will show only seconds later."""
         self._elected[group] = node
 
     def leader_of(self, group: str) -> str:
@@ -158,7 +158,7 @@ class Fleet:
         return elected if self._lately(elected) is not None else ""
 
     def counted(self, groups: Collection[str]) -> dict[str, Counted]:
-        """What was last counted of these groups, whoever led then, by nodes that may be away by now."""
+        """Return the latest item counts and sizes of these groups, even from former leaders or nodes now down."""
         found: dict[str, Counted] = {}
         for heard in self._heard.values():
             for replica in heard.report.replicas:

@@ -1,4 +1,4 @@
-"""How much is asked of each partition, by the word of the nodes that serve it."""
+"""The request load on each partition, as reported by the nodes that serve it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ FRESH_S = 2.5
 
 
 class HeatMap:
-    """What each node last said of its replicas; those that it did not name are cold."""
+    """The load that each node last reported for its replicas. Replicas that it did not mention are idle."""
 
     def __init__(self, world: World, rpc: Rpc) -> None:
         self._world = world
@@ -21,11 +21,11 @@ class HeatMap:
         rpc.register("heat", self._on_heat, dict[str, Heat])
 
     def of(self, group: str) -> Heat:
-        """A partition, over all its replicas."""
+        """Return a partition's request load, summed over its replicas."""
         return total(groups[group] for groups in self._fresh() if group in groups)
 
     def warm(self) -> dict[str, Heat]:
-        """All partitions of which anything is asked."""
+        """Return the load of every partition that is receiving requests."""
         return {group: self.of(group) for group in dict.fromkeys(name for groups in self._fresh() for name in groups)}
 
     def _fresh(self) -> list[Mapping[str, Heat]]:

@@ -1,4 +1,4 @@
-"""The life of a global index: its partitions, its place in the table's shape, its states.
+"""The lifecycle of a global secondary index: its partitions, its entry in the partition schema, and its states.
 
 An index is a table of its own in the catalog, under a name that no caller can use, with groups of its own. The index's
 entry in its table's description says how far it is:
@@ -73,7 +73,7 @@ def change_entry(description: dict[str, Any], name: str, change: Callable[[Entry
 
 
 def first_shape(name: str, description: dict[str, Any], version: int) -> Shape | None:
-    """The shape of a table that begins to exist: its local indexes; global ones follow with their partitions."""
+    """Return a new table's partition schema, with its local indexes. Global ones are added with their partitions."""
     if "LocalSecondaryIndexes" not in description and "GlobalSecondaryIndexes" not in description:
         return None
     key = key_of(description["KeySchema"], types_of(description))
@@ -81,7 +81,7 @@ def first_shape(name: str, description: dict[str, Any], version: int) -> Shape |
 
 
 def activated(record: TableRecord | None) -> TableRecord:
-    """A table whose partitions are there, with the indexes it was made with; those of a restored one follow."""
+    """Return a table record marked ACTIVE, with its initial indexes. A recovered table's indexes are built later."""
     assert record is not None, "tables go only in the loop that this is part of"
     description = record.description
     if record.status == RESTORING and record.pending is not None:
@@ -92,7 +92,7 @@ def activated(record: TableRecord | None) -> TableRecord:
 
 
 class IndexLifecycle:
-    """One step at a time over all global indexes."""
+    """Creates, backfills, updates and deletes global secondary indexes, one step per pass of the control loop."""
 
     def __init__(self, state: ControlState, shapes: ShapeRollout) -> None:
         self._state = state
@@ -138,8 +138,8 @@ class IndexLifecycle:
     # --- making ---
 
     async def _found(self, record: TableRecord, entry: Entry) -> None:
-        """Name the groups of an index, and their places. An index made with its table is told to the table's groups in
-        the same breath: there is nothing to fill in, and no write yet."""
+        """Create and place a global index's groups in the catalog. An index created with its table joins the table's
+        partition schema in the same commit: there is nothing to backfill, and no write yet."""
         state, world = self._state, self._state.world
         if not state.settled():
             return
@@ -183,7 +183,7 @@ class IndexLifecycle:
         self._state.world.event("index-backfilling", table=record.name, index=entry["IndexName"])
 
     async def _filled(self, record: TableRecord, index_id: str) -> bool:
-        """Whether every group has brought its items in."""
+        """Whether every partition of the table has finished backfilling the index."""
         if not self._shapes.installed(record):
             return False
         return all(await asyncio.gather(*(self._ask(group, index_id) for group in record.groups)))
@@ -259,7 +259,7 @@ def _has(base: TableRecord, entry: Entry) -> bool:
 
 
 def _own_description(base: TableRecord, entry: Entry, name: str, index_id: str) -> dict[str, Any]:
-    """What routers and budgets need of an index as a table: a key (the first attribute of each role) and rates."""
+    """Describe an index as a table, for routing and throttling: its first hash and range attributes, and its rates."""
     roles = {part["KeyType"]: part for part in reversed(entry["KeySchema"])}
     schema = [roles[role] for role in ("HASH", "RANGE") if role in roles]
     types = types_of(base.description)
@@ -279,7 +279,7 @@ def _own_description(base: TableRecord, entry: Entry, name: str, index_id: str) 
 
 
 def _told(base: TableRecord, entry: Entry, index_id: str, catalog: Catalog, *, backfill: bool = False) -> TableRecord:
-    """The table with an index in its shape."""
+    """Return the table record with a global index added to its partition schema."""
     shape = base.shape or Shape(0, base.name, key_of(base.description["KeySchema"], types_of(base.description)))
     (index,) = [one for one in global_indexes(base.description) if one.name == entry["IndexName"]]
     index = index._replace(id=index_id, backfill=backfill, write_rate=_rate(entry, len(base.groups)))
@@ -296,7 +296,7 @@ def _untold(base: TableRecord, name: str, catalog: Catalog) -> TableRecord:
 
 
 def _rated(base: TableRecord, catalog: Catalog) -> list[TableRecord]:
-    """The table and its index tables, with rates as the entries have them."""
+    """Return the records of a table and its indexes, updated to the index throughput in the table's description."""
     found = []
     shape = base.shape
     for entry in entries(base.description):

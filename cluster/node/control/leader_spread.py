@@ -30,7 +30,7 @@ HAND_OVERS_PER_STEP_MAX = 32
 
 
 class LeaderSpread:
-    """One step at a time over all groups."""
+    """Balances group leaders across nodes and moves them off drained nodes, one step per pass of the control loop."""
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
@@ -47,7 +47,7 @@ class LeaderSpread:
         """By drained node: the longest time for which a group that it led took no writes."""
 
     async def step(self) -> None:
-        """Carry out some hand-overs, if any are due."""
+        """Perform some leadership transfers, if any are due."""
         catalog, now = self._state.acting(), self._state.world.now()
         drained = catalog.drained
         self.pauses_s = {node: self.pauses_s.get(node, 0.0) for node in drained}
@@ -69,7 +69,7 @@ class LeaderSpread:
             await self._leave_system_group()
 
     async def _spread(self, groups: list[Led], drained: Collection[str]) -> list[Led]:
-        """Carry out one series; more of them while there are leaders on drained nodes. The groups as they are then."""
+        """Run one series of leadership transfers, or more while drained nodes lead. Return the updated groups."""
         zones = {report.node: report.az for report in self._state.fleet.alive()}
         for _ in range(HAND_OVERS_PER_STEP_MAX):
             series = spread_leaders(groups, zones, drained)
@@ -86,19 +86,19 @@ class LeaderSpread:
         return groups
 
     def _all_steady(self) -> bool:
-        """Whether every node that is there may lead, and will not only begin to in a while."""
+        """Whether no live node is still in a waiting period before it may be made a leader."""
         fleet, now = self._state.fleet, self._state.world.now()
         steady = all(fleet.steady_s(node) >= CALM_S for node in fleet.names())
         return steady and all(until <= now for until in self._avoid.values())
 
     def _is_calm(self) -> bool:
-        """Whether leaders may change for the sake of an even spread alone."""
+        """Whether the cluster is stable enough to move leaders purely for balance."""
         now, groups = self._state.world.now(), self._state.acting().groups.values()
         settled = all(now - since >= CALM_S for _, since in self._leaders.values())
         return settled and not any(group.swap is not None for group in groups)
 
     def _look(self) -> list[Led]:
-        """The tables' groups that are led, and who could take over."""
+        """Return each table partition that has a leader, with the nodes eligible to take over from it."""
         fleet, now = self._state.fleet, self._state.world.now()
         catalog, reported, before = self._state.acting(), fleet.by_group(), fleet.decided_before()
         found = []
@@ -123,14 +123,14 @@ class LeaderSpread:
         return found
 
     def _may_lead(self, group: str, node: str) -> bool:
-        """Whether a node is well, neither drained nor slow, and has not just turned out not to be ready."""
+        """Whether a node may become a group's leader: healthy, not drained or slow, and no recent failed transfer."""
         state = self._state
         avoided = self._avoid.get((group, node), 0.0) > state.world.now()
         leave = (*state.acting().drained, *state.slowness.disks(state.world.now()))
         return state.fleet.steady_s(node) >= CALM_S and node not in leave and not avoided
 
     async def _hand_over(self, led: Led, move: HandOver) -> bool:
-        """Have one group handed over; whether it was."""
+        """Transfer the leadership of one replication group; return whether that succeeded."""
         record = self._state.acting().groups.get(move.group)
         to = next((m.replica for m in record.members if m.node == move.to), None) if record is not None else None
         pause_s = await self._ask(led.leader, move, to) if to is not None else None
@@ -143,7 +143,7 @@ class LeaderSpread:
         return True
 
     async def _leave_system_group(self) -> None:
-        """This node is drained, too: another one is to act. It goes on from the catalog."""
+        """Transfer control plane leadership away from this drained node. The new leader resumes from the catalog."""
         group = self._state.acting().groups.get(SYSTEM_GROUP)
         members = group.members if group is not None else ()
         for member in [m for m in members if self._may_lead(SYSTEM_GROUP, m.node)]:
@@ -152,7 +152,7 @@ class LeaderSpread:
                 return
 
     async def _ask(self, leader: str, move: HandOver, to: int) -> float | None:
-        """Have a leader hand over to a replica: for how long the group took no writes, or None where it did not."""
+        """Ask a leader to transfer leadership; return the seconds for which writes paused, or None on failure."""
         self._asked += 1
         why = causes.DRAIN if leader in self._state.acting().drained else causes.SPREAD
         plan = {"group": move.group, "to": to, "why": why}

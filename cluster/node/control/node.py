@@ -15,7 +15,7 @@ from cluster.world import World
 
 
 class ControlPlaneNode:
-    """A host of replicas whose one group is the system group."""
+    """A control plane node: runs the control loop and hosts a single replica, that of the system group."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self.host = ReplicaHost(world, config, rpc)

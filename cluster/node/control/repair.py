@@ -34,7 +34,7 @@ SWAPS_PER_STEP_MAX = 4
 
 
 class Repair:
-    """One step at a time over all groups."""
+    """Replaces lost, drained, slow or misplaced replicas of all groups, one step per pass of the control loop."""
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
@@ -98,8 +98,8 @@ class Repair:
         return found
 
     def _lost(self, group: GroupRecord) -> tuple[Placed | None, str]:
-        """A member whose disk, node or replica is gone, and which of them. One that its node quarantined is handed back
-        without its disk: the successor may live on that same disk, under a new id."""
+        """Return a group member whose disk, node or replica is gone, and the reason. A quarantined replica is returned
+        without its disk, so that its replacement may use that same disk under a new id."""
         fleet = self._state.fleet
         for member in group.members:
             report = fleet.report(member.node)
@@ -139,7 +139,7 @@ class Repair:
         return found or replacement(self._state.candidates(role, drained=True), load, keep, lost.candidate)
 
     def refuge(self, group: GroupRecord, member: Placed) -> Candidate | None:
-        """Where a member goes that is on a drained node; None where there is no room: then it stays."""
+        """Choose a new node for a replica on a drained or slow node; None if there is no room, so that it stays."""
         if group.group == SYSTEM_GROUP:
             return None
         keep = [m.candidate for m in group.members if m is not member]
@@ -217,7 +217,7 @@ class Repair:
                 raise failure
 
     def _plan_share(self, target: Candidate, moves: dict[str, tuple[str, Candidate]]) -> bool:
-        """Add moves to a node, by group from where and to whom. Whether it lacks any of its share."""
+        """Plan replica moves to ``target``, as group: (source, target). Return whether it is below its fair share."""
         catalog, weights = self._state.acting(), self._state.config.capacity.weights
         load = Counter(catalog.load())
         load.subtract(source for source, _ in moves.values())
@@ -266,7 +266,7 @@ class Repair:
         return all(self._state.fleet.report(member.node) is not None for member in group.members)
 
     async def _begin(self, group: GroupRecord, lost: Placed, chosen: Candidate | None, why: str) -> bool:
-        """Record a replacement, then take its first step. False where there is nobody to come in."""
+        """Record a replica replacement, then take its first step. Return False if there is no target node."""
         if chosen is None:
             return False
         add = Placed(group.next_replica, chosen.node, chosen.az, chosen.rack, chosen.disk)
@@ -317,8 +317,8 @@ class Repair:
         await self._state.rpc.call(placed.node, "create-replica", plan, CREATE_TIMEOUT_S)
 
     async def _abandon(self, group: GroupRecord, swap: Swap) -> None:
-        """Give a successor up. Where the group made it a voter meanwhile it is recorded as the member that it is, and
-        replaced as one that was lost."""
+        """Abandon a replacement replica. If the group has already made it a voter, record it as a member, so that it is
+        replaced like any lost replica."""
         claim = self._state.fleet.leading(group.group)
         if claim is None:
             return

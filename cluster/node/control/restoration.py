@@ -1,4 +1,4 @@
-"""How a control plane begins anew from the archive, and the region with it.
+"""Disaster recovery: rebuilds the control plane from the archive, and the region with it.
 
 ``blackstart cluster recover`` starts new disks under the next *generation*. A control plane of a later generation than
 the first founds its group as ever and then waits: without a catalog it would take everything on the storage nodes for
@@ -54,7 +54,7 @@ ASK_TIMEOUT_S = 2.0
 
 
 class Restored(NamedTuple):
-    """How far a group is, as its leader tells."""
+    """A replication group's restore progress, as reported by its leader."""
 
     position: int = 0
     done: bool = False
@@ -62,7 +62,7 @@ class Restored(NamedTuple):
 
 
 class Restoration:
-    """The control plane's part."""
+    """The control plane's side of disaster recovery: seeds the catalog and has groups restored from the archive."""
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
@@ -77,8 +77,8 @@ class Restoration:
     # --- the catalog ---
 
     async def seed(self, rows: list[tuple[bytes, bytes]], sources: dict[str, RestoreSource] | None) -> None:
-        """Begin with an archived catalog; ``sources`` say what each group is restored from, None: storage lives.
-        Raises :class:`RpcError` where nothing has changed."""
+        """Initialize the catalog from an archived one. ``sources`` gives each group's restore source, or is None if
+        storage survived. Raises :class:`RpcError` if nothing has changed."""
         state = self._state
         replica = state.host.replicas.get(SYSTEM_GROUP)
         if replica is None or not replica.serving:
@@ -96,7 +96,7 @@ class Restoration:
         state.kick()
 
     def _since(self, old: Catalog) -> int:
-        """Generations since the archived catalog; those between came to nothing, or went before they were archived."""
+        """Count the generations since the archived catalog. Those in between failed, or were lost unarchived."""
         return self._state.config.generation - old.generation
 
     def _version(self, old: Catalog) -> int:
@@ -109,7 +109,7 @@ class Restoration:
         return [*((key, str(number).encode()) for key, number in first.items()), *old.access.rows(), *streams]
 
     def _as_it_is(self, old: Catalog) -> list[Write]:
-        """The archived catalog for storage that lives: who is in a group, its leader knows better."""
+        """Adapt an archived catalog to surviving storage nodes, taking each group's membership from its leader."""
         strangers = sorted(
             {r.group for report in self._storage() for r in report.replicas if r.group not in old.groups and r.leading}
         )
@@ -151,7 +151,7 @@ class Restoration:
         return [report for report in self._state.fleet.alive() if report.role == "storage"]
 
     def _anew(self, old: Catalog, sources: dict[str, RestoreSource]) -> list[Write]:
-        """The archived catalog for new disks."""
+        """Adapt an archived catalog to the loss of all storage, placing every group to be restored on new disks."""
         version = self._version(old)
         tables = [table for table in old.tables.values() if old.is_restored(table)]
         count = sum(len(table.groups) for table in tables)
@@ -204,7 +204,7 @@ class Restoration:
             self._state.world.event("restore-stopped", group=group.group, table=group.table, why=answer.problem)
 
     def status(self) -> dict[str, Any]:
-        """How far each group is that is being restored, or was while this node acted."""
+        """Return the progress of each group that is being restored, or was restored while this node was leader."""
         if self._state.catalog is None:
             return {"awaited": True, "tables": {}, "groups": []}
         catalog, shown = self._state.catalog, []

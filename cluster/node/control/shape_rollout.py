@@ -1,4 +1,4 @@
-"""Rolls out the shapes of tables: every group of a table with a shape is told it, until it has it durably.
+"""Rolls out partition schemas: resends a table's schema to each of its groups until they have stored it durably.
 
 Whoever changes a table's shape commits the record with :func:`next_version` as its version, and takes the change as
 made once :meth:`ShapeRollout.installed` says so: from then on every write that any of its groups decides follows it.
@@ -17,12 +17,12 @@ SET_TIMEOUT_S = 2.0
 
 
 def next_version(catalog: Catalog) -> int:
-    """The version of a shape that goes out with the catalog's next change."""
+    """Return the version for a partition schema that is committed with the catalog's next change."""
     return catalog.version + 1
 
 
 class ShapeRollout:
-    """One step at a time over all tables."""
+    """Sends each table's partition schema to its replication groups, and tracks which have confirmed it."""
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
@@ -30,11 +30,11 @@ class ShapeRollout:
         """By group: the version it has confirmed to this node. A successor asks again; asking costs a group nothing."""
 
     def installed(self, record: TableRecord) -> bool:
-        """Whether every group of the table has confirmed its shape."""
+        """Whether every replication group of the table has confirmed the current partition schema."""
         return not any(self._wanting(record))
 
     async def step(self) -> None:
-        """Tell every group that lacks its table's shape, all at once; those that cannot be reached are told again."""
+        """Send partition schemas concurrently to all groups that lack them. Unreachable groups are retried later."""
         catalog = self._state.acting()
         wanted = [(g, r.shape) for r in catalog.tables.values() if r.shape is not None for g in self._wanting(r)]
         if wanted:

@@ -62,7 +62,7 @@ class ControlState:
         self._publisher = Publisher()
 
     def begin(self, rows: list[tuple[bytes, bytes]]) -> Catalog:
-        """This node acts from now on, by the catalog in these rows of the system group."""
+        """Take over as control plane leader, loading the catalog from these rows of the system group."""
         self.catalog = Catalog(rows)
         self._pushed_at = 0.0
         self._acting_since = self.world.now()
@@ -85,25 +85,25 @@ class ControlState:
             return place_all(self.candidates(drained=True), load, groups, weights)
 
     def settled(self) -> bool:
-        """Whether :meth:`candidates` are all the nodes there are. Groups placed earlier would crowd those that started
-        first."""
+        """Whether every storage node has reported or counts as down, so that :meth:`candidates` is complete. Groups
+        placed earlier would crowd the nodes that started first."""
         return self.fleet.settled(self._storage)
 
     async def until_settled(self) -> None:
-        """Wait for that. It takes seconds at most: then nodes that have not reported count as away."""
+        """Wait until all storage nodes have reported, or a few seconds at most: then the rest count as down."""
         while not self.settled():
             await self.world.sleep(SETTLE_POLL_S)
 
     async def commit(self, **change: Any) -> None:
-        """Make a change of the catalog durable and then true here. Raises :class:`NotActing`; then it may have
-        happened."""
+        """Commit a catalog change durably, then apply it in memory. Raises :class:`NotActing`, in which case the change
+        may still have been committed."""
         async with self._change:
             await self._commit(change)
         self.kick()
 
     async def alter(self, name: str, change: Callable[[TableRecord | None], TableRecord]) -> TableRecord:
-        """Commit ``change(record)`` of a table as it then is, so that of two changes at once neither is lost; the
-        record it became. What ``change`` raises is raised, and nothing has changed."""
+        """Commit and return ``change(record)`` for a table's current record, under a lock so that no concurrent update
+        is lost. An exception from ``change`` propagates, and nothing is changed."""
         async with self._change:
             record = change(self.acting().tables.get(name))
             await self._commit({"tables": (record,)})
@@ -111,8 +111,8 @@ class ControlState:
         return record
 
     async def revise(self, change: Callable[[Catalog], dict[str, Any]]) -> None:
-        """Commit what ``change`` makes of the catalog as it then is (the arguments of :meth:`Catalog.writes`; none:
-        there is nothing to do any more)."""
+        """Call ``change`` on the current catalog under a lock, and commit the result: the arguments for
+        :meth:`Catalog.writes`, or empty if there is nothing left to do."""
         async with self._change:
             made = change(self.acting())
             if made:
@@ -139,9 +139,9 @@ class ControlState:
     async def once_settled(
         self, find: Callable[[], TableRecord], is_settled: Callable[[TableRecord], bool]
     ) -> TableRecord:
-        """What ``find`` finds: at once where that is settled, else as soon as it is. Nobody waits for longer than the
-        configuration allows, nor for a table that has made no progress for so long: something it needs may be away.
-        What ``find`` raises is raised."""
+        """Return the table record from ``find`` as soon as ``is_settled`` accepts it. Stop waiting after the configured
+        time, or once the table has made no progress for that long: something it needs may be down. Exceptions from
+        ``find`` propagate."""
         asked = self.world.now()
         while True:
             await self.until_told()
@@ -159,7 +159,7 @@ class ControlState:
         timer.cancel()
 
     async def until_told(self) -> None:
-        """Wait until those who serve by the catalog know its latest change: a caller who hears of it can rely on it."""
+        """Wait until the latest catalog change is pushed to MemDS and routers, so that clients can rely on it."""
         while self._pushing:
             await self._changed.wait()
 
@@ -171,23 +171,23 @@ class ControlState:
         return self.catalog
 
     def wall(self) -> float:
-        """The time of the control plane's own group: one wrong clock ages nothing. Raises :class:`NotActing`."""
+        """Return the system group's time, so that one wrong clock expires nothing. Raises :class:`NotActing`."""
         self.acting()
         return self.host.replicas[SYSTEM_GROUP].time.wall()
 
     def as_of(self, *, placement: bool = False) -> object:
-        """All that the control plane decides by, as one value that is another as soon as any of it has changed.
-        ``placement``: of what nodes report only which disk holds which replicas."""
+        """Return a token that changes whenever any input to the control plane's decisions does. With ``placement``,
+        node reports count only if they change which disk holds which replicas."""
         now = self.world.now()
         slow = self.slowness.disks(now), self.slowness.lasting(now)
         return self.acting().version, self.fleet.state(placement=placement), slow
 
     def kick(self) -> None:
-        """Have the loop look again soon."""
+        """Wake the control loop for another pass."""
         self.kicked.set()
 
     def published(self, catalog: Catalog) -> Publisher:
-        """The plan as MemDS is to have it."""
+        """Return the publisher of the routing map for MemDS, updated to the catalog's version."""
         if self._publisher.map.version != catalog.version:
             self._publisher.follow(catalog.version, catalog.export())
         return self._publisher

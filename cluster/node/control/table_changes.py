@@ -33,7 +33,7 @@ from cluster.node.control.streams.lifecycle import check_format, stream_settled
 
 
 class TableChanges:
-    """The control plane's answers to changes of tables."""
+    """The control plane's handlers for UpdateTable, tagging and time-to-live requests."""
 
     def __init__(self, state: ControlState, shapes: ShapeRollout) -> None:
         self._state = state
@@ -53,7 +53,7 @@ class TableChanges:
         return name in self._serves
 
     async def serve(self, name: str, request: dict[str, Any]) -> dict[str, Any]:
-        """Answer an operation. Raises :class:`ApiError` or NotActing."""
+        """Handle an UpdateTable, tagging or time-to-live request. Raises :class:`ApiError` or NotActing."""
         return await self._serves[name](request)
 
     def _find(self, name: str, missing: ApiError) -> TableRecord:
@@ -152,8 +152,8 @@ class TableChanges:
     # --- work ---
 
     async def step(self) -> None:
-        """Make true what was promised: descriptions of tables that are UPDATING, time to live once every leader has
-        it."""
+        """Complete pending table changes: apply the new descriptions of UPDATING tables, and finish a time-to-live
+        change once every leader has it."""
         records = list(self._state.acting().tables.values())
         changing = [record for record in records if record.status == "UPDATING" and record.pending is not None]
         changing = [record for record in changing if await self._encryption.settle(record)]

@@ -1,4 +1,4 @@
-"""Tables: what the control plane answers about them, and the work of making and unmaking them.
+"""Table management in the control plane: request handlers, and the steps that create and delete tables.
 
 A table is a row, and so is each of its groups. To make a table, the control plane has nodes create the replicas that
 the rows name, and has leaders elected; until then the table is CREATING. Deleting it is the same backwards. Every step
@@ -58,7 +58,7 @@ LEDGER_PARTITIONS = 3
 
 
 def ledger_request() -> dict[str, Any]:
-    """What makes the transaction ledger: a table under a name that no caller's table can have."""
+    """Return the CreateTable request for the transaction ledger, under a name that no client's table can have."""
     request = create_table.check_request(
         {
             "TableName": "ledger",
@@ -72,7 +72,7 @@ def ledger_request() -> dict[str, Any]:
 
 
 class TableWork:
-    """The control plane's work on tables."""
+    """Handles table requests in the control plane, and drives the creation and deletion of tables."""
 
     def __init__(
         self, state: ControlState, shapes: ShapeRollout, indexes: IndexLifecycle, restoration: Restoration
@@ -136,7 +136,7 @@ class TableWork:
     async def _create(
         self, request: dict[str, Any], also: Callable[[TableRecord], dict[str, Any]] = lambda record: {}
     ) -> dict[str, Any]:
-        """``also`` gives what is committed together with the table."""
+        """Place a new table and add it to the catalog. ``also`` returns further changes for the same commit."""
         if request["name"] != LEDGER:
             request = fitted(request, self._state.config.capacity)
         async with self._creating:
@@ -177,7 +177,7 @@ class TableWork:
         return {"description": self._describe(record)}
 
     async def _ensure_ledger(self) -> dict[str, Any]:
-        """Make the table in which coordinators keep their transactions, at the first one; repeats safely."""
+        """Create the transaction ledger table when the first transaction needs it. Idempotent."""
         if LEDGER not in self._state.acting().tables:
             try:
                 await self._create(ledger_request())
@@ -187,8 +187,8 @@ class TableWork:
         return {}
 
     async def _delete(self, name: str) -> dict[str, Any]:
-        """Have a table go. It is judged as it is when its turn among all changes comes: one that was protected a moment
-        before, or given an index, stays."""
+        """Start deleting a table. Preconditions are checked under the catalog lock, so a table that was just given
+        deletion protection or a new index is kept."""
         doomed: list[TableRecord] = []
 
         def change(catalog: Catalog) -> dict[str, Any]:
@@ -209,9 +209,9 @@ class TableWork:
         return {"description": self._describe(doomed[0])}
 
     async def drop_account(self, account: str) -> int:
-        """Have all tables of an account go at once, whatever their state or protection; how many there were, indexes
-        included. Their names are free at once, and their replicas are cleared away behind the answer. Only between two
-        steps of the loop, which relies on tables to stay."""
+        """Drop all of an account's tables, whatever their status or protection; return their number, indexes included.
+        The names are free at once, and the replicas are destroyed in the background. Call only between passes of the
+        control loop, which assumes that tables do not vanish."""
         names: list[str] = []
         groups: list[GroupRecord] = []
 
@@ -276,8 +276,8 @@ class TableWork:
         self._state.world.event("table-active", table=record.name, groups=len(groups))
 
     def _has_lost_its_place(self, group: GroupRecord) -> bool:
-        """Whether a member's node went away before the group was whole, or has it no more and may not make it again: a
-        table cannot wait until it comes back."""
+        """Whether a new group must be placed again: a member's node went down before all replicas existed, or lost its
+        replica and may not recreate it. Table creation cannot wait for it to return."""
         fleet = self._state.fleet
         # After a replacement the first configuration is on record no more, and no replica may begin with another one.
         first = [m for m in group.members if m.replica <= len(group.members)]
@@ -288,8 +288,8 @@ class TableWork:
         )
 
     async def _place_again(self, name: str) -> None:
-        """Groups of a table that is being made begin anew elsewhere, under new names: there is nothing in them yet, and
-        what exists of the old ones is cleared away like every replica that the catalog does not know."""
+        """Place a new table's failed groups again elsewhere, under new names. They hold no data yet, and their old
+        replicas are destroyed like any that the catalog does not list."""
 
         def change(catalog: Catalog) -> dict[str, Any]:
             record = catalog.tables.get(name)
@@ -377,8 +377,8 @@ def _filling(record: TableRecord | None) -> TableRecord:
 
 
 def _begun_anew(group: GroupRecord, chosen: Sequence[Candidate]) -> GroupRecord:
-    """A group for the same keys on other nodes, whatever was under way in the old one. Its name says how often:
-    ``1a2b3c4d-003``, ``1a2b3c4d-003.1``, ..."""
+    """Return a new group for the same key range on other nodes, dropping any replacement in progress. Its name counts
+    the attempts: ``1a2b3c4d-003``, ``1a2b3c4d-003.1``, ..."""
     stem, _, times = group.group.partition(".")
     members = tuple(Placed(n, c.node, c.az, c.rack, c.disk) for n, c in enumerate(chosen, start=1))
     name = f"{stem}.{int(times or 0) + 1}"

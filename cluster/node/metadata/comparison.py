@@ -33,7 +33,7 @@ _answer = msgspec.msgpack.Decoder(tuple[int, list[Summary]])
 
 
 def answer(routing: RoutingMap, question: Question, responder: Responder) -> None:
-    """Serve ``compare``."""
+    """Serve the ``compare`` RPC: reply with the routing map's Merkle summaries for the requested prefixes."""
     name, prefixes = question
     tree = {PLAN: routing.plan, STANDINGS: routing.standings}.get(name)
     if routing.version < 0 or tree is None:
@@ -43,7 +43,7 @@ def answer(routing: RoutingMap, question: Question, responder: Responder) -> Non
 
 
 class MerkleComparison:
-    """The asking end of ``compare``. Its methods raise :class:`~cluster.node.rpc.RpcError`."""
+    """Syncs the routing map through ``compare`` calls. Its methods raise :class:`~cluster.node.rpc.RpcError`."""
 
     def __init__(self, rpc: Rpc, routing: RoutingMap) -> None:
         self._rpc = rpc
@@ -55,7 +55,7 @@ class MerkleComparison:
         """Entries that others have sent, ever."""
 
     async def catch_up(self, peer: str) -> None:
-        """Take what another MemDS node knows better."""
+        """Copy newer leader announcements and partition placement from another MemDS node."""
         version, _ = await self._rpc.start(peer, "compare", (PLAN, []), HELLO_TIMEOUT_S, _answer)
         # Standings first: a node that has a plan answers, and should know who leads.
         later: list[int] = []
@@ -63,7 +63,7 @@ class MerkleComparison:
         self._tell(peer, sum(later) + await self._copy_plan(peer, version))
 
     async def reach(self, source: str, version: int) -> None:
-        """Have the plan of a version that ``source`` spoke of, or a later one."""
+        """Copy partition placement from ``source`` until the local routing map has at least ``version``."""
         self._tell(source, await self._copy_plan(source, version))
 
     def _tell(self, source: str, copied: int) -> None:
@@ -71,7 +71,7 @@ class MerkleComparison:
             self._rpc.world.event("map-copied", peer=source, entries=copied, version=self._map.version)
 
     async def _copy_plan(self, source: str, version: int) -> int:
-        """How many rows it took."""
+        """Sync partition placement from ``source`` up to at least ``version``; return the number of rows copied."""
         async with self._drafting:
             copied = 0
             while self._map.version < version:
@@ -84,7 +84,7 @@ class MerkleComparison:
             return copied
 
     async def _pass(self, source: str, name: str, ours: Perkle, take: Callable[[Rows], None]) -> tuple[list[int], int]:
-        """Once down a tree. The version of each answer, and how many rows differed."""
+        """Compare a Merkle tree with a peer's once; return each reply's version and how many rows differed."""
         versions, differed, waiting = [], 0, [b""]
         while waiting:
             asked = waiting[-PREFIXES_MAX:]

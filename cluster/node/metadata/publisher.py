@@ -1,4 +1,4 @@
-"""The control plane's end of MemDS: its own copy of the plan, and what changed in it since the last push."""
+"""Publishing to MemDS: the control plane's copy of the routing map, and its changes since the last push."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ PUSHED_ROWS_MAX = 4096
 
 
 class Publisher:
-    """Turns one version of the tables after the other into changes."""
+    """Turns successive versions of the catalog's tables into incremental routing map updates."""
 
     def __init__(self) -> None:
         self.map = RoutingMap()
@@ -20,7 +20,7 @@ class Publisher:
         self._unsent: Rows = {}
 
     def follow(self, version: int, tables: Sequence[Table]) -> None:
-        """Go to a version. A table that is the same object as before is not looked into."""
+        """Update the routing map to a catalog version, skipping tables that are the same object as before."""
         before, self._tables = self._tables, {table.name: table for table in tables}
         changed = {table.name: table for table in tables if before.pop(table.name, None) is not table}
         rows = rows_for(self.map.plan, {**changed, **dict.fromkeys(before)})
@@ -31,7 +31,7 @@ class Publisher:
         self._unsent |= rows
 
     def changes(self) -> Changes:
-        """Since the last call."""
+        """Return the routing map changes accumulated since the last call."""
         rows, self._unsent = self._unsent, {}
         return Changes(
             self.map.version, self.map.plan.digest(), [*rows.items()] if len(rows) <= PUSHED_ROWS_MAX else []

@@ -41,7 +41,7 @@ def partitions_of(table: str) -> bytes:
 
 
 class Changes(NamedTuple):
-    """What became of the plan lately. Whoever does not arrive at ``digest`` by these rows has missed others."""
+    """An incremental routing map update. A receiver that does not end up with ``digest`` has missed earlier ones."""
 
     version: int
     digest: bytes
@@ -49,7 +49,7 @@ class Changes(NamedTuple):
 
 
 def rows_for(plan: Perkle, tables: Mapping[str, Table | None]) -> Rows:
-    """What must change in a plan for it to have these tables; None is one that is gone."""
+    """Return the row changes that put these tables into the routing map; None marks a deleted table."""
     changes: Rows = {}
     for name, table in tables.items():
         key, row, prefix = TABLE + name.encode(), None, partitions_of(name)
@@ -66,7 +66,7 @@ def rows_for(plan: Perkle, tables: Mapping[str, Table | None]) -> Rows:
 
 
 class RoutingMap:
-    """Tables of one version plus the latest standing of each group."""
+    """The routing map: one version of all tables, plus each replication group's latest leader announcement."""
 
     def __init__(self) -> None:
         self.version = -1
@@ -80,7 +80,7 @@ class RoutingMap:
         """By table and group; only of tables for which :meth:`start_of` was asked under this plan."""
 
     def install(self, version: int, tables: Iterable[Table]) -> bool:
-        """Take a whole map; False (and no change) if it is not newer than what is here."""
+        """Install a complete routing map; return False, changing nothing, unless it is newer than this one."""
         if version <= self.version:
             return False
         wanted: dict[str, Table | None] = {**dict.fromkeys(self.tables), **{table.name: table for table in tables}}
@@ -89,7 +89,7 @@ class RoutingMap:
         return True
 
     def apply(self, changes: Changes) -> bool:
-        """Take changes, unless others are missing. Whether the map has their version now, or a later one."""
+        """Apply an update unless earlier ones are missing. Return whether the map now has at least its version."""
         if changes.version > self.version:
             plan = copy(self.plan)
             plan.update(dict(changes.rows))
@@ -98,7 +98,7 @@ class RoutingMap:
         return self.version >= changes.version
 
     def advance(self, version: int, plan: Perkle) -> None:
-        """Go to a later plan in one step: no look-up sees half of a split."""
+        """Switch atomically to a newer partition placement, so that no lookup sees half of a split."""
         self.version, self.plan = version, plan
         self.by_changes = plan.get(BY_CHANGES) is not None
         self._starts.clear()
@@ -108,11 +108,11 @@ class RoutingMap:
             self.sweeps += 1
 
     def observe(self, said: Iterable[tuple[str, GroupStanding]]) -> int:
-        """Take a node's word about groups, as :meth:`merge` does. Unknown groups are kept for the map to come."""
+        """Record a node's leader announcements with :meth:`merge`. Unknown groups are kept for a later map."""
         return self.merge({group.encode(): _encode(standing) for group, standing in said})
 
     def merge(self, standings: Mapping[bytes, bytes | None]) -> int:
-        """Take those rows of standings that are later than what is known; how many they are."""
+        """Store the leader announcements that are newer than the known ones, and return their number."""
         later = {}
         for key, row in standings.items():
             known = self.standings.get(key)
@@ -123,7 +123,7 @@ class RoutingMap:
 
     @property
     def tables(self) -> list[str]:
-        """Their names, in order."""
+        """The sorted names of all tables in the routing map."""
         return [key[len(TABLE) :].decode() for key, _ in self.plan.prefixed(TABLE)]
 
     def outline(self, name: str) -> Table | None:
@@ -162,7 +162,7 @@ class RoutingMap:
         return list(found.values())
 
     def members(self, partition: Partition) -> tuple[MemberView, ...]:
-        """The members by the best word there is: the group's own, else the plan's."""
+        """Return a partition's members as its leader announced them, or else as the control plane planned them."""
         return self._standing(partition).members or partition.planned
 
     def route_of(self, table: Table, partition: Partition) -> Route:

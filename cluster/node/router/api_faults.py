@@ -1,4 +1,4 @@
-"""The faults that this router's clients are to meet: brought in by a call, over at their time whoever is still there.
+"""API fault injection at a router. Faults are injected by RPC, and expire on time even if the caller is gone.
 
 While none is in, requests go straight to the router. While one is, they come here first.
 """
@@ -29,7 +29,7 @@ class Order:
 
 
 class ApiFaultsAtRouter:
-    """Serves ``api-fault``, ``api-fault-lift`` and ``api-faults``. Each answers with what is in, and its counts."""
+    """Serves the RPCs ``api-fault``, ``api-fault-lift`` and ``api-faults``, which return faults and their counts."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self._world = world
@@ -43,7 +43,7 @@ class ApiFaultsAtRouter:
         rpc.register("api-faults", self._tell)
 
     def attach(self, edge: Edge, handler: Handler) -> None:
-        """Say whose requests are to be looked at."""
+        """Attach to a router's HTTP server, to intercept its requests while an API fault is active."""
 
         def guard() -> None:
             if self._bad is None:
@@ -59,7 +59,7 @@ class ApiFaultsAtRouter:
         self._guard = guard
 
     def _put(self, sender: str, order: Order, responder: Responder) -> None:
-        """Bring a fault in; one that is in goes on until then."""
+        """Inject an API fault, or set a new expiry time if it is already active."""
         until = self._world.now() + order.for_s
         try:
             self._faults.put(order.fault, until)
@@ -71,7 +71,7 @@ class ApiFaultsAtRouter:
         self._tell(sender, None, responder)
 
     def _lift(self, sender: str, ids: list[str], responder: Responder) -> None:
-        """End faults, and tell for the last time what came of them."""
+        """Revert API faults, and reply with their final counts."""
         told = self._faults.told(self._world.now())
         self._faults.lift(ids)
         self._guard()

@@ -1,4 +1,4 @@
-"""Holds a request against the policies of its caller and of the tables that it names.
+"""Authorizes a request against the policies of its caller and of the tables that it names.
 
 Both are at hand in the router: a user's policies come with its secret, a table's with its description from MemDS. So
 the decision needs no call of its own, and outlives the identity service as those caches do.
@@ -28,7 +28,7 @@ Find = Callable[[str], Awaitable[CachedTable | None]]
 
 
 async def authorize(who: Principal, region: str, operation: str, body: dict[str, Any], find: Find) -> dict[str, str]:
-    """Raises :class:`ApiError` unless all of a checked request is allowed. The account of each table that it names."""
+    """Authorize a validated request; return each table's account. Raises :class:`ApiError` if any part is denied."""
     owners: dict[str, str] = {}
     tables: dict[str, CachedTable | None] = {ANY_TABLE: None}
     for permission in needed(operation, body):

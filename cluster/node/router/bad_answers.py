@@ -1,4 +1,4 @@
-"""How a router answers badly: each fault of :mod:`cluster.core.api_faults`, carried out.
+"""Applies the faults of :mod:`cluster.core.api_faults` to a router's requests and responses.
 
 A request is first checked as always, so that a wrong one gets the refusal that it deserves. What happens *after* the
 request was carried out happens to its answer, on the way to the client; an answer that says that nothing was done is
@@ -47,7 +47,7 @@ class AcceptedRequest(NamedTuple):
 
 
 class BadAnswers:
-    """Stands in front of a router's :class:`~cluster.node.router.exchange.Handler` while a fault is in."""
+    """Intercepts requests to a router's :class:`~cluster.node.router.exchange.Handler` to apply active API faults."""
 
     def __init__(
         self,
@@ -63,11 +63,11 @@ class BadAnswers:
         self._past = Past(world, config, rpc)
 
     def forget(self) -> None:
-        """No fault is in any more."""
+        """Discard the item versions saved for stale reads, once no API fault is active."""
         self._past.clear()
 
     def serve(self, request: Request, answer: Answer) -> None:
-        """Stands in for :meth:`Handler.serve`."""
+        """Serve a request in place of :meth:`Handler.serve`, applying an active API fault if one matches."""
         operation = request.headers.get("x-amz-target", "").rpartition(".")[2]
         standing = self._faults.standing(self._world.now())
         ageing = operation in WRITES and any(each.fault.what == "stale" for each in standing)
@@ -91,7 +91,7 @@ class BadAnswers:
             self._handler.fail(exchange, error)
 
     async def _read(self, exchange: Exchange) -> AcceptedRequest | None:
-        """The request as faults see it; None for one that will be refused anyhow."""
+        """Authenticate and parse a request for matching against faults; None if it will be rejected anyway."""
         request = exchange.request
         if answer_outsider(request, exchange.id) is not None:
             return None
@@ -108,7 +108,7 @@ class BadAnswers:
         return AcceptedRequest(exchange, operation, checked, mentioned, asked, services)
 
     async def _note(self, sent: AcceptedRequest) -> None:
-        """Remember what a write is about to change, where reads are to be old."""
+        """Save the items that a write is about to change, if a stale-read fault covers them."""
         if sent.asked.operation not in WRITES:
             return
         for standing in self._faults.standing(self._world.now()):
@@ -134,7 +134,7 @@ class BadAnswers:
                 self._handler.fail(exchange, error)
 
     async def _error(self, sent: AcceptedRequest, fault: ActiveApiFault) -> ApiError:
-        """What the client is told where nothing is done."""
+        """Build the error for a fault that rejects a request without executing it."""
         what, operation = fault.fault.what, sent.asked.operation
         concerned, items = fault.concerned(sent.asked), len(sent.mentioned)
         if what == "throttled":
@@ -147,7 +147,7 @@ class BadAnswers:
         return {"over-limit": failures.over_limit, "expired": failures.expired}.get(what, failures.internal_error)()
 
     def _afterwards(self, exchange: Exchange, fault: ActiveApiFault, response: bytes) -> None:
-        """The request was carried out, and this is its answer."""
+        """Apply a fault to a successful response: delay it, close the connection, or send an error instead."""
         if not response.startswith(DONE):
             fault.spare()
             exchange.answer(response)
@@ -161,7 +161,7 @@ class BadAnswers:
             self._handler.fail(exchange, failures.internal_error())
 
     async def _with(self, sent: AcceptedRequest, fault: ActiveApiFault, services: Altered) -> None:
-        """Carry a request out with services that do not do all that they should."""
+        """Execute a request with faulty router services, which skip items or return stale ones."""
         operation = sent.operation
         if isinstance(operation, CompositeOperation):
             body = await operation.plan(sent.checked, services)
@@ -185,7 +185,7 @@ async def _key_of(mention: Mention, services: RouterServices) -> str:
 
 
 class Altered(RouterServices):
-    """A router's services, of which some do something else. ``altered``: whether that made a difference."""
+    """Base class for router services changed by a fault. ``altered``: whether the request was affected."""
 
     def __init__(self, services: RouterServices) -> None:
         self.__dict__.update(services.__dict__)
@@ -193,7 +193,7 @@ class Altered(RouterServices):
 
 
 class Sparing(Altered):
-    """There are tokens for every other item only, the first among them."""
+    """Router services that throttle every second item of a batch, admitting the first."""
 
     def __init__(self, services: RouterServices) -> None:
         super().__init__(services)
@@ -208,7 +208,7 @@ class Sparing(Altered):
 
 
 class Remembering(Altered):
-    """Eventual reads show items as they were at a moment in the past."""
+    """Router services whose eventually consistent reads return items as of a time in the past."""
 
     def __init__(self, services: RouterServices, past: Past, at_s: float) -> None:
         super().__init__(services)

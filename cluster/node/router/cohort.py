@@ -19,14 +19,14 @@ Steps = Iterator[None]
 
 
 class Cohort:
-    """Work of one kind. Pieces take a step in the order in which they joined, and nothing else runs in between."""
+    """Runs similar work items in lockstep: each takes one step, in arrival order, with nothing else in between."""
 
     def __init__(self, world: World) -> None:
         self._world = world
         self._joined: list[Steps] = []
 
     def join(self, work: Steps) -> None:
-        """It is done when this turn of the event loop is over: nobody waits for company."""
+        """Queue work to run at the end of this event loop iteration, without waiting for a batch to fill."""
         if not self._joined:
             self._world.soon(self._run)
         self._joined.append(work)

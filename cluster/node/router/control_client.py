@@ -1,4 +1,4 @@
-"""A router's way to the control plane: whichever of its nodes acts, and what a silence means."""
+"""A router's client for the control plane: finds its leader, and reports timed-out changes as indeterminate."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ READING = ("Describe", "List", ENSURE_LEDGER)
 
 
 class ControlClient:
-    """Asks the control plane. Remembers only whom of it to ask first."""
+    """Sends requests to the control plane. Its only state is which node to try first."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self._world = world
@@ -28,7 +28,7 @@ class ControlClient:
         self._admin = self._admins[0] if self._admins else ""
 
     async def ask(self, name: str, request: dict[str, Any]) -> dict[str, Any]:
-        """Have an operation carried out. Raises :class:`ApiError`."""
+        """Execute an operation on the control plane's leader, retrying until a deadline. Raises :class:`ApiError`."""
         deadline = self._world.now() + CONTROL_DEADLINE_S
         # A change is never carried out twice: the second time it is refused. But then it was our own doing, perhaps.
         changes, doubtful = not name.startswith(READING), False

@@ -45,7 +45,7 @@ class _Entry:
 
 
 class CredentialCache:
-    """Secrets by access key."""
+    """A router's cache of secrets and principals, by access key."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self._world = world
@@ -55,8 +55,8 @@ class CredentialCache:
         self._entries: dict[str, _Entry] = {}
 
     def at_hand(self, access_key: str) -> str | Trust | None:
-        """The secret. For a key that identity does not know: None, or trust where anybody is let in. Raises
-        :class:`NotAtHand` where identity must be asked. Starts a refresh in the background when one is due."""
+        """Return an access key's cached secret; for an unknown key None, or trust if any credentials are accepted.
+        Raises :class:`NotAtHand` if the identity service must be asked. Starts a background refresh when one is due."""
         entry = self._entries.get(access_key)
         if entry is None:
             raise NotAtHand(access_key)
@@ -71,11 +71,11 @@ class CredentialCache:
         return entry.secret
 
     def principal(self, access_key: str) -> Principal:
-        """Whose a key is that was :meth:`at_hand` a moment ago."""
+        """Return the principal that owns an access key. :meth:`at_hand` must have just succeeded for the key."""
         return self._entries[access_key].principal
 
     async def fetch(self, access_key: str) -> None:
-        """Ask identity. Raises :class:`IdentityUnavailable`."""
+        """Fetch and cache an access key's secret from the identity service. Raises :class:`IdentityUnavailable`."""
         secret, principal = await (self._of_user if USER_KEY.fullmatch(access_key) else self._of_root)(access_key)
         if len(self._entries) >= CACHED_KEYS_MAX:  # made-up keys must not push out those that an outage needs
             self._entries = {key: entry for key, entry in self._entries.items() if isinstance(entry.secret, str)}
@@ -101,8 +101,8 @@ class CredentialCache:
         raise IdentityUnavailable(access_key)
 
     async def changed(self, sender: str, params: tuple[int, list[str]]) -> None:
-        """The directory of this version says something else of these access keys. What is known to be outdated is not
-        used again, even if identity is away: it may have been revoked."""
+        """Evict and refetch the access keys that changed in a directory version. An outdated entry is never used again,
+        even if the identity service is down: it may have been revoked."""
         self._identity.heard_of(params[0])
         for access_key in [key for key in params[1] if self._entries.pop(key, None) is not None]:
             self._world.spawn(self._fetch_again(access_key), "credentials-changed")

@@ -1,4 +1,4 @@
-"""How a router gets one command carried out: find the leader, send, and know what a silence means.
+"""Command dispatch at a router: find the leader, send the command, and decide whether a retry is safe.
 
 A read may be tried again anywhere. A write is sent on to another node only when the first one *proves* that it proposed
 nothing (``not-leader``, ``overloaded``); after any other failure it may have happened, and the caller is told 500.
@@ -56,7 +56,7 @@ def _decoder(result: Any) -> msgspec.msgpack.Decoder[Any]:
 
 
 class Call(NamedTuple):
-    """What is asked of a group: a method that takes ``(group, params)``. ``again``: it may be repeated."""
+    """An RPC to a replication group, whose method takes ``(group, params)``. ``again``: it is safe to retry."""
 
     method: str
     params: Any
@@ -77,7 +77,7 @@ class FailedAttempt(NamedTuple):
 
 
 def unavailable() -> ApiError:
-    """Nothing was proposed: the caller may simply try again."""
+    """Return the 503 error for a request that had no effect, so the client can safely retry."""
     return ApiError("ServiceUnavailableException", "The service is temporarily unable to handle the request.")
 
 
@@ -110,14 +110,14 @@ class Dispatch:
         self._orders: dict[tuple[str, ...], list[str]] = {}
 
     def avoid(self, nodes: list[str], for_s: float) -> None:
-        """These nodes, and no others, are about to be stopped. A write that went there by an old route would be left in
-        doubt, so they are asked only where another member names them as its leader."""
+        """Set the nodes to avoid because they are about to stop. A write sent there by a stale route would have an
+        unknown outcome, so they are used only if another member names them as its leader."""
         self._avoided = nodes
         self._world.call_at(self._world.now() + for_s, nodes.clear)
 
     def start(self, table: CachedTable, command: Command, done: Done) -> None:
-        """:meth:`run` for a caller that has no task to wait in: ``done`` is told the result. A task is made only where
-        the first node to ask is unknown or suspect, or refuses."""
+        """Execute a command like :meth:`run`, but pass the result to the callback ``done``. A task is created only if
+        the first node to try is unknown or suspect, or refuses."""
         at_hand = self._at_hand(table, command)
         if at_hand is None:
             self._world.spawn(self._finish(table, command, None, done), "command")
@@ -140,7 +140,7 @@ class Dispatch:
         self._rpc.ask(node, "command", (group, command), timeout_s, answered, _outcome)
 
     async def run_all(self, commands: Sequence[tuple[CachedTable, Command]]) -> list[Outcome | Exception]:
-        """What :meth:`run` would give or raise for each command. They are under way together, without a task each."""
+        """Execute commands concurrently, without a task each. Return what :meth:`run` returns or raises for each."""
         results: dict[int, Outcome | Exception] = {}
         finished = asyncio.Event()
 
@@ -156,7 +156,7 @@ class Dispatch:
         return [results[place] for place in range(len(commands))]
 
     def _at_hand(self, table: CachedTable, command: Command) -> tuple[str, str] | None:
-        """The node to ask and the group it is asked for; None where that is not known, or the node is suspect."""
+        """Return a command's target node and group from the route cache; None if unknown or the node is suspect."""
         route = self._routes.look(table, command.key)
         if route is None:
             return None
@@ -241,8 +241,8 @@ class Dispatch:
         raise unavailable()
 
     def _judge(self, refused: FailedAttempt, call: Call) -> str:
-        """Who is to be tried next, or empty for whoever turns out to lead; raises where trying again might do twice
-        what was asked for once."""
+        """Return the node to try after a failed attempt, or empty if the leader must be looked up again. Raises if a
+        retry might execute the request twice."""
         node, error = refused
         if error.code in ("not-leader", "no-replica", "not-serving"):
             # Whoever has no replica names the group, which is nobody to ask.
@@ -263,7 +263,7 @@ class Dispatch:
         return await self._route(table, key)
 
     def expect(self, items: Iterable[tuple[CachedTable, bytes]]) -> None:
-        """:meth:`route` is about to be asked for these."""
+        """Prefetch the routes of items that will soon be passed to :meth:`route`."""
         for table, key in items:
             self._routes.expect(self._newest(table), [key])
 
@@ -290,7 +290,7 @@ class Dispatch:
         return cached if cached is not None and cached.table.id == table.table.id else table
 
     async def _fetch(self, table: CachedTable, key: bytes) -> Route | None:
-        """Ask MemDS for a route, and for the table first if that is cut otherwise by now."""
+        """Fetch a key's route from MemDS, and refetch the table if its partitions may have changed."""
         asked = self._newest(table)
         route = await self._routes.fetch_route(asked, key)
         if self._newest(table).stale:
@@ -299,7 +299,7 @@ class Dispatch:
         return route if newest is asked else newest.route(key) or await self._routes.fetch_route(newest, key)
 
     def _choose(self, route: Route, hint: str, tried: int) -> str:
-        """The node to try: who was named, else who is said to lead, else each member in turn; none that is suspect."""
+        """Pick the node to try: the hinted one, else the cached leader, else each member in turn; skip suspects."""
         if route.leader and not tried and not self._suspects and route.leader not in self._avoided:
             return route.leader
         if hint in self._avoided and hint not in self._suspects:
@@ -335,7 +335,7 @@ class Dispatch:
         return result
 
     def _note(self, node: str, error: RpcError) -> None:
-        """A node that is silent is suspect; one that answers anything is not."""
+        """Mark a node as suspect after a timeout; clear the mark after any other error."""
         if error.code == TIMEOUT:
             self._suspects[node] = self._world.now() + SUSPECT_S
         else:

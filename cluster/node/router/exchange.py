@@ -16,7 +16,7 @@ Answer = Callable[[bytes], None]
 
 
 class Exchange(msgspec.Struct, frozen=True):
-    """A request and where its answer goes. A struct, since those are made without a call."""
+    """An HTTP request with its response callback. A struct, since constructing one needs no Python call."""
 
     request: Request
     answer: Answer
@@ -24,7 +24,7 @@ class Exchange(msgspec.Struct, frozen=True):
 
 
 class Admitted(NamedTuple):
-    """A request of a known caller, not yet checked."""
+    """An authenticated request whose body is parsed but not yet validated."""
 
     operation: Operation
     body: dict[str, Any]
@@ -33,18 +33,18 @@ class Admitted(NamedTuple):
 
 
 class Handler(Protocol):
-    """The part of a router that serves requests, in front of which others may stand."""
+    """The request-serving interface of a router, which interceptors can wrap."""
 
     def serve(self, request: Request, answer: Answer) -> None:
         """Carry a request out, and answer it."""
         ...
 
     def open(self, request: Request, answer: Answer) -> Exchange:
-        """A request that is to be answered by :meth:`reply` or :meth:`fail`."""
+        """Start a request-response exchange, to be completed by :meth:`reply` or :meth:`fail`."""
         ...
 
     async def admit(self, request: Request) -> Admitted:
-        """What is asked, once it is known who asks. Raises :class:`~cluster.core.errors.ApiError`."""
+        """Authenticate a request and parse its operation and body. Raises :class:`~cluster.core.errors.ApiError`."""
         ...
 
     def reply(self, exchange: Exchange, status: int, body: bytes) -> None: ...

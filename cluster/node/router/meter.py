@@ -27,7 +27,7 @@ _STATUS_AT: Final = len(b"HTTP/1.1 ")
 
 
 def outcome_of(answer: bytes) -> str:
-    """Whose fault it was, by AWS's rules. A connection that is closed in place of an answer is the server's."""
+    """Classify a response by AWS's availability rules. A connection closed without one is a server error."""
     kind = answer[_STATUS_AT : _STATUS_AT + 1]
     if kind == b"4":
         return "throttled" if _THROTTLED.search(answer) else "client_error"
@@ -35,7 +35,7 @@ def outcome_of(answer: bytes) -> str:
 
 
 class RequestMeter:
-    """Counts since the router's start."""
+    """Request counts and latency histograms since the router started."""
 
     def __init__(self) -> None:
         self._requests: Counter[tuple[bytes, str, str]] = Counter()
@@ -44,7 +44,7 @@ class RequestMeter:
         self._seconds: dict[str, float] = {}
 
     def count(self, request: Request, answer: bytes, seconds: float) -> None:
-        """Count one answer. Health checks and unknown operations are nobody's availability."""
+        """Count one response. Health checks and unknown operations do not count towards availability."""
         operation = request.headers.get("x-amz-target", "").rpartition(".")[2]
         if operation not in self._buckets:
             if operation not in OPERATIONS and operation not in STREAM_OPERATIONS:
@@ -67,13 +67,13 @@ class RequestMeter:
         return named[1]
 
     def latency(self) -> list[tuple[float, int]]:
-        """Requests on one item, which should all be quick: for each bucket, the seconds that it lies above, and its
-        count."""
+        """Return the latency histogram of single-item requests, which should all be fast: each bucket's lower bound in
+        seconds, and its count."""
         counted = [self._buckets[operation] for operation in ON_ONE_ITEM if operation in self._buckets]
         return [(above_s, sum(each[at] for each in counted)) for at, above_s in enumerate((0.0, *BOUNDS_S[:-1]))]
 
     def families(self, labels: Mapping[str, str]) -> Iterator[MetricFamily]:
-        """All counts, each with ``labels``. Zeros are told, too: Prometheus sees no increase in a new series."""
+        """Yield the request metrics with ``labels``, zeros included: Prometheus sees no increase in a new series."""
         requests = [
             MetricSample(
                 {**labels, "table": table.decode(), "operation": operation, "outcome": outcome},

@@ -43,7 +43,7 @@ ADMITTED_WRITE = 1.0
 
 
 class Router:
-    """The role ``router``."""
+    """The ``router`` node role: authenticates DynamoDB API requests and forwards them within the cluster."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self._world = world
@@ -98,16 +98,16 @@ class Router:
         }
 
     def metered(self) -> RequestMeter:
-        """Count answers from now on."""
+        """Start recording metrics for the router's responses, and return the meter."""
         self._edge.answered = self._meter.count
         return self._meter
 
     def on_delivery(self, told: Callable[[Request, bytes], None]) -> None:
-        """Tell of each answer that reaches its client from now on."""
+        """Set the callback for each response that is delivered to its client."""
         self._edge.delivered = told
 
     def open(self, request: Request, answer: Answer) -> Exchange:
-        """A request with the id that its answer will bear."""
+        """Start a request-response exchange, assigning the request id that the response will carry."""
         return Exchange(request, answer, errors.request_id(self._world.rng))
 
     def serve(self, request: Request, answer: Answer) -> None:
@@ -127,8 +127,8 @@ class Router:
             self.fail(exchange, error)
 
     def _begin(self, exchange: Exchange) -> Generator[None, None, bool]:
-        """Send a request on where everything it needs is at hand, as it mostly is. False: it has to wait for something,
-        and so needs a task."""
+        """Fast path: dispatch a request if everything it needs is cached, as is usual. Return False if it has to wait
+        for something, and so needs a task."""
         request = exchange.request
         operation = find_operation(request.headers)
         if not isinstance(operation, DataOperation) or "content-encoding" in request.headers:
@@ -208,7 +208,7 @@ class Router:
         self.reply(exchange, errors.error_status(error), errors.error_body(error))
 
     async def admit(self, request: Request) -> Admitted:
-        """What is asked, once it is known who asks."""
+        """Authenticate a request and parse its operation and body."""
         operation = find_operation(request.headers)
         who = await self._authenticate(request)
         content = request.body
@@ -224,7 +224,7 @@ class Router:
         return Admitted(operation, body, services)
 
     async def _handle(self, exchange: Exchange) -> bytes | None:
-        """The body of the answer; None where the request was sent on, and is answered when its outcome comes."""
+        """Execute a request and return the response body; None if it was dispatched and a callback will respond."""
         operation, body, services = await self.admit(exchange.request)
         if isinstance(operation, DataOperation):
             checked = operation.check(body)
@@ -248,8 +248,8 @@ class Router:
             return self._verify(request)
 
     def _verify(self, request: Request) -> Principal:
-        """The caller. Raises :class:`NotAtHand` for a request that may be good, of whoever identity must be
-        asked for."""
+        """Verify a request's signature and return its principal. Raises :class:`NotAtHand` if the request may be valid
+        but its credentials must be fetched from the identity service."""
         access_key = sigv4.verify(
             request.method,
             request.target,
@@ -272,7 +272,7 @@ class Router:
         return budget
 
     def _charge(self, budget: TableBudget, command: Command, outcome: Outcome) -> None:
-        """Spend what the answer showed to be needed beyond the unit that admission took."""
+        """Charge the table for the capacity units that a command used beyond those taken at admission."""
         units = units_of(command, outcome)
         if command.kind == "get":
             budget.reads.charge(units - ADMITTED_READ)

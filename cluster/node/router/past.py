@@ -26,7 +26,7 @@ Version = tuple[str, bytes, Outcome]
 
 
 class Past:
-    """Versions of items by the moment until which they were the latest."""
+    """Earlier versions of items, each with the time when it was overwritten, for serving stale reads."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self._world = world
@@ -39,7 +39,7 @@ class Past:
         self._versions.clear()
 
     async def note(self, mention: Mention, services: RouterServices) -> None:
-        """An item is about to be changed by a caller with these services."""
+        """Read an item that a caller is about to change, and save that version on all routers."""
         table = await services.table(mention.table)
         schema, content = table.schema, mention.content or {}
         try:
@@ -52,7 +52,7 @@ class Past:
             self._rpc.notify(router, "api-fault-past", (table.table.name, key, was))
 
     def at(self, table: str, key: bytes, moment: float) -> Outcome | None:
-        """An item as it was; None where nothing is known to have changed since."""
+        """Return an item as it was at ``moment``; None if it is not known to have changed since."""
         return next((was for until, was in self._versions.get((table, key), ()) if until > moment), None)
 
     def _told(self, sender: str, version: Version, responder: Responder) -> None:

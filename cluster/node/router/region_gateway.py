@@ -1,4 +1,4 @@
-"""Where other regions deliver: a router hands each update to the leader of its key.
+"""Entry point for cross-region replication: a router forwards each update to the leader for its key.
 
 So a region need know nothing of another's partitions. Replicated writes are never throttled, and take no capacity.
 """
@@ -15,7 +15,7 @@ from cluster.node.rpc import Rpc
 
 
 class RegionGateway:
-    """Served by routers: ``replicate``."""
+    """A router's handler for the ``replicate`` RPC, which delivers item updates from other regions."""
 
     def __init__(self, rpc: Rpc, routes: Routes, dispatch: Dispatch) -> None:
         self._routes = routes
@@ -23,7 +23,7 @@ class RegionGateway:
         rpc.register_async("replicate", self._replicate, UpdateBatch)
 
     async def _replicate(self, sender: str, delivery: UpdateBatch) -> list[bytes]:
-        """The keys that need not be sent again."""
+        """Forward another region's updates to their leaders; return the keys that need not be sent again."""
         table = await self._table(delivery.table)
         if table is None:
             return []

@@ -45,7 +45,7 @@ T = TypeVar("T")
 async def _in_rounds(
     steps: Sequence[S], carry_out: Callable[[Sequence[S]], Awaitable[Sequence[T | BaseException]]]
 ) -> list[T | ApiError]:
-    """What each step gave, or how it was refused. Any other error is a defect, and is raised."""
+    """Run steps in batches; return each one's result or API error. Any other error is a bug, and is raised."""
     results: list[T | ApiError] = []
     for first in range(0, len(steps), AT_ONCE):
         for result in await carry_out(steps[first : first + AT_ONCE]):
@@ -78,15 +78,15 @@ class RouterServices:
         self._coordinator = TransactionCoordinator(world, self, dispatch, self.ledger)
 
     def of(self, who: Principal, operation: str, body: dict[str, Any]) -> RouterServices:
-        """The same for one request, whose names are its caller's."""
+        """Return a copy of these services for one request, resolving table names in its caller's account."""
         services = copy(self)
         services._caller = Caller(who.account, operation)
         services._unauthorized = (who, body)
         return services
 
     async def authorize(self) -> None:
-        """Hold the checked request against all policies, once. A user's needs that before anything else; that of an
-        account's root only when it meets a table with a policy, an ARN, or the control plane."""
+        """Check the validated request against all policies, once. A user's request needs this first; an account root's
+        only when it involves a table with a policy, an ARN, or the control plane."""
         if self._unauthorized is not None:
             from cluster.node.router.authorization import authorize  # it needs all parsers
 
@@ -96,7 +96,7 @@ class RouterServices:
 
     @property
     def account(self) -> str:
-        """Whose requests these services are for."""
+        """The account of the caller that these services act for."""
         return self._caller.account
 
     def shards(self) -> Shards:
@@ -122,7 +122,7 @@ class RouterServices:
         return table
 
     async def _known(self, name: str, *, fresh: bool = False) -> CachedTable | None:
-        """A table in whatever state."""
+        """Look up a table in the cache or MemDS, whatever its status; None if it does not exist."""
         table = self._routes.table(name)
         # Any change of the catalog makes every table stale. Without MemDS, waiting would end with the cached one too.
         if table is None or (table.stale and not self._routes.unavailable) or fresh or table.table.status not in SERVED:

@@ -70,7 +70,7 @@ class ShardReads:
         )
 
     async def _from_leader(self, stream: StreamName, read: Read) -> tuple[KeySchema, Page] | None:
-        """None where the shard may be closed, or its leader has not got what is asked for."""
+        """Read stream records from a shard's leader; None if the shard may be closed or the leader lacks them."""
         try:
             table = cast("CachedTable", await self._services.table(stream.table))
         except ApiError as error:
@@ -94,7 +94,7 @@ class ShardReads:
         return page
 
     async def _ask_each(self, nodes: list[str], read: Read) -> Page:
-        """The first page without a gap. Records count as gone only where every node says so."""
+        """Ask nodes in turn for a gapless page of stream records. Records count as gone only if all nodes agree."""
         gaps = []
         for node in nodes:
             try:

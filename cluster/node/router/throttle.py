@@ -33,7 +33,7 @@ class TableBudget:
 
 
 class Throttle:
-    """All tables' budgets at this router."""
+    """A router's rate limiter, which holds the read and write token buckets of all tables."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self._world = world

@@ -93,7 +93,7 @@ class TransactionCoordinator:
     # --- reads ---
 
     async def read(self, wanted: Sequence[tuple[CachedTable, bytes]]) -> list[SeenItem]:
-        """Items as they all were at one moment, ``ongoing`` set where a write transaction was in the way."""
+        """Read items atomically. ``ongoing`` is set on those that conflicted with a write transaction."""
         try:
             return await self._read(wanted, await self._groups(wanted))
         except Parted:
@@ -145,7 +145,7 @@ class TransactionCoordinator:
         return await self._carry_out(row, groups, actions)
 
     async def _at_once(self, group: _Group, actions: Sequence[ItemAction]) -> WriteResult:
-        """A transaction that its one group decides, and that nobody can ask for again."""
+        """Execute a single-group transaction that has no client token, bypassing the ledger."""
         attempt = 1
         while _is_late(votes := await self._whole("", self._timestamp(), group, actions)) and attempt < ATTEMPTS:
             self._saw(max(vote.stamp for vote in votes))
@@ -153,7 +153,7 @@ class TransactionCoordinator:
         return WriteResult(_shown(votes))
 
     async def _whole(self, id_: str, stamp: int, group: _Group, actions: Sequence[ItemAction]) -> list[Vote]:
-        """The votes of the group that has all the items: if it accepts all of them, it is done."""
+        """Send a transaction to the group that has all its items; return the votes. It commits if all accept."""
         request = PrepareItems(id_, stamp, tuple(action.command for action in actions))
         votes: list[Vote] = await self._dispatch.ask_leader(
             group.table, group.key, "txn-whole", request, list[Vote], again=False
@@ -161,8 +161,8 @@ class TransactionCoordinator:
         return votes
 
     async def _begin(self, actions: Sequence[ItemAction], token: str, digest: str, *, alone: bool) -> LedgerRow:
-        """The transaction's row in the ledger, PREPARING; or one that says that it was carried out, if its token was
-        used for it before."""
+        """Write and return the transaction's ledger row as PREPARING; or return the existing row, if the same request
+        was already executed with this client token."""
         id_ = "t" + hashlib.sha256(token.encode()).hexdigest() if token else f"r{self._world.rng.getrandbits(128):032x}"
         wall = self._world.wall()
         entry = LedgerEntry(id_, self._timestamp(), PREPARING, _parts(actions), digest=digest, wall=wall, alone=alone)
@@ -218,7 +218,7 @@ class TransactionCoordinator:
     async def _account_for(
         self, row: LedgerRow, groups: list[_Group], actions: Sequence[ItemAction], votes: list[Vote]
     ) -> None:
-        """Have the ledger know what the group carried out, so that the record of it can go."""
+        """Record a single-group transaction's commit in the ledger, so that the group can drop its own record."""
         try:
             await self._commit(row, groups, actions, votes)
         except ApiError:
@@ -227,7 +227,7 @@ class TransactionCoordinator:
     async def _prepare(
         self, entry: LedgerEntry, actions: Sequence[ItemAction], groups: list[_Group]
     ) -> list[Vote | None]:
-        """By action, its vote; None where there is none to be had."""
+        """Run a transaction's prepare phase. Return each action's vote, or None if its group gave none."""
         asked = [
             self._dispatch.ask_leader(
                 group.table,
@@ -270,7 +270,7 @@ class TransactionCoordinator:
     async def _cancel(
         self, row: LedgerRow, groups: list[_Group], actions: Sequence[ItemAction], votes: Sequence[Vote | None]
     ) -> WriteResult:
-        """Undo what was prepared; the caller is told once nothing of it can happen any more."""
+        """Cancel a prepared transaction. The client is answered only once none of it can take effect."""
         try:
             row, _ = await self._ledger.put(row.entry._replace(state=CANCELLING), row)
         except ApiError as error:
@@ -292,7 +292,7 @@ class TransactionCoordinator:
     async def _finish(
         self, method: str, entry: LedgerEntry, groups: list[_Group], actions: Sequence[ItemAction]
     ) -> bool:
-        """Have every leader carry out the decision; False where some did not answer in time."""
+        """Send a transaction's commit or cancel decision to every leader; False if some did not answer in time."""
         deadline = self._world.now() + FINISH_DEADLINE_S
         left = groups
         while left:
@@ -346,18 +346,18 @@ def _apart(groups: list[_Group], actions: Sequence[ItemAction]) -> list[_Group]:
 
 
 def _committed(entry: LedgerEntry, stamp: int) -> bool:
-    """Whether the attempt was decided to commit after all: the answer was lost, and another has gone on since."""
+    """Whether the ledger shows this attempt as committed after all: the reply was lost, and another router went on."""
     return entry.stamp == stamp and (entry.state == COMMITTING or (entry.state == COMPLETED and entry.committed))
 
 
 def _is_late(votes: Sequence[Vote | None]) -> bool:
-    """Whether nothing but the timestamp is in the way."""
+    """Whether a transaction was rejected only because its timestamp was too old."""
     codes = {vote.code if vote is not None else CONFLICT for vote in votes}
     return LATE in codes and codes <= {"", LATE}
 
 
 def _shown(votes: Sequence[Vote | None]) -> list[Vote]:
-    """The votes as callers see them. A disabled key is no reason of an item's, and is raised."""
+    """Convert transaction votes to their client-facing form. A disabled key is not a per-item reason, and is raised."""
     for vote in votes:
         if vote is not None and vote.code == KEY_DISABLED:
             raise invalid(vote.message)
@@ -373,7 +373,7 @@ def _parts(actions: Sequence[ItemAction]) -> tuple[TablePart, ...]:
 
 
 def _read_units(actions: Sequence[ItemAction], votes: list[Vote]) -> tuple[tuple[str, float], ...]:
-    """What a repeated request costs: its items read in a transaction, of the larger size that each has had."""
+    """Return the read units per table for a replayed transaction, using the larger of each item's old and new size."""
     units: dict[str, float] = {}
     for action, vote in zip(actions, votes, strict=True):
         name = action.table.table.name

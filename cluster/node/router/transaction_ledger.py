@@ -91,7 +91,7 @@ class TransactionLedger:
         return read_row(outcome.attributes)
 
     async def put(self, entry: LedgerEntry, seen: LedgerRow | None) -> tuple[LedgerRow, bool]:
-        """Replace what was ``seen`` by ``entry``: the new row and True, or the row that is there instead and False.
+        """Compare-and-swap a ledger row from ``seen`` to ``entry``: return (new row, True) or (current row, False).
 
         Where that one is gone, the answer is the row that was seen. Raises :class:`ApiError` where nobody can tell.
         """
@@ -119,7 +119,7 @@ class TransactionLedger:
         return there or seen or row, False
 
     async def drop(self, row: LedgerRow) -> None:
-        """Remove a row if it is still as seen."""
+        """Delete a transaction's ledger row, unless it has changed since it was read."""
         table = await self.table()
         command = Command("delete", table.schema.name, key_of(row.entry.id), condition=_as_seen(row))
         await self._dispatch.run(table, command)
@@ -131,7 +131,7 @@ def key_of(id_: str) -> bytes:
 
 
 def read_row(body: bytes | None) -> LedgerRow | None:
-    """A row from the JSON of its item."""
+    """Decode a transaction ledger row from the JSON of its item."""
     if body is None:
         return None
     item: dict[str, Any] = decode(body)

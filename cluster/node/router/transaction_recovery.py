@@ -42,7 +42,7 @@ DROPS_PER_PAGE_MAX = 200
 
 
 class TransactionRecovery:
-    """One router's recovery manager."""
+    """One router's recovery manager, which finishes transactions whose coordinator has stalled."""
 
     def __init__(
         self, world: World, rpc: Rpc, services: RouterServices, dispatch: Dispatch, ledger: TransactionLedger
@@ -150,7 +150,7 @@ class TransactionRecovery:
         self._world.spawn(self._settle(report), "txn-settle")
 
     async def _settle(self, report: Report) -> None:
-        """An item is held by a transaction for long: let it go as its transaction went, or watch that one."""
+        """Resolve an item's long-held intent by its transaction's outcome, or watch the transaction if undecided."""
         id_, stamp, table_name, key = report
         try:
             row = await self._ledger.get(id_)

@@ -36,7 +36,7 @@ _NAME = re.compile(r"[\w+=,.@-]{1,64}", re.ASCII)
 
 
 class AccessRequest(msgspec.Struct, frozen=True):
-    """The parameters of the call ``access``."""
+    """Parameters of the ``access`` RPC, which manages users, access keys, policies and customer keys."""
 
     action: str
     account: str = ACCOUNT
@@ -47,7 +47,7 @@ class AccessRequest(msgspec.Struct, frozen=True):
 
 
 class AccessAdministration:
-    """Serves ``access`` to the controller and ``directory`` to identity nodes."""
+    """Manages users and keys: serves the RPCs ``access`` for the controller and ``directory`` for identity nodes."""
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
@@ -121,7 +121,7 @@ class AccessAdministration:
         return {"key": arn, "changed": changed, "pending": await self._announce("storage", [arn])}
 
     async def _announce(self, caching: str, subjects: list[str]) -> list[str]:
-        """Tell identity nodes, and then those of a role. The nodes that do not go by the change yet."""
+        """Announce a user or key change to identity nodes, then to a caching role; return the nodes that missed it."""
         said, pending = (self._state.acting().access.version, subjects), []
 
         async def tell(node: str) -> None:

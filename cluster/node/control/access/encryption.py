@@ -1,4 +1,4 @@
-"""Gives a table its data key, in an envelope that its groups and those of its indexes get with their shapes.
+"""Gives a table its data key, wrapped in an envelope that is part of its own and its indexes' partition schemas.
 
 A table keeps its data key for life, and hands it on to what is restored from it. Another customer key only means
 another envelope, so that no item has to be written again.
@@ -35,8 +35,8 @@ def require_enabled(catalog: Catalog, arn: str) -> None:
 async def envelope_for(
     state: ControlState, description: dict[str, Any], before: Envelope | None = None
 ) -> Envelope | None:
-    """The envelope of a table that is to be as described; None if it is not encrypted. ``before`` has the data key that
-    its items have so far. A customer key comes to exist when it is first named. Raises :class:`ApiError`."""
+    """Return the wrapped data key for a table description; None if it is not encrypted. ``before`` holds the data key
+    in use so far. A customer key is created when it is first named. Raises :class:`ApiError`."""
     arn = customer_key(description)
     if not arn and before is None:
         return None
@@ -63,7 +63,7 @@ async def envelope_for(
 
 
 def with_envelope(catalog: Catalog, record: TableRecord, envelope: Envelope | None) -> TableRecord:
-    """A table, or an index as a table, whose groups are to be given an envelope with the catalog's next change."""
+    """Return a table or index record with this wrapped data key, to be rolled out with the next catalog change."""
     if envelope is None or envelope == record.envelope:
         return record
     shape = record.shape or Shape(0, record.name, key_of(record.description["KeySchema"], types_of(record.description)))
@@ -75,13 +75,13 @@ def indexes_of(catalog: Catalog, table: TableRecord) -> list[TableRecord]:
 
 
 def is_all_encrypted(table: TableRecord) -> bool:
-    """Whether it is known to have no item in plain text."""
+    """Whether a table is known to have no unencrypted items."""
     keyed = table.envelope is not None and customer_key(table.description) != ""
     return keyed and table.description["SSEDescription"]["Status"] == "ENABLED"
 
 
 def with_sse_status(description: dict[str, Any], status: str) -> dict[str, Any]:
-    """The same where it names no customer key."""
+    """Return a table description with its encryption status set; unchanged if it names no customer key."""
     if not customer_key(description):
         return description
     return {**description, "SSEDescription": {**description["SSEDescription"], "Status": status}}
@@ -99,14 +99,14 @@ def shown_encryption(catalog: Catalog | None, record: TableRecord) -> dict[str, 
 
 
 class Encryption:
-    """UpdateTable's change of a key. The table is UPDATING until its groups and its indexes' have the new envelope."""
+    """Changes a table's customer key. The table is UPDATING until its and its indexes' groups have the new envelope."""
 
     def __init__(self, state: ControlState, shapes: ShapeRollout) -> None:
         self._state = state
         self._shapes = shapes
 
     async def prepare(self, seen: TableRecord, wanted: dict[str, Any]) -> Callable[[TableRecord], TableRecord]:
-        """Ask the key service, if an update needs it; what is then to be done to the record when its turn comes."""
+        """Wrap the data key if an UpdateTable needs that; return a function that updates the record at commit time."""
         if wanted.get("SSESpecification") is None:
             return lambda record: record
         described = encryption(wanted["SSESpecification"], seen.description["TableArn"]) or {}
@@ -120,7 +120,7 @@ class Encryption:
         return rekey
 
     async def settle(self, table: TableRecord) -> bool:
-        """Hand a table's envelope on to its indexes; whether all groups have it."""
+        """Copy a table's wrapped data key to its indexes; return whether all their groups and its own have it."""
         if table.envelope is None:
             return True
 

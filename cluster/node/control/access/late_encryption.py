@@ -1,4 +1,4 @@
-"""Makes true the key of a table that has items in plain text: it got the key by UpdateTable, or at an older format.
+"""Encrypts the existing plaintext items of a table that got its key through UpdateTable, or under an older format.
 
 Until all its rows and those of its indexes are encrypted, its ``SSEDescription`` says UPDATING. That word is the only
 record of the work: a successor goes through the table again, and finds nothing to write where it was done.
@@ -34,7 +34,7 @@ RETRY_S = 0.5
 
 
 class EncryptionSweeps:
-    """One task for each such table."""
+    """Runs one background encryption task for each table that has a key but may still hold plaintext items."""
 
     def __init__(self, state: ControlState, encryption: Encryption) -> None:
         self._state = state
@@ -78,7 +78,7 @@ class EncryptionSweeps:
         await self._state.revise(change)
 
     async def _sweep(self, table: TableRecord) -> None:
-        """Until its end, or until it is gone. By key and not by group: partitions may be split meanwhile."""
+        """Encrypt a table's rows until done or it is deleted. Goes by key, not by group: partitions may split."""
         state, at = self._state, b""
         while (now := state.acting().tables.get(table.name)) is not None and now.id == table.id:
             groups = [state.acting().groups[name] for name in now.groups]

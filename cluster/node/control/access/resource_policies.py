@@ -24,7 +24,7 @@ def first_policy(state: ControlState, request: dict[str, Any]) -> str | None:
 
 
 def with_policy(state: ControlState, record: TableRecord, text: str | None, below: str = "") -> TableRecord:
-    """A table with a policy on it or its stream; None: with none. The same text keeps its revision."""
+    """Return a table record with its or its stream's policy set; None removes it. Unchanged text keeps its revision."""
     policies = dict(record.policies or {})
     before = policies.pop(below, None)
     if text == (before.text if before is not None else None):

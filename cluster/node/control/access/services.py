@@ -1,4 +1,4 @@
-"""What all of the control plane's work on access needs: the format, and the identity nodes."""
+"""Helpers for the control plane's access management: data format checks, and calls to identity nodes."""
 
 from __future__ import annotations
 

@@ -57,7 +57,7 @@ class Withdrawn(Exception):
 
 
 class JobRun:
-    """One job, while this node acts."""
+    """Runs one backup, restore, export or import job while this node leads the control plane."""
 
     def __init__(self, workers: Workers, job: Job) -> None:
         self._workers = workers
@@ -120,7 +120,7 @@ class JobRun:
         self.job = job
 
     def _ended(self, **shown: Any) -> dict[str, Any]:
-        """Changes of a record that stays for a while, to tell how its job went."""
+        """Return the field updates for a finished job, whose record is kept for a while to show its outcome."""
         now = now_ms(self._state)
         return {"shown": {**self.job.shown, **shown, "EndTime": now / 1000}, "expires_ms": now + KEPT_MS[self.job.kind]}
 
@@ -152,7 +152,7 @@ class JobRun:
         return family
 
     async def _barriers(self, after_ms: int) -> tuple[Family, dict[str, int]]:
-        """A barrier in each partition. One that splits meanwhile gives none, but its children do."""
+        """Write a barrier to each source partition's log. If one splits meanwhile, use its children's instead."""
         origin, ask = self.job.origin, self._workers.ask_leader
         assert origin is not None
         found: dict[str, int] = {}
@@ -247,7 +247,7 @@ class JobRun:
     # --- the end ---
 
     async def _give_up(self) -> None:
-        """A table that is not whole never serves: it goes, with its indexes."""
+        """Mark a job as failed. Delete any table it was filling, with its indexes: partial tables never serve."""
         job, tables = self.job, self._workers.acting().tables
         made = job.makes_table and job.table in tables and tables[job.table].id == job.table_id
         if made:

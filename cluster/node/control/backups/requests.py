@@ -53,20 +53,20 @@ CreateTable = Callable[[Body, Callable[[TableRecord], Body]], Awaitable[Body]]
 
 
 class _Reach(NamedTuple):
-    """A table's window, as of now."""
+    """A table's current point-in-time recovery window."""
 
     earliest_ms: int
     now_ms: int
 
     def taken(self, at_ms: int) -> int | None:
-        """The time that counts for one that is asked for; None outside. Some SDKs send whole seconds, so the second in
-        which the window opens stands for its opening: just before, the table may have been half filled."""
+        """Return the effective restore time; None outside the recovery window. Some SDKs send whole seconds, so a time
+        in the window's first second is raised to its start: just before, the table may have been half filled."""
         within = self.earliest_ms // 1000 * 1000 <= at_ms <= self.now_ms + AHEAD_MS
         return max(at_ms, self.earliest_ms) if within else None
 
 
 class BackupRequests:
-    """See the module's text."""
+    """The control plane's handlers for backup, restore, export and import requests."""
 
     def __init__(self, jobs: JobSupervisor, create_table: CreateTable) -> None:
         self._jobs = jobs
@@ -95,7 +95,7 @@ class BackupRequests:
         return name in self._serves
 
     async def serve(self, name: str, request: Body) -> Body:
-        """Answer an operation. Raises :class:`ApiError` or NotActing."""
+        """Handle a backup, restore, export or import request. Raises :class:`ApiError` or NotActing."""
         if name.startswith(("Describe", "List")):
             await self._state.until_told()
             return await self._serves[name](request)
@@ -105,7 +105,7 @@ class BackupRequests:
     # --- what all share ---
 
     def _lacking(self) -> str:
-        """Why this cluster can do none of it."""
+        """Return why this cluster cannot back up, restore, export or import; empty if it can."""
         if self._state.world.objects is None:
             return "This cluster has no archive. The topology small has one (in pytest: blackstart_topology = small)"
         if max(self._state.acting().format, self._state.host.format) < BACKUPS:
@@ -131,7 +131,7 @@ class BackupRequests:
         return table
 
     def _source(self, name: str) -> TableRecord:
-        """A table that can be copied. As in AWS, one that does not serve is not found."""
+        """Return the source table of a backup, restore or export. As in AWS, one that is not serving is not found."""
         table = self._table(name)
         if table.status in IN_TRANSITION:
             raise backups.table_not_found(name)
@@ -144,7 +144,7 @@ class BackupRequests:
         return job
 
     def _listed(self, kind: str, request: Body) -> list[Job]:
-        """Those of a table or an account, the oldest first."""
+        """Return a table's or an account's backup, export or import jobs, oldest first."""
         jobs = [
             job for _, job in sorted(self._state.acting().jobs.items()) if job.kind == kind and job.status != DELETED
         ]
@@ -156,7 +156,7 @@ class BackupRequests:
         return shown | {backups.PROGRESS: self._jobs.progress(job)} if job.status in (RUNNING, FAILED) else shown
 
     async def _now(self, table: TableRecord) -> Moment:
-        """This moment. A partition whose leader does not answer is cut by time."""
+        """Capture the time and each partition's log position. One whose leader does not answer is cut by time."""
         ask = self._jobs.workers().ask_leader
         slots = await side_by_side(ask(group, "backup-position", group, POSITION_TIMEOUT_S) for group in table.groups)
         positions = {group: slot for group, slot in zip(table.groups, slots, strict=True) if slot is not None}
@@ -224,7 +224,7 @@ class BackupRequests:
         return {"BackupSummaries": page, **more}
 
     async def _delete_backup(self, request: Body) -> Body:
-        """One that is stuck may be deleted, too: a deleted table waits for its backup."""
+        """Handle DeleteBackup. A stuck backup can be deleted too, since a table's deletion waits for its backup."""
         job = self._job(BACKUP, request)
         if self._jobs.in_use(job):
             raise ApiError("BackupInUseException", f"Backup is being used to restore table: {request['arn']}")
@@ -264,7 +264,7 @@ class BackupRequests:
         return await self._restore(request, origin, family, summary, origin=origin)
 
     async def _restore(self, request: Body, source: Origin, like: Family, summary: Body, **job: Any) -> Body:
-        """The new table has the partitions of its source, so that each is filled from one."""
+        """Start a restore into a new table with the source's partition bounds, so that partitions map one to one."""
         name = request["name"]
         self._admit(RESTORE, name)
         if (taken := self._state.acting().tables.get(name)) is not None:
@@ -363,7 +363,7 @@ def _restore_time(reach: _Reach, at_ms: int) -> Moment:
 
 
 def _export_times(reach: _Reach, wanted: Body) -> tuple[tuple[Moment, ...], Body]:
-    """An export's moments, and how they are shown. They go by time alone, so that the next export can go on from it."""
+    """Return an export's cut points and their response fields. Cuts use time alone, so the next export can continue."""
     refusal, between = partial(ApiError, "InvalidExportTimeException"), wanted.get("IncrementalExportSpecification")
     end_s = wanted.get("ExportTime") if between is None else between.get("ExportToTime")
     last = reach.now_ms + SKEW_MS if end_s is None else round(end_s * 1000)

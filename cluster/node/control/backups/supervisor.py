@@ -1,4 +1,4 @@
-"""Keeps a run going for every job of the catalog that has work left, and says what jobs mean for their tables."""
+"""Runs all unfinished backup, restore, export and import jobs, and tracks how they affect their tables."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ LAST_UPLOADS_MS = 60_000
 
 
 class JobSupervisor:
-    """Part of the control plane's loop."""
+    """The part of the control loop that starts, cancels and expires backup, restore, export and import jobs."""
 
     def __init__(self, state: ControlState) -> None:
         self.state = state
@@ -39,7 +39,7 @@ class JobSupervisor:
         self._round_at = 0.0
 
     def workers(self) -> Workers:
-        """Those of this term. Raises NotActing."""
+        """Return the backup worker pool for the current leadership term. Raises NotActing."""
         if self._workers is None or self._workers.catalog is not self.state.acting():
             self._workers = Workers(self.state)
             self._upkeep = LogUpkeep(self._workers)
@@ -70,7 +70,7 @@ class JobSupervisor:
             self._runs[job.id][1].cancel()
 
     def _due(self, catalog: Catalog) -> dict[str, Any]:
-        """Jobs that have expired, and windows that open because their table serves again after a recovery."""
+        """Return the catalog change that deletes expired jobs and reopens the recovery windows of recovered tables."""
         now = now_ms(self.state)
         old = [
             job for job in catalog.jobs.values() if 0 < job.expires_ms <= now and job.status not in (RUNNING, DELETED)
@@ -96,7 +96,7 @@ class JobSupervisor:
         return any(job.copy == kept.id for job in self.running())
 
     def progress(self, job: Job) -> dict[str, Any]:
-        """What is shown of a job under way, or of one that failed."""
+        """Return the step, percentage and problem to display for a running or failed job."""
         if job.status == FAILED:
             return JobProgress(FAILED, problem=job.problem).shown()
         return (self._runs[job.id][0].progress if job.id in self._runs else JobProgress()).shown()
@@ -105,7 +105,7 @@ class JobSupervisor:
         return f"{wall_ms:014d}-{self.state.world.rng.getrandbits(32):08x}"
 
     def new_backup(self, table: TableRecord, name: str, moment: Moment | None) -> Job:
-        """Without a moment: the system's, of a table that is being deleted."""
+        """Build a backup job. Without ``moment``, it is the system backup of a table that is being deleted."""
         counted = described(table, self.state)
         shown = {"BackupName": name, "BackupType": "USER" if moment else "SYSTEM"}
         shown |= {"BackupSizeBytes": counted["TableSizeBytes"], "ItemCount": counted["ItemCount"]}
@@ -134,14 +134,14 @@ class JobSupervisor:
         return {"jobs": (backup,), "drop_windows": (table.id,)}
 
     def left_log(self, table: TableRecord, kept_ms: int = STREAMS_MS + MARGIN_MS) -> tuple[Job, ...]:
-        """What is committed when a table or an index leaves the catalog, so that its archived log goes later."""
+        """Return the job to commit when a table or index is dropped, which later deletes its archived log."""
         if self.state.world.objects is None or self.state.acting().format < LEFT_LOGS:
             return ()
         now = now_ms(self.state)
         return (Job(self.new_id(now), LEFT_LOG, table.name, table.id, status=DONE, expires_ms=now + kept_ms),)
 
     def without_account(self, account: str) -> dict[str, Any]:
-        """What is committed when all of an account goes."""
+        """Return the catalog change that removes a dropped account's jobs, recovery windows and archived logs."""
         catalog = self.state.acting()
         tables = [table for name, table in catalog.tables.items() if owner_of(name) == account and name != LEDGER]
         jobs = tuple(replace(job, status=DELETED) for job in catalog.jobs.values() if owner_of(job.table) == account)
@@ -156,14 +156,14 @@ class JobSupervisor:
 
 
 async def _quietly(work: Callable[[], Awaitable[None]]) -> None:
-    """What was cut short is begun again by whoever acts then, if it is still wanted."""
+    """Run backup work, ignoring interruptions: the control plane's leader restarts it if it is still needed."""
     with suppress(NotActing, Withdrawn, TaskFailed):
         await work()
 
 
 def after_recovery(old: Catalog, *, storage_lost: bool) -> dict[str, Any]:
-    """The jobs and windows of an archived catalog, for the one that goes on from it. Backups outlive every disk. New
-    groups have new logs, so work on the old ones fails, and windows begin anew."""
+    """Return the jobs and recovery windows to carry over from an archived catalog. Backups survive the loss of all
+    disks. New groups have new logs, so jobs that need the old groups fail, and the windows restart."""
     if not storage_lost:
         return {"jobs": tuple(old.jobs.values()), "windows": tuple(old.windows.values())}
     problem = "the cluster was recovered from its archive meanwhile"

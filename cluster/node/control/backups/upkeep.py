@@ -18,7 +18,7 @@ IDLE_LOOK_S = 6 * 3600.0
 
 
 class LogUpkeep:
-    """While this node acts."""
+    """Schedules maintenance of each partition's archived log while this node leads the control plane."""
 
     def __init__(self, workers: Workers) -> None:
         self._workers = workers
@@ -27,7 +27,7 @@ class LogUpkeep:
         """By group: how far its log was at the last look, since when, and when the next look is due."""
 
     async def once(self) -> None:
-        """One round. Raises NotActing."""
+        """Make one pass over the partitions, maintaining the archived logs that are due. Raises NotActing."""
         catalog, world = self._workers.acting(), self._state.world
         self._looked = {group: look for group, look in self._looked.items() if group in catalog.groups}
         for group, commit in sorted(self._state.fleet.decided_before().items()):

@@ -29,7 +29,7 @@ _state = msgspec.msgpack.Decoder(TaskState)
 
 
 def now_ms(state: ControlState) -> int:
-    """The time of the control plane's own group. Raises :class:`NotActing`."""
+    """Return the wall-clock time of the control plane's group, in milliseconds. Raises :class:`NotActing`."""
     return int(state.wall() * 1000)
 
 
@@ -39,7 +39,7 @@ def family_of(catalog: Catalog, table: TableRecord) -> Family:
 
 
 async def side_by_side(steps: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
-    """The results of all steps. Where one fails, the others are ended."""
+    """Run coroutines concurrently and return their results. If one fails, cancel the others."""
     running = [asyncio.ensure_future(step) for step in steps]
     try:
         return await asyncio.gather(*running)
@@ -51,7 +51,7 @@ async def side_by_side(steps: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
 
 @dataclass(slots=True)
 class JobProgress:
-    """How far a job is, for whoever waits for it."""
+    """The progress of a backup, restore, export or import job, as shown to clients."""
 
     step: str = "starting"
     shares: dict[str, float] = field(default_factory=dict)
@@ -67,7 +67,7 @@ class JobProgress:
 
 
 class Workers:
-    """For as long as this node acts by one catalog: afterwards everything raises :class:`NotActing`."""
+    """Runs backup tasks on storage nodes during one leadership term; afterwards raises :class:`NotActing`."""
 
     def __init__(self, state: ControlState) -> None:
         self.state = state
@@ -80,7 +80,7 @@ class Workers:
         return self.catalog
 
     async def ask_leader(self, group: str, method: str, params: Any, timeout_s: float) -> int | None:
-        """A position from a group's leader; None where there is none to be had now."""
+        """Ask a replication group's leader for a log position; None if no leader gives one now."""
         node = self.state.fleet.leader_of(group)
         for _ in range(2):  # reports are up to seconds old, and the one they name may know its successor
             if not node:
@@ -92,7 +92,7 @@ class Workers:
         return None
 
     async def run(self, task: Task, group: str, progress: JobProgress, *, urgent: bool = False) -> Any:
-        """The result of a task about a group. Raises :class:`TaskFailed`."""
+        """Run a group's backup task on a storage node, with retries; return its result. Raises :class:`TaskFailed`."""
         failures: Counter[str] = Counter()
         damaged = 0
         while True:
@@ -115,7 +115,7 @@ class Workers:
             await self.state.world.sleep(RETRY_S)
 
     def _choose(self, task: Task, group: str, failures: Counter[str]) -> str:
-        """A new group is filled by its leader. All else is for a node that has time, and never for the leader."""
+        """Pick a backup task's node: the leader to fill a new group, otherwise preferably an idle non-leader."""
         self.acting()
         fleet = self.state.fleet
         leader = fleet.leader_of(group)

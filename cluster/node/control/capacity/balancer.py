@@ -20,7 +20,7 @@ SETTLE_S = 5.0
 
 
 class Balancer:
-    """One step at a time over the storage nodes."""
+    """Moves replicas off overloaded storage nodes and onto added ones, one step per pass of the control loop."""
 
     def __init__(self, state: ControlState, repair: Repair) -> None:
         self._state = state
@@ -33,7 +33,7 @@ class Balancer:
         self._usages[sender] = usage
 
     def filling(self) -> list[str] | None:
-        """The added nodes that do not have their share yet; None where another node acts."""
+        """Return the added nodes still short of their share of replicas; None unless this node is the leader."""
         catalog = self._state.catalog
         if catalog is None:
             return None
@@ -52,7 +52,7 @@ class Balancer:
             await self._relieve(state.acting())
 
     async def _welcome(self, node: str) -> None:
-        """An added node that holds nothing is filled as one is that was drained."""
+        """Mark an empty, newly added node to receive its share of replicas, like a node that was undrained."""
 
         def change(catalog: Catalog) -> dict[str, Any]:
             known = node in catalog.load() or node in catalog.drains

@@ -16,7 +16,7 @@ TELL_TIMEOUT_S = 1.0
 
 
 class Introductions:
-    """Served by every node of the control plane, acting or not: ``introduce``."""
+    """Announces added nodes to the cluster. Every control plane node, leader or not, serves the ``introduce`` RPC."""
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self._world = world
@@ -26,7 +26,7 @@ class Introductions:
         rpc.register("introduce", self._on_introduce, list[Peer])
 
     def start(self) -> None:
-        """Go on with what an earlier life may have left undone."""
+        """Announce all added nodes again at startup, in case an earlier incarnation did not finish."""
         self._introduce([peer for peer in self._config.peers if peer.added])
 
     def _on_introduce(self, sender: str, added: list[Peer], responder: Responder) -> None:
@@ -34,7 +34,7 @@ class Introductions:
         responder.reply()
 
     def _introduce(self, added: list[Peer]) -> None:
-        """All of them each time: two that come at once must hear of each other."""
+        """Announce all nodes added so far, not just the new ones: two added at once must learn of each other."""
         self._added |= {peer.name: peer for peer in added}
         if added:
             self._world.spawn(self._tell_all(list(self._added.values())), "introductions")

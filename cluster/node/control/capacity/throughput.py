@@ -37,7 +37,7 @@ def allocation(table: TableRecord) -> tuple[float, float]:
 
 
 class Throughput:
-    """One step at a time over the tables that are used."""
+    """The part of the control loop that allocates throughput to partitions and grows tables with their traffic."""
 
     def __init__(self, state: ControlState, splits: SplitPlanner) -> None:
         self._splits = splits

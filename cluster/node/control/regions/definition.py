@@ -19,7 +19,7 @@ Json = dict[str, Any]
 
 
 def definition_of(table: TableRecord) -> Json:
-    """A table's definition as it is now."""
+    """Return a table's current settings as a CreateTable request, plus its time-to-live attribute."""
     description = table.description
     on_demand = is_on_demand(description)
 
@@ -47,7 +47,7 @@ def _schema(index: Json) -> Json:
 
 
 def next_request(has: Json, wanted: Json) -> tuple[str, Json] | None:
-    """The operation and members that bring a table closer to a definition; None where it shares all that it should."""
+    """Return the next API call that brings a regional replica closer to the shared settings; None if it has them."""
     if has["TimeToLive"] != wanted["TimeToLive"]:
         setting = {"Enabled": not has["TimeToLive"], "AttributeName": has["TimeToLive"] or wanted["TimeToLive"]}
         return "UpdateTimeToLive", {"TimeToLiveSpecification": setting}
@@ -72,7 +72,7 @@ def next_request(has: Json, wanted: Json) -> tuple[str, Json] | None:
 
 
 def _units(has: Json, wanted: Json) -> Json:
-    """The member that gives a table or an index the wanted write capacity; none where it has that."""
+    """Return the request field that gives a table or index the wanted write capacity; empty if it already has it."""
     if UNITS not in wanted or has.get(UNITS, {}).get(WRITES) == wanted[UNITS][WRITES]:
         return {}
     return {UNITS: {**(has.get(UNITS) or wanted[UNITS]), WRITES: wanted[UNITS][WRITES]}}

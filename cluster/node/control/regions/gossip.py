@@ -1,4 +1,4 @@
-"""How control planes tell each other their rosters: whenever one has changed, until the other answers with its own.
+"""Gossip of global table membership between regions: a change is resent until the peer replies with its own copy.
 
 Nothing here holds up the control plane's loop, so a region that is dark costs the others nothing.
 """
@@ -23,7 +23,7 @@ RETRY_S = 0.5
 
 
 async def amend(state: ControlState, known: Replication, change: Callable[[Replication], Replication]) -> None:
-    """Commit a change of a row as it then is, unless that is of another replica by now, and let routers know."""
+    """Commit a change to a table's replication record, unless it is another replica's by now, and notify routers."""
     changed = False
 
     def revised(catalog: Catalog) -> dict[str, Any]:
@@ -40,12 +40,12 @@ async def amend(state: ControlState, known: Replication, change: Callable[[Repli
 
 
 async def learn(state: ControlState, known: Replication, news: Roster) -> None:
-    """Commit what a roster says beyond the row's."""
+    """Merge a global table's membership update into its replication record, and commit the result."""
     await amend(state, known, lambda row: row._replace(roster=row.roster.merged(news)))
 
 
 class Gossip:
-    """Served by the control plane: ``roster``."""
+    """Exchanges global table membership with other regions' control planes, through the ``roster`` RPC."""
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
@@ -55,7 +55,7 @@ class Gossip:
         state.rpc.register_async("roster", self._heard, Roster)
 
     def spread(self, row: Replication) -> bool:
-        """Tell those who have not heard a roster yet; whether all have."""
+        """Send a global table's membership to the regions that lack it; return whether all already have it."""
         told = self._told.setdefault(row.roster.table, {})
         unaware = [region for region in row.others if told.get(region) != row.roster]
         for region in unaware:
@@ -68,7 +68,7 @@ class Gossip:
         self._told.pop(table, None)
 
     async def ask(self, region: str, method: str, params: Any) -> Any:
-        """What a region's acting control plane answers. Raises :class:`RpcError`, or its :class:`ApiError`."""
+        """Call another region's control plane leader. Raises :class:`RpcError`, or that region's :class:`ApiError`."""
         admins, failure = self._admins[region], RpcError("not-leader")
         for node in list(admins):
             try:
@@ -93,7 +93,7 @@ class Gossip:
         del told[region]
 
     async def _heard(self, sender: str, news: Roster) -> Roster:
-        """Take a roster in, durably; answers with all that is known here."""
+        """Durably merge a global table's membership from another region, and reply with the merged result."""
         state, region = self._state, self._state.config.region
         seat = news.seats[region]
 

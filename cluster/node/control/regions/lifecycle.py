@@ -1,4 +1,4 @@
-"""Makes true in this region what the rosters say (:mod:`cluster.core.regions.roster`), one commit at a time."""
+"""Reconciles this region with global table membership (:mod:`cluster.core.regions.roster`), one commit at a time."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ REFUSED_RETRY_S = 30.0
 
 
 class GlobalTables:
-    """Only in a cluster of several regions. :attr:`serve` stands in for the ``serve`` that it is given."""
+    """Manages global table replicas, in multi-region clusters only. :attr:`serve` wraps the given ``serve`` handler."""
 
     def __init__(self, state: ControlState, shapes: ShapeRollout, serve: Serve) -> None:
         self._state = state
@@ -56,7 +56,7 @@ class GlobalTables:
                 self._not_before.pop(name, None)
 
     def located(self, placed: Json, catalog: Catalog) -> Json:
-        """A placement for tools, which put those of all regions together: whose it is, and where else tables are."""
+        """Add this region and each table's replica regions to a placement map, for tools that merge all regions."""
         config = self._state.config
         for table in placed["tables"]:
             row = catalog.replication_of(catalog.tables[table["name"]])
@@ -102,7 +102,7 @@ class GlobalTables:
             await self._remove(table)
 
     async def _remove(self, table: TableRecord) -> None:
-        """A replica that is protected, which a region that could not ask has not known, stays as a table of its own."""
+        """Delete this region's replica; keep it as a plain table if it has deletion protection the remover missed."""
 
         def alone(record: TableRecord | None) -> TableRecord:
             assert record is not None, "tables go only in the loop that this is part of"
@@ -119,7 +119,7 @@ class GlobalTables:
         return RegionLink(region, number, f"{row.roster.id}/{region}/{life}")
 
     async def _linked(self, row: Replication, table: TableRecord) -> bool:
-        """Have the table's groups told of the other replicas; whether all know."""
+        """Configure a table's groups with its replicas in other regions; return whether all have confirmed."""
         stream = table.shape.streamed if table.shape is not None else None
         if stream is None:
             return False
@@ -138,7 +138,7 @@ class GlobalTables:
         return False
 
     async def _sent(self, table: TableRecord, links: list[RegionLink], *, drained: bool) -> bool:
-        """Whether every group has copied itself to these replicas; ``drained``: and owes them nothing."""
+        """Whether every partition is copied to these regions and, if ``drained``, has no updates pending for them."""
 
         async def ask(group: str) -> bool:
             leader = self._state.fleet.leader_of(group)
@@ -151,8 +151,8 @@ class GlobalTables:
         return all(await asyncio.gather(*map(ask, table.groups)))
 
     async def _share_settings(self, row: Replication, table: TableRecord) -> None:
-        """A table that had the newest settings and differs now was changed here; any other is to follow. Only one
-        that agrees with them is scaled."""
+        """Sync a global table's shared settings. A replica that had the newest and now differs was changed locally, and
+        publishes its own; any other adopts the newest. Only a replica in sync is auto scaled."""
         state, settings = self._state, row.roster.settings
         if not _is_at_rest(table) or state.world.now() < self._not_before.get(table.name, 0.0):
             return

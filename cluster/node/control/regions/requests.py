@@ -34,7 +34,7 @@ def creation(definition: Json, overrides: Json) -> Json:
 
 
 class ReplicaRequests:
-    """Stands in front of ``serve``. Other regions call ``replica-request`` before they change this one's replica."""
+    """Wraps ``serve`` for global tables. Other regions call ``replica-request`` before changing the local replica."""
 
     def __init__(self, state: ControlState, gossip: Gossip, serve: Serve) -> None:
         self._state = state
@@ -137,7 +137,7 @@ class ReplicaRequests:
             raise RpcError("api-error", (error.kind, error.message)) from error
 
     async def _consent(self, name: str, wanted: Json) -> None:
-        """Refuse what this region knows better, and carry out an update."""
+        """Validate another region's request to add, update or delete the local replica, and apply it if an update."""
         catalog, region = self._state.acting(), self._state.config.region
         table = catalog.tables.get(name)
         if table is None:

@@ -31,7 +31,7 @@ Key = tuple[str, str, str]
 
 
 class _Watch:
-    """One capacity that is scaled."""
+    """Auto scaling state for the read or write capacity of one table or index."""
 
     def __init__(self, now: float) -> None:
         self.tracker = scaling.Tracker(now)
@@ -41,7 +41,7 @@ class _Watch:
 
 
 class Scaler:
-    """Stands in front of ``serve``. Other regions call ``write-peak``. A successor measures again."""
+    """Auto scales global tables: wraps ``serve``, answers other regions' ``write-peak``. A new leader remeasures."""
 
     def __init__(self, state: ControlState, gossip: Gossip, serve: Serve) -> None:
         self._state = state
@@ -83,7 +83,7 @@ class Scaler:
         await amend(self._state, row, change)
 
     def measure(self) -> None:
-        """Note what is consumed now of each capacity that is scaled here."""
+        """Sample the current consumption of each read or write capacity that this region auto scales."""
         state = self._state
         catalog, now = state.acting(), state.world.now()
         before = self._watches if self._term is catalog else {}
@@ -113,7 +113,7 @@ class Scaler:
         return math.inf if watch is None else watch.tracker.peak
 
     async def adjust(self, row: Replication, table: TableRecord) -> None:
-        """Change at most one capacity of a table that is at rest."""
+        """Auto scale at most one read or write capacity of a table that has no change in progress."""
         has, now = definition_of(table), self._state.world.now()
         parts = {"": has, **{entry["IndexName"]: entry for entry in has.get(GLOBALS, ())}}
         for index, region, _, settings in row.roster.scaling:

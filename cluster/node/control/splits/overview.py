@@ -13,7 +13,7 @@ HOTTEST = 12
 
 
 def condition(state: ControlState, planner: SplitPlanner, catalog: Catalog, name: str) -> dict[str, Any]:
-    """Capacity units a second, served and throttled; ``share`` is what is asked for, as a fraction of the cap."""
+    """Return a partition's served and throttled units per second; ``share`` is its demand divided by its limit."""
     heat, cap, group = state.heat.of(name), state.config.capacity.partition, catalog.groups[name]
     share = max((heat.reads + heat.throttled_reads) / cap.reads, (heat.writes + heat.throttled_writes) / cap.writes)
     doing = f"moving a replica to {group.swap.add.node}" if group.swap else planner.doing(catalog, name)

@@ -26,7 +26,7 @@ CANNOT_SPLIT = "cannot-split"
 
 
 class SplitPlanner:
-    """See the module."""
+    """Plans partition splits, on the advice of replicas or on explicit request."""
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
@@ -46,7 +46,7 @@ class SplitPlanner:
         await self.work.step()
 
     def doing(self, catalog: Catalog, group: str) -> str:
-        """What is done about a partition, or why nothing is; empty where nothing is called for."""
+        """Describe a partition's split status, or why it is not being split; empty if no split is called for."""
         record = catalog.splits.get(group)
         if record is not None:
             copied = f"{self.work.copied.get(record.split, 0):,} rows copied"
@@ -109,7 +109,7 @@ class SplitPlanner:
         return {"group": name, "left": plan.left, "right": plan.right}
 
     async def plan(self, name: str, advice: Advice) -> Split:
-        """Record a plan with its children. Raises :class:`RpcError` where that cannot be."""
+        """Record a planned split and its child groups. Raises :class:`RpcError` if the partition cannot be split."""
         made: list[SplitRecord] = []
 
         def change(catalog: Catalog) -> dict[str, Any]:

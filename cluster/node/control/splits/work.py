@@ -1,4 +1,4 @@
-"""Takes splits from their plan to the end of the parent's replicas.
+"""Executes partition splits, from the plan to the removal of the parent's replicas.
 
 ========  ===============================================================================================
 planned   the children are made and filled; then the parent's leader splits, or the plan is given up
@@ -38,7 +38,7 @@ _secured = msgspec.msgpack.Decoder(list[tuple[str, int]])
 
 
 class SplitWork:
-    """One step at a time over all splits that are under way."""
+    """Advances all partition splits in progress, one step per pass of the control loop."""
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
@@ -70,7 +70,7 @@ class SplitWork:
     async def _ask_all(
         self, members: Iterable[Placed], method: str, split: Split, decoder: msgspec.msgpack.Decoder[Any]
     ) -> list[Any]:
-        """The answers of those members' nodes that are there and give one."""
+        """Send an RPC about a split to the live nodes of these members, and return the replies received."""
 
         async def ask(node: str) -> Any:
             try:
@@ -150,7 +150,7 @@ class SplitWork:
             self._state.world.event("parent-retired", table=record.table, group=split.parent.group)
 
     async def _secure(self, catalog: Catalog, split: Split) -> bool:
-        """Whether children, archive and routers can do without the parent."""
+        """Whether a split's children, the archive and the routers no longer need the parent partition."""
         children = [catalog.groups[name] for name in (split.left, split.right) if name in catalog.groups]
         heirs = [member for child in children for member in child.members]
         everybody = [*catalog.groups[split.parent.group].members, *heirs]
@@ -167,14 +167,14 @@ class SplitWork:
 
 
 def children_of(parent: GroupRecord, plan: Split, leader: str = "") -> tuple[GroupRecord, ...]:
-    """The children of a group, on its disks; the first member of each is on the node of its ``leader``."""
+    """Build a split's child groups on the parent's disks, each with its first member on the ``leader`` node."""
     beside = sorted(parent.members, key=lambda member: member.node != leader)
     members = tuple(Placed(n, m.node, m.az, m.rack, m.disk) for n, m in enumerate(beside, start=1))
     return tuple(GroupRecord(c.group, parent.table, c.start, c.end, members, len(members) + 1) for c in plan.children)
 
 
 def caught_up(catalog: Catalog, split: Split) -> dict[str, Any]:
-    """The change that an archived catalog needs where a parent's archived log is ahead of it."""
+    """Return the change that updates an archived catalog with a later split found in the parent's archived log."""
     parent, known = catalog.groups[split.parent.group], catalog.splits.get(split.parent.group)
     record = SplitRecord(parent.table, catalog.tables[parent.table].id, split, known.why if known else "")
     if known is not None and known.split.version == split.version:
@@ -184,7 +184,7 @@ def caught_up(catalog: Catalog, split: Split) -> dict[str, Any]:
 
 
 def decided(catalog: Catalog, record: SplitRecord) -> dict[str, Any]:
-    """The change of the catalog that puts the children in their parent's place."""
+    """Return the catalog change that replaces a split partition with its two children."""
     table, split = catalog.tables[record.table], record.split
     at = table.groups.index(split.parent.group)
     groups = (*table.groups[:at], split.left, split.right, *table.groups[at + 1 :])
@@ -192,7 +192,7 @@ def decided(catalog: Catalog, record: SplitRecord) -> dict[str, Any]:
 
 
 def _with_groups(table: TableRecord, groups: tuple[str, ...], version: int) -> TableRecord:
-    """The groups of a table share the write capacity of its global indexes."""
+    """Return a table record with new groups, dividing its global indexes' write capacity among them."""
     shape, share = table.shape, len(table.groups) / len(groups)
     if shape is not None and any(index.write_rate for index in shape.globals):
         rated = tuple(index._replace(write_rate=index.write_rate * share) for index in shape.globals)
@@ -201,7 +201,7 @@ def _with_groups(table: TableRecord, groups: tuple[str, ...], version: int) -> T
 
 
 def _side_by_side(parent: GroupRecord, children: list[GroupRecord]) -> bool:
-    """Whether the children have the members that they were planned with, on the disks of their parent's."""
+    """Whether a split's child groups still have their planned members, on the same disks as the parent's."""
     disks = {member.candidate for member in parent.members}
     return parent.swap is None and all(
         child.next_replica == len(child.members) + 1 and {member.candidate for member in child.members} == disks

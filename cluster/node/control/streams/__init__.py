@@ -1,1 +1,1 @@
-"""The control plane's part in streams: their life, and what it answers about them."""
+"""The control plane's part in change streams: their lifecycle, and the requests that list and describe them."""

@@ -17,7 +17,7 @@ ARCHIVE_READERS = 2
 
 
 def _streams(state: ControlState, is_meant: Callable[[str], bool]) -> list[Stream]:
-    """The streams of some tables, with those that were asked for a moment ago."""
+    """Return the unexpired streams of the matching tables, including those requested but not yet in the catalog."""
     catalog, now = state.acting(), state.wall()
     wanted = (wanted_stream(table) for name, table in catalog.tables.items() if is_meant(name))
     found = {stream.name: stream for stream in wanted if stream is not None} | catalog.streams

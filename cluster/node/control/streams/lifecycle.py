@@ -1,4 +1,4 @@
-"""The life of a stream. A table's description says which stream it is to have; this makes that true.
+"""The lifecycle of a change stream: enables and disables streams to match each table's description.
 
 =========  ===========================================================================================
 status     the next step
@@ -42,7 +42,7 @@ def check_format(state: ControlState, description: dict[str, Any]) -> None:
 
 
 def wanted_stream(table: TableRecord) -> Stream | None:
-    """The stream that a table is to have, as it is before anything was done about it."""
+    """Return the initial record of the stream that a table's description asks for, or None."""
     description = table.description
     if "StreamSpecification" not in description or table.status == "DELETING":
         return None
@@ -51,14 +51,14 @@ def wanted_stream(table: TableRecord) -> Stream | None:
 
 
 def stream_settled(catalog: Catalog, table: TableRecord) -> bool:
-    """Whether a table's stream is as it is to be, so that the table may leave its transition."""
+    """Whether a table's stream has reached its desired state, so that the table's status change can finish."""
     wanted = wanted_stream(table)
     live = [(s.id, s.status) for s in catalog.streams.values() if s.table == table.name and s.status != DISABLED]
     return live == ([(wanted.id, ENABLED)] if wanted is not None else [])
 
 
 def current(catalog: Catalog, stream: Stream, now: float) -> Stream:
-    """A stream with the shards that its table's groups call for, whether or not its row has them yet."""
+    """Return a stream with shards that match its table's current partitions, even if its catalog row lags."""
     table = catalog.tables.get(stream.table)
     if table is None or stream.status == DISABLED:
         return stream
@@ -75,7 +75,7 @@ def _descents(catalog: Catalog, table: TableRecord) -> list[Descent]:
 
 
 class StreamLifecycle:
-    """One step at a time over all streams."""
+    """Enables, disables and expires the change streams of all tables, one step per pass of the control loop."""
 
     def __init__(self, state: ControlState, shapes: ShapeRollout) -> None:
         self._state = state
@@ -119,7 +119,7 @@ class StreamLifecycle:
             self._state.world.event("stream-changed", table=table.name, status=stream.status, shards=len(stream.shards))
 
     async def _reshape(self, stream: Stream, told: StreamShape | str) -> None:
-        """Commit a stream together with what its table's groups are to know of it."""
+        """Commit a stream's record together with the matching change to its table's partition schema."""
 
         def change(catalog: Catalog) -> dict[str, Any]:
             table = catalog.tables[stream.table]
@@ -130,7 +130,7 @@ class StreamLifecycle:
         await self._state.revise(change)
 
     async def _closed(self, table: TableRecord, stream: Stream, now: float) -> Stream:
-        """A stream that is DISABLING, as far as it can be brought now."""
+        """Close as many shards of a DISABLING stream as is possible now, and return the updated stream."""
         if not self._shapes.installed(table):
             return stream
         overdue = abs(now - stream.ended_at) > CLOSING_S

@@ -24,7 +24,7 @@ FORGET_AFTER_S = 3 * INTERVAL_S
 
 
 class LocalBucket:
-    """A router's tokens for one table and one kind of unit.
+    """A router's token bucket for the read or write capacity of one table.
 
     Tokens that lapse unused are saved for a burst, up to ``saved_max`` [P22 §4.1]; a new bucket has saved that much."""
 
@@ -59,7 +59,7 @@ class LocalBucket:
         return True
 
     def _settle(self, now: float) -> None:
-        """Grants that are spent or have lapsed go into the savings, and as many more as a debt takes."""
+        """Move spent or expired token grants into the burst savings, and repay any debt from the other grants."""
         grants = self._grants
         while grants:
             if self._saved < 0.0:
@@ -69,7 +69,7 @@ class LocalBucket:
             self._saved = min(self._saved + grants.pop(0)[0], self._saved_max)
 
     def charge(self, units: float) -> None:
-        """Spend what turned out to be needed beyond what :meth:`take` was asked for; may leave a debt."""
+        """Charge the capacity units that a request used beyond those paid in :meth:`take`; may leave a debt."""
         self.spent += units
         self.wanted += units
         if self._grants:
@@ -86,7 +86,7 @@ class LocalBucket:
         self._saved = min(self._saved, tokens)
 
     def report(self) -> tuple[float, float]:
-        """``(spent, wanted)`` since the last report."""
+        """Return and reset the capacity units ``(spent, wanted)`` since the last report."""
         spent, wanted = self.spent, self.wanted
         self.spent = self.wanted = 0.0
         return spent, wanted
@@ -100,7 +100,7 @@ class _Demand:
 
 @dataclass(slots=True)
 class GlobalBucket:
-    """The GAC server's estimate for one table and one kind of unit."""
+    """The admission control server's estimate of each router's demand for one table's reads or writes."""
 
     demands: dict[str, _Demand] = field(default_factory=dict)
 

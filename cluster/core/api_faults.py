@@ -1,4 +1,4 @@
-"""Faults that an application meets at the API: which requests a router answers badly, by what rule.
+"""API fault injection: rules that select the requests for which a router fails, delays or alters its response.
 
 A router asks :meth:`ApiFaults.choose` for every request and carries out what it is told
 (:mod:`cluster.node.router.api_faults`). Pure: what is hit follows from the rule's seed and the request alone.
@@ -53,7 +53,7 @@ Place = tuple[str, str]
 
 @dataclass(frozen=True, slots=True)
 class ApiFault:
-    """One rule. Empty ``tables``, ``operations`` and ``keys`` mean all of them."""
+    """A rule for injecting an API fault. Empty ``tables``, ``operations`` and ``keys`` match everything."""
 
     id: str
     what: str
@@ -77,7 +77,7 @@ class ApiFault:
     seed: str = ""
 
     def problem(self) -> str:
-        """Why it cannot be: empty where it can."""
+        """Return why this fault rule is invalid, or an empty string if it is valid."""
         if self.what not in KINDS:
             return f"there is no fault '{self.what}'; there are {', '.join(KINDS)}"
         never = [name for name in self.operations if name not in KINDS[self.what]]
@@ -100,14 +100,14 @@ _ATTEMPT = re.compile(r"(?:^|;) *attempt=(\d{1,9}) *(?:;|$)")
 
 
 def attempt_in(header: str) -> int:
-    """Which attempt a request is, by its ``amz-sdk-request``: ``ttl=20261220T064800Z; attempt=2; max=4``, where ``ttl``
-    stands once the client has heard of the server's clock. 1 where it does not say."""
+    """Parse the attempt number (default 1) from an ``amz-sdk-request`` header such as ``ttl=20261220T064800Z;
+    attempt=2; max=4``. ``ttl`` is present once the client knows the server's clock."""
     found = _ATTEMPT.search(header)
     return int(found[1]) if found is not None else 1
 
 
 class Asked(NamedTuple):
-    """What a request is about."""
+    """The properties of a request that API fault rules are matched against."""
 
     operation: str
     places: tuple[Place, ...]
@@ -119,7 +119,7 @@ class Asked(NamedTuple):
 
 @dataclass(slots=True)
 class ActiveApiFault:
-    """A fault that is in, and what came of it so far. All counts are of requests."""
+    """An injected API fault, with counts of the requests that it has matched, selected and affected."""
 
     fault: ApiFault
     until: float
@@ -135,13 +135,13 @@ class ActiveApiFault:
     """The last calls that fitted, numbered from 1, where every n-th is hit."""
 
     def fits(self, asked: Asked) -> bool:
-        """Whether the fault is about a request."""
+        """Whether a request matches the fault's account, operations, tables and keys."""
         if self.fault.account not in ("", asked.account):
             return False
         return asked.operation in (self.fault.operations or KINDS[self.fault.what]) and bool(self.concerned(asked))
 
     def concerned(self, asked: Asked) -> list[int]:
-        """Which of a request's places the fault is about."""
+        """The indexes of the request's (table, key) pairs that the fault matches."""
         tables, keys = self.fault.tables, self.fault.keys
         return [
             at
@@ -150,7 +150,7 @@ class ActiveApiFault:
         ]
 
     def choose(self, asked: Asked) -> bool:
-        """Whether a request is to be hit."""
+        """Decide whether to inject this fault into a request, and update the counters."""
         fault = self.fault
         if not self.fits(asked) or (fault.attempts and asked.attempt > fault.attempts):
             return False
@@ -175,12 +175,12 @@ class ActiveApiFault:
         return number
 
     def spare(self) -> None:
-        """A request that was chosen turned out to be none that this can happen to."""
+        """Remove a selected request from the counters because the fault turned out not to apply to it."""
         self.matched -= 1
         self.chosen -= 1
 
     def told(self, now: float) -> dict[str, Any]:
-        """For whoever asks what is in."""
+        """The fault's status report: id, kind, remaining time and request counts."""
         return {
             "id": self.fault.id,
             "what": self.fault.what,
@@ -192,7 +192,7 @@ class ActiveApiFault:
 
 
 def drawn(seed: str, call: str) -> float:
-    """A number from 0 up to 1 that every router draws alike."""
+    """A pseudo-random number in [0, 1), derived from a seed and a call id so that all routers agree on it."""
     return int.from_bytes(blake2b(f"{seed}/{call}".encode(), digest_size=8).digest()) / 2**64
 
 
@@ -203,7 +203,7 @@ class ApiFaults:
         self._standing: dict[str, ActiveApiFault] = {}
 
     def put(self, fault: ApiFault, until: float) -> None:
-        """Bring a fault in, or let one that is in last longer. Raises :class:`ValueError` for one that cannot be."""
+        """Activate a fault, or update the end time of an active one. Raises :class:`ValueError` if invalid."""
         if problem := fault.problem():
             raise ValueError(problem)
         known = self._standing.get(fault.id)
@@ -215,18 +215,18 @@ class ApiFaults:
             del self._standing[min(self._standing, key=lambda each: self._standing[each].until)]
 
     def lift(self, ids: Iterable[str]) -> None:
-        """End faults before their time, and forget them."""
+        """Revert the given faults at once and discard their counters."""
         for each in ids:
             self._standing.pop(each, None)
 
     def standing(self, now: float) -> list[ActiveApiFault]:
-        """The faults whose time is not over."""
+        """The faults that have not expired."""
         return [each for each in self._standing.values() if each.until > now]
 
     def choose(self, asked: Asked, now: float) -> ActiveApiFault | None:
-        """The fault that a request is hit by, if any; the first that wants it has it."""
+        """Return the first active fault that selects the request, or None."""
         return next((each for each in self.standing(now) if each.choose(asked)), None)
 
     def told(self, now: float) -> list[dict[str, Any]]:
-        """All faults with their counts; those whose time is over stay until they are lifted."""
+        """The status and counters of all faults; expired faults are listed until they are reverted."""
         return [each.told(now) for each in self._standing.values()]

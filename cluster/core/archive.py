@@ -51,11 +51,11 @@ SNAPSHOT = "snapshot"
 
 
 class Damaged(Exception):
-    """Bytes from the archive that are not what was put there."""
+    """Raised when data read from the archive is corrupt or incomplete."""
 
 
 class ChainOwner(NamedTuple):
-    """What a chain belongs to. ``start`` and ``end`` bound the group's keys; an empty ``end`` is open."""
+    """The group that an archived log belongs to. ``start`` and ``end`` bound its keys; an empty ``end`` is open."""
 
     cluster: str
     table: str
@@ -65,7 +65,7 @@ class ChainOwner(NamedTuple):
 
     @property
     def prefix(self) -> str:
-        """The path of every object of this chain."""
+        """The path prefix of all archive objects of this replication group."""
         return f"{safe(self.cluster)}/{safe(self.table)}/{safe(self.group)}"
 
     def holds(self, key: bytes) -> bool:
@@ -73,7 +73,7 @@ class ChainOwner(NamedTuple):
 
 
 class ManifestPart(NamedTuple):
-    """One object: the end of its name, its size and the SHA-256 of its bytes."""
+    """An archive object listed in a manifest: its name suffix, size and SHA-256."""
 
     suffix: str
     bytes: int
@@ -81,7 +81,7 @@ class ManifestPart(NamedTuple):
 
 
 class Manifest(NamedTuple):
-    """What is stored beside each segment or image. ``first`` and ``last`` are both included, and alike for an image."""
+    """Metadata of an archived log segment or image. ``first`` and ``last`` are inclusive, and equal for an image."""
 
     kind: str
     table: str
@@ -105,7 +105,7 @@ class Manifest(NamedTuple):
 
     @property
     def is_snapshot(self) -> bool:
-        """Whether it stands for the chain up to its position, and has that one's sum."""
+        """Whether this is a snapshot: it replaces the archived log up to its slot and has the same chain hash."""
         return self.kind == IMAGE and self.hole is None
 
     @property
@@ -115,7 +115,7 @@ class Manifest(NamedTuple):
 
 
 class Tip(NamedTuple):
-    """The end of a chain: the next segment begins after ``last``."""
+    """The end of an archived log and its chain hash: the next segment begins after slot ``last``."""
 
     last: int
     chain: str
@@ -126,7 +126,7 @@ ORIGIN = Tip(0, "")
 
 
 def safe(name: str) -> str:
-    """A name as one segment of an object's path."""
+    """Escape a name for use as one component of an archive object's path."""
     return name.replace("/", "~") or "-"
 
 
@@ -138,7 +138,7 @@ def of_generation(name: str, generation: int) -> str:
 
 
 def object_name(place: ChainOwner, first: int, suffix: str) -> str:
-    """``cluster/table/group/00000000000000000042.log``."""
+    """The path of an archive object, such as ``cluster/table/group/00000000000000000042.log``."""
     return f"{place.prefix}/{first:0{SLOT_DIGITS}}.{suffix}"
 
 
@@ -147,14 +147,14 @@ def manifest_name(place: ChainOwner, first: int) -> str:
 
 
 def from_snapshot(names: Sequence[str], slot: int) -> list[str]:
-    """Of a chain's objects, the manifests that a rebuild at ``slot`` reads: the closest snapshot's, and all behind."""
+    """Select the manifests for a rebuild at ``slot``: the last snapshot's up to that slot, and all after it."""
     snapshot = sorted(name for name in names if name.endswith(f".{SNAPSHOT}") and first_of(name) <= slot)[-1:]
     covered = first_of(snapshot[0]) if snapshot else -1
     return snapshot + [name for name in names if name.endswith(".manifest") and first_of(name) > covered]
 
 
 def first_of(name: str) -> int:
-    """The first position in an object's name. Raises ValueError for a name that is none of ours."""
+    """Parse the first log slot from an archive object's name. Raises ValueError for a name of another form."""
     return int(name.rsplit("/", 1)[-1].partition(".")[0])
 
 
@@ -194,7 +194,7 @@ class Cutter:
 
 
 def encode(entries: Iterable[Entry]) -> bytes:
-    """The bytes of a segment."""
+    """Serialize log entries as an archive segment."""
     parts = [MAGIC]
     for slot, ballot, kind, payload in entries:
         body = ENTRY.pack(slot, ballot.round, ballot.replica, kind) + payload
@@ -203,7 +203,7 @@ def encode(entries: Iterable[Entry]) -> bytes:
 
 
 def decode(data: bytes) -> list[Entry]:
-    """The entries of a segment. Raises :class:`Damaged` that names the place."""
+    """Parse an archive segment into log entries. Raises :class:`Damaged` with the location of the damage."""
     if not data.startswith(MAGIC):
         raise Damaged("it does not begin as an archived segment does")
     entries: list[Entry] = []
@@ -228,7 +228,7 @@ def sha256_of(data: bytes) -> str:
 
 
 def content_of(entries: Iterable[Entry]) -> str:
-    """SHA-256 of what was decided, ballots apart."""
+    """The SHA-256 of a sequence of log entries, excluding their ballots."""
     state = hashlib.sha256()
     for slot, _, kind, payload in entries:
         state.update(CONTENT.pack(slot, kind, len(payload)))
@@ -237,14 +237,14 @@ def content_of(entries: Iterable[Entry]) -> str:
 
 
 def link(before: str, first: int, last: int, content: str) -> str:
-    """The chain after a segment."""
+    """Compute the archive's next chain hash from the previous one and a segment's slots and content hash."""
     return sha256_of(f"{before}\n{first}\n{last}\n{content}".encode())
 
 
 def log_manifest(
     place: ChainOwner, tip: Tip, first: int, last: int, content: str, begun_ms: int, ended_ms: int
 ) -> Manifest:
-    """All of a segment's manifest but its part: enough to compare :attr:`Manifest.identity`."""
+    """Build a log segment's manifest without its object list: enough to compare :attr:`Manifest.identity`."""
     return Manifest(
         LOG, place.table, place.group, place.start.hex(), place.end.hex(), first, last, last - first + 1,
         content, link(tip.chain, first, last, content), begun_ms, ended_ms, (),
@@ -259,7 +259,7 @@ def seal(place: ChainOwner, tip: Tip, entries: Sequence[Entry], begun_ms: int, e
 
 
 def read_segment(manifest: Manifest, data: bytes) -> list[Entry]:
-    """The entries of a stored segment. Raises :class:`Damaged` unless they are what its manifest sums up."""
+    """Decode an archived segment's log entries. Raises :class:`Damaged` unless they match the manifest's checksum."""
     if len(manifest.parts) != 1:
         raise Damaged("its manifest is none of a segment")
     entries = decode(data)
@@ -270,7 +270,7 @@ def read_segment(manifest: Manifest, data: bytes) -> list[Entry]:
 
 
 def check_segment(place: ChainOwner, tip: Tip, manifest: Manifest, data: bytes) -> list[str]:
-    """Everything that is wrong with a segment: that it belongs there, its checksums, no holes. Empty where all is well.
+    """Verify an archived segment's owner, checksums and continuity; return the problems found, if any.
 
     Whose keys its entries write is for who can read payloads; see :meth:`ChainOwner.holds`.
     """
@@ -286,7 +286,7 @@ def check_segment(place: ChainOwner, tip: Tip, manifest: Manifest, data: bytes) 
 
 
 def check_positions(manifest: Manifest, entries: Sequence[Entry]) -> list[str]:
-    """Whether the entries are those of the manifest's positions, each once, in order."""
+    """Verify that log entries cover the manifest's slots, each once and in order; return the problems found."""
     slots = [entry.slot for entry in entries]
     if slots == list(range(manifest.first, manifest.last + 1)) and manifest.entries == len(slots):
         return []
@@ -294,7 +294,7 @@ def check_positions(manifest: Manifest, entries: Sequence[Entry]) -> list[str]:
 
 
 def check_manifest(place: ChainOwner, tip: Tip, manifest: Manifest) -> list[str]:
-    """Whether a manifest belongs to this chain and follows ``tip``; what is wrong with it."""
+    """Verify that a manifest belongs to this group's archive and follows ``tip``; return the problems found."""
     wrong = []
     if (manifest.table, manifest.group) != (place.table, place.group):
         wrong.append(f"it is of {manifest.table}/{manifest.group}, not of {place.table}/{place.group}")
@@ -313,7 +313,7 @@ def check_manifest(place: ChainOwner, tip: Tip, manifest: Manifest) -> list[str]
 
 
 def encode_rows(rows: Iterable[tuple[bytes, bytes]]) -> bytes:
-    """A part of an image."""
+    """Serialize key-value rows as one part of an archived image (a full copy of a group's rows)."""
     return b"".join([piece for key, value in rows for piece in (ROW.pack(len(key), len(value)), key, value)])
 
 
@@ -338,8 +338,8 @@ def decode_rows(data: bytes) -> list[tuple[bytes, bytes]]:
 def image_manifest(
     place: ChainOwner, tip: Tip, slot: int, rows: int, parts: Sequence[ManifestPart], wall_ms: int = 0
 ) -> Manifest:
-    """The manifest of an image at ``slot``, with which a chain goes on after a hole that begins after ``tip``.
-    ``wall_ms`` is when it was made; the first release did not say."""
+    """Build the manifest of an image (a copy of all rows) at ``slot``, which resumes an archived log after a gap that
+    follows ``tip``. ``wall_ms`` is its creation time, which the first release did not record."""
     content = sha256_of("\n".join(part.sha256 for part in parts).encode())
     return Manifest(
         IMAGE, place.table, place.group, place.start.hex(), place.end.hex(), slot, slot, rows,
@@ -355,14 +355,14 @@ def image_part(number: int, data: bytes) -> ManifestPart:
 
 
 def encode_manifest(manifest: Manifest) -> bytes:
-    """JSON with a checksum of its own, for people too: the same manifest always gives the same bytes."""
+    """Serialize a manifest as deterministic, human-readable JSON that includes its own checksum."""
     fields: dict[str, Any] = manifest._asdict() | {"schema": 1, "parts": [part._asdict() for part in manifest.parts]}
     fields["check"] = _check_of(fields)
     return json.dumps(fields, indent=1, sort_keys=True).encode() + b"\n"
 
 
 def decode_manifest(data: bytes) -> Manifest:
-    """Raises :class:`Damaged` for anything that :func:`encode_manifest` did not write."""
+    """Parse an archive manifest. Raises :class:`Damaged` for anything that :func:`encode_manifest` did not write."""
     try:
         fields = json.loads(data)
         if fields.pop("check") != _check_of(fields) or fields.pop("schema") != 1:
@@ -375,7 +375,7 @@ def decode_manifest(data: bytes) -> Manifest:
 
 
 def is_other(held: bytes, manifest: Manifest) -> bool:
-    """Whether stored bytes are a sound manifest that says something else than ``manifest``."""
+    """Whether stored bytes are a valid manifest that conflicts with ``manifest``."""
     try:
         return decode_manifest(held).identity != manifest.identity
     except Damaged:
@@ -392,7 +392,7 @@ def tip_after(manifest: Manifest) -> Tip:
 
 
 class ManifestChain(NamedTuple):
-    """A whole archive as its manifests tell it: where a rebuild begins, what it applies, and what is wrong."""
+    """A plan for rebuilding a group from the archive: the base image, the segments to apply, and any problems."""
 
     base: Manifest | None
     """The newest image at or before the position asked for; None: from the beginning."""
@@ -405,7 +405,7 @@ class ManifestChain(NamedTuple):
 
 
 def plan_rebuild(place: ChainOwner, manifests: Sequence[Manifest], slot: int) -> ManifestChain:
-    """What a rebuild of the group's rows at ``slot`` takes. ``manifests`` are all there are, in any order.
+    """Plan the rebuild of a group's rows at ``slot`` from all of its archive manifests, given in any order.
 
     Overlaps, holes, wrong successors and a chain that ends before ``slot`` are problems; so is a ``slot`` that is no
     end of a segment, since the rows at it could not be told.

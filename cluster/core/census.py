@@ -19,7 +19,7 @@ ITEMS = -1
 
 
 class CensusPart(NamedTuple):
-    """A group's items, or its rows of one local index."""
+    """The count and total size of a group's items, or of its rows in one local index."""
 
     number: int
     """The index's, or :data:`ITEMS`."""
@@ -29,7 +29,7 @@ class CensusPart(NamedTuple):
 
 
 class Counted(NamedTuple):
-    """A group's rows as of a position of its log; no part where there is no such row."""
+    """A group's row counts and sizes at a log position; parts without any rows are omitted."""
 
     slot: int
     parts: tuple[CensusPart, ...]
@@ -62,7 +62,7 @@ class Census:
             self._void = True  # no row that a leader wrote: to find it is the scrub's business, which goes on
 
     def counted(self, slot: int) -> Counted | None:
-        """The counts, as of ``slot``; None where a row could not be understood."""
+        """The row counts and sizes as of log position ``slot``; None if a row could not be parsed."""
         if self._void:
             return None
         return Counted(

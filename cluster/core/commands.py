@@ -76,7 +76,7 @@ class Command(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """What the leader tells the router. Sizes are DynamoDB's item sizes in bytes, 0 for an absent item."""
+    """A command's result, sent from leader to router. Sizes are DynamoDB item sizes in bytes, 0 for no item."""
 
     attributes: bytes | None = None
     """JSON of the item or attributes to return; None: nothing to return."""
@@ -104,8 +104,8 @@ _decision: Callable[[tuple[Any, ...]], Decision] = partial(tuple.__new__, Decisi
 
 
 def evaluate(command: Command, current: bytes | None, codec: Codec) -> Decision:
-    """Decide a command over the item's image in proposed state (None: no such item). Never raises for any command
-    that a router built: failures of the request are in the outcome."""
+    """Evaluate a command against the item's latest state, including uncommitted writes (None: no such item). Never
+    raises for a command that a router built: request errors are returned in the outcome."""
     before = image_size(current) if current is not None else 0
     kind = command.kind
     if kind == "get":

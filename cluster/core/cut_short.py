@@ -1,4 +1,4 @@
-"""Transactions that an archive cut short: its groups end at different moments, and some ended in between. Pure.
+"""Resolves transactions left incomplete because the groups' archived logs end at different times. Pure.
 
 Where a group's log ends, items may be held by transactions in progress. Such a transaction is finished if it is known
 to have been carried out: the ledger says so, or another group's log has its commit. Otherwise it is undone, which is
@@ -23,7 +23,7 @@ Attempt = tuple[str, int]
 
 
 class Torn(NamedTuple):
-    """A transaction that was carried out, and whose writes of these items are not in the archive."""
+    """A committed transaction whose writes to the listed items are missing from the archive."""
 
     id: str
     stamp: int
@@ -31,7 +31,7 @@ class Torn(NamedTuple):
 
 
 class GroupEnd:
-    """One group's log, as far as transactions are concerned."""
+    """Tracks the pending and committed transactions in one group's archived log."""
 
     def __init__(self, place: ChainOwner, since: int) -> None:
         self.place = place
@@ -44,15 +44,15 @@ class GroupEnd:
         self._since = since
 
     def image(self, rows: Iterable[tuple[bytes, bytes]], stamp: int) -> None:
-        """The group begins with these rows, as they were at the time ``stamp``."""
+        """Load the pending transactions from a copy of the group's rows taken at time ``stamp``."""
         self.seen_from = stamp
         for key, row in rows:
             if key.startswith(TXN):
                 self._hold(rest(key), row)
 
     def entry(self, writes: Iterable[tuple[bytes, bytes | None]]) -> None:
-        """An entry with rows of transactions among its writes, in order. While an item is held only its transaction
-        writes it: in the entry that lets go of it, just before."""
+        """Track the transaction intents and commits among a log entry's ordered writes. While an item has an intent,
+        only that transaction writes it: just before deleting the intent, in the same entry."""
         written: dict[bytes, bytes | None] = {}
         for key, image in writes:
             if not key.startswith(TXN):
@@ -76,23 +76,23 @@ class GroupEnd:
 
 
 class CutShort:
-    """All groups of a cluster."""
+    """Decides from the ledger and all groups' archived logs which transactions to finish, undo or report as torn."""
 
     def __init__(self, since: int) -> None:
-        """Transactions with a timestamp below ``since`` had ended everywhere before any group's log did."""
+        """Track transactions from timestamp ``since`` on; older ones ended everywhere before any log did."""
         self._since = since
         self._groups: list[GroupEnd] = []
         self._ledger: dict[str, LedgerEntry] = {}
         self._parts: dict[Attempt, tuple[TablePart, ...]] = {}
 
     def group(self, place: ChainOwner) -> GroupEnd:
-        """A group about to be read."""
+        """Create and register the transaction tracker for a group whose archived log is about to be read."""
         made = GroupEnd(place, self._since)
         self._groups.append(made)
         return made
 
     def ledger(self, entry: LedgerEntry) -> None:
-        """A later state of a transaction in the ledger."""
+        """Record the latest state of a transaction read from the ledger."""
         if entry.stamp >= self._since:
             self._ledger[entry.id] = entry
             if entry.parts:

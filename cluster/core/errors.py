@@ -1,4 +1,4 @@
-"""What the database says to a caller when it refuses: a value with DynamoDB's name for it, raised as an exception.
+"""Exceptions for the API errors that clients receive, each with its DynamoDB error name.
 
 It lives in ``core`` because conditions are evaluated there; how it looks on the wire is :mod:`cluster.wire.errors`.
 """
@@ -9,7 +9,7 @@ from typing import Any
 
 
 class ApiError(Exception):
-    """A failure the caller is told about.
+    """A DynamoDB API error that is returned to the client.
 
     ``kind`` is DynamoDB's short name (``ValidationException``); ``message`` is AWS's text where AWS has one;
     ``extra`` holds further members of the answer (``Item`` of a failed condition, ``CancellationReasons``).
@@ -26,7 +26,7 @@ class ApiError(Exception):
 
 
 class RefusedValue(ApiError):
-    """A value that the service refuses: it has two layers that look at values, and each has words of its own.
+    """A validation error for an attribute value, with a message for each of DynamoDB's two validation layers.
 
     ``message`` is the newer layer's, which operations on one item and reads by key have; ``older`` that of
     BatchWriteItem and Scan.
@@ -38,7 +38,7 @@ class RefusedValue(ApiError):
 
 
 def in_older_words(error: ApiError) -> ApiError:
-    """The same refusal as the older layer says it."""
+    """Convert an API error to the wording of DynamoDB's older validation layer."""
     return invalid(error.older) if isinstance(error, RefusedValue) else error
 
 

@@ -18,7 +18,7 @@ _UNCHANGED = "#expires = :then"
 
 
 class Setting(NamedTuple):
-    """A table's expiry of items."""
+    """A table's time-to-live (TTL) setting."""
 
     attribute: str
     enabled: bool
@@ -39,12 +39,12 @@ def expiry_of(item: Mapping[str, Any], attribute: str, now: float) -> str | None
 
 
 class Removal(Command):
-    """A delete by the service itself, which streams mark as such. What comes over the wire is never one."""
+    """A TTL delete command, which streams mark as made by the service. Never received over the network."""
 
 
 def removal(table: str, key: bytes, attribute: str, expiry: str) -> Command:
-    """Delete an item unless its expiry was changed, or it was written anew without one, since it was looked at. Time
-    only makes an expiry truer, so that nothing else need be asked again."""
+    """Build the command that deletes an expired item unless its TTL attribute was changed or removed since it was read.
+    An expired item stays expired, so no other condition is needed."""
     return Removal(
         "delete",
         table,

@@ -68,14 +68,14 @@ class Derived(NamedTuple):
 
 
 class IndexEntry(NamedTuple):
-    """An item's place and content in one index."""
+    """An item's row in one secondary index: its storage key and projected content."""
 
     key: bytes
     image: bytes
 
 
 class IndexKeys(Protocol):
-    """What of an index its keys depend on; :class:`~cluster.core.shape.IndexShape` is one."""
+    """Protocol for an index's name and key attributes; :class:`~cluster.core.shape.IndexShape` implements it."""
 
     @property
     def name(self) -> str: ...
@@ -88,7 +88,7 @@ class IndexKeys(Protocol):
 
 
 class _Plan(NamedTuple):
-    """An index and what of it needs no item."""
+    """A secondary index's definition, with its projected attribute names computed in advance."""
 
     shape: IndexShape
     local: bool
@@ -113,7 +113,7 @@ class Indexes:
         check_index_keys(self._checked, self._codec.decode(image_body(image)), updating=updating)
 
     def derive(self, key: bytes, before: bytes | None, after: bytes | None) -> Derived:
-        """What a write of the item at ``key`` changes; :meth:`check` has seen to it that the indexes can hold it."""
+        """Compute the index changes for a write of the item at ``key``, which has passed :meth:`check`."""
         old = self._codec.decode(image_body(before)) if before is not None else None
         new = self._codec.decode(image_body(after)) if after is not None else None
         derived = Derived([], [], {}, {})
@@ -122,7 +122,7 @@ class Indexes:
         return derived
 
     def backfill(self, index: str, key: bytes, image: bytes) -> list[IndexChange]:
-        """The change that brings an item that was there before into one global index; none if it does not belong."""
+        """The change that backfills an existing item into a global index; none if it lacks a valid index key."""
         item = self._codec.decode(image_body(image))
         plan = next((p for p in self._plans if p.shape.id == index and not p.local), None)
         entry = self._entry(plan, key, image, item) if plan is not None else None
@@ -209,7 +209,7 @@ def _encoded(attributes: Iterable[KeyAttribute], values: Mapping[str, Any]) -> b
 
 
 def global_key(index: IndexKeys, schema: KeySchema, key: bytes, item: Mapping[str, Any]) -> bytes | None:
-    """Where the item with this storage key stands in a global index; None: nowhere."""
+    """The storage key of an item's row in a global index; None if the item is not in the index."""
     if not belongs(index, item):
         return None
     own = [schema.hash] if schema.sort is None else [schema.hash, schema.sort]
@@ -217,7 +217,7 @@ def global_key(index: IndexKeys, schema: KeySchema, key: bytes, item: Mapping[st
 
 
 def local_key(index: IndexShape, schema: KeySchema, key: bytes, item: Mapping[str, Any]) -> bytes | None:
-    """Where the item with this storage key stands in a local index; None: nowhere."""
+    """The storage key of an item's row in a local index; None if the item is not in the index."""
     if not belongs(index, item):
         return None
     collection = collection_prefix(schema, item)
@@ -236,7 +236,7 @@ def belongs(index: IndexKeys, item: Mapping[str, Any]) -> bool:
 
 
 def check_index_keys(indexes: Sequence[IndexKeys], item: Mapping[str, Any], *, updating: bool = False) -> None:
-    """Refuse an item with a value that one of the indexes (in the order in which they are to be named) cannot hold."""
+    """Reject an item with a value that is invalid as an index key; the first such index in the list is reported."""
     for index in indexes:
         for attribute in index.hash + index.sort:
             refusal = _refusal(index, attribute, item, sparse=False, updating=updating)
@@ -247,7 +247,7 @@ def check_index_keys(indexes: Sequence[IndexKeys], item: Mapping[str, Any], *, u
 
 
 def check_index_types(indexes: Sequence[IndexKeys], types: Mapping[str, str]) -> None:
-    """Refuse what is to have a type that one of the indexes cannot hold: attributes' names, with their types."""
+    """Reject attribute types, given by attribute name, that conflict with the key types of a secondary index."""
     for index in indexes:
         for attribute in index.hash + index.sort:
             actual = types.get(attribute.name, attribute.type)
@@ -265,7 +265,7 @@ def _wrong_type(index: IndexKeys, attribute: KeyAttribute, actual: str) -> ApiEr
 def _refusal(
     index: IndexKeys, attribute: KeyAttribute, item: Mapping[str, Any], *, sparse: bool, updating: bool = False
 ) -> ApiError | None:
-    """Why a value is no key; a missing one is a reason only where ``sparse`` asks whether the item is in the index."""
+    """The error for an invalid index key value, or None. A missing value is an error only with ``sparse``."""
     value = item.get(attribute.name)
     if value is None:
         return invalid("missing") if sparse else None
@@ -291,7 +291,7 @@ def _refusal(
 
 
 def _fits(index: IndexKeys, item: Mapping[str, Any]) -> bool:
-    """Whether the key values that are there keep to the size limits; several together are as one."""
+    """Whether an item's index key values are within the size limits; the parts of a composite key are summed."""
     return _bytes(index.hash, item) <= HASH_KEY_BYTES_MAX and _bytes(index.sort, item) <= SORT_KEY_BYTES_MAX
 
 

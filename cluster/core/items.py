@@ -48,28 +48,28 @@ _STAMPED_HEADER_BYTES = STAMP_BYTES + HEADER_BYTES
 
 
 class Encrypted(Exception):
-    """The content of an image is wanted, and cannot be had without its key."""
+    """Raised on an attempt to read the content of a stored item that is still encrypted."""
 
 
 class Codec(NamedTuple):
-    """JSON, injected, because ``core`` imports only the standard library. ``encode`` writes compact UTF-8."""
+    """A JSON codec, injected because ``core`` imports only the standard library. ``encode`` writes compact UTF-8."""
 
     decode: Callable[[bytes], Any]
     encode: Callable[[Any], bytes]
 
 
 def pack_image(size: int, body: bytes) -> bytes:
-    """An image, not stamped yet, from an item's size in bytes and its JSON."""
+    """Build an item's stored form, without a timestamp yet, from its size in bytes and its JSON."""
     return _HEADER.pack(IMAGE_VERSION, size) + body
 
 
 def stamped(image: bytes, stamp: int) -> bytes:
-    """The image with the time of its write, whatever it had before."""
+    """Return a stored item with its write timestamp set to ``stamp``, replacing any earlier one."""
     return stamp.to_bytes(STAMP_BYTES, "big") + (image if image[0] else image[STAMP_BYTES:])
 
 
 def image_stamp(image: bytes) -> int:
-    """When the image was written, in microseconds since the epoch; 0: not stamped."""
+    """A stored item's write timestamp, in microseconds since the epoch; 0 if it has none."""
     return 0 if image[0] else int.from_bytes(image[:STAMP_BYTES], "big")
 
 
@@ -106,7 +106,7 @@ def item_size(item: Mapping[str, Any]) -> int:
 
 
 def checked_size(item: Mapping[str, Any]) -> int:
-    """The same of an item that is to be stored whole; refuses one that is too large."""
+    """Return the DynamoDB size of an item to be stored; reject an item that exceeds the size limit."""
     size = item_size(item)
     if size > ITEM_BYTES_MAX:
         raise invalid(TOO_LARGE)
@@ -163,13 +163,13 @@ def normalise_item(item: Any) -> Item:
 
 
 def check_top_names(item: Mapping[str, Any]) -> None:
-    """Refuse an item with an attribute without a name; those within documents are :func:`normalise_item`'s."""
+    """Reject an item with an empty top-level attribute name; :func:`normalise_item` checks nested names."""
     if "" in item:
         raise invalid(EMPTY_NAME)
 
 
 class _EmptyName(ApiError):
-    """A map in a document with an empty name."""
+    """Raised for an empty attribute name in a nested map."""
 
     def __init__(self) -> None:
         super().__init__("ValidationException", EMPTY_NAME)
@@ -198,7 +198,7 @@ def normalise_value(value: Any, depth: int = 1) -> Value:
 
 
 def _sole_type(value: Mapping[str, Any], depth: int) -> Value:
-    """The rare shapes: nulls beside a type are as if absent, unknown members are ignored."""
+    """Normalise an unusual attribute value: ignore null and unknown members, then require exactly one type."""
     known = {kind: content for kind, content in value.items() if kind in TYPES and content is not None}
     if not known:
         raise invalid("Supplied AttributeValue is empty, must contain exactly one of the supported datatypes")
@@ -314,7 +314,7 @@ def _set_members(content: Any, what: str) -> list[str]:
 
 
 def _duplicates(texts: list[str], order: Callable[[list[str]], list[str]], comma: str, what: str) -> ApiError:
-    """The newer layer lists members in the order of their bytes until the first that repeats one, the rest as sent."""
+    """The error for duplicates in a set. Its newer wording sorts the members before the first repeat by bytes."""
     first_at = {text: at for at, text in reversed(list(enumerate(texts)))}
     at = next(at for at, text in enumerate(texts) if first_at[text] < at)
     shown = comma.join(f'"{text}"' for text in (*order(texts[:at]), *texts[at:]))
@@ -323,7 +323,7 @@ def _duplicates(texts: list[str], order: Callable[[list[str]], list[str]], comma
 
 
 def check_base64(text: Any) -> str:
-    """Strict, canonical base64 (so that equal binaries have equal texts), or AWS's ``SerializationException``."""
+    """Require canonical base64, so that equal binaries have equal text. Raises ``SerializationException``."""
     if type(text) is not str:
         raise _serialization(_cannot_convert(text, "Blob", "a"))
     if len(text) % 4:
@@ -357,7 +357,7 @@ def _not_a_string(content: Any) -> ApiError:
 
 
 def _cannot_convert(content: Any, target: str, article: str = "an") -> str:
-    """AWS's words for JSON of the wrong type, its grammar included."""
+    """AWS's verbatim error message for a JSON value of the wrong type."""
     if content is None:
         return "Unexpected null"
     if type(content) is list:

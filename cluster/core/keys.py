@@ -76,14 +76,14 @@ def encode_value(kind: str, value: str) -> bytes:
 
 
 def hashed_value(kind: str, value: str) -> bytes:
-    """A key attribute's bytes as hashes are made of them."""
+    """Encode a key attribute's value as input to the partition hash."""
     if kind == "S":
         return value.encode()
     return a2b_base64(value) if kind == "B" else hashed_number(value)
 
 
 def hash_of(values: bytes) -> bytes:
-    """Where in the key space something lies: :data:`HASH_BYTES` from the bytes of :func:`hashed_value` (or several)."""
+    """The partition hash (:data:`HASH_BYTES` long) of one or more concatenated results of :func:`hashed_value`."""
     return _md5(HASH_SALT + values, usedforsecurity=False).digest()
 
 
@@ -184,7 +184,7 @@ def _check_length(role: str, attribute: KeyAttribute, text: str) -> None:
 
 
 def key_too_long(role: str) -> ApiError:
-    """The refusal of a key attribute beyond its limit, of a table's key and of an index's."""
+    """The validation error for a table or index key that exceeds its size limit."""
     if role == "hash":
         what = f"Size of hashkey has exceeded the maximum size limit of{HASH_KEY_BYTES_MAX}"  # AWS has no space there
     else:
@@ -210,8 +210,8 @@ def locate(starts: Sequence[bytes], key: bytes) -> int:
 
 
 def below(key: bytes) -> bytes:
-    """A key below ``key`` (``b""``: below the end of the key space) and above all that a table's partitions are likely
-    to be cut at below it: where a range that ends before ``key`` has its last row."""
+    """A key just below ``key`` (``b""``: the end of the key space) and above any likely partition boundary before it.
+    It locates the partition with the last row of a range that ends at ``key``."""
     if not key:
         return b"\xff" * HASH_BYTES
     if not key[-1]:
@@ -220,8 +220,8 @@ def below(key: bytes) -> bytes:
 
 
 def local_number(key: bytes) -> int:
-    """The number of the local index whose row this is, -1 where it is an item: behind an item's hash value stands
-    nothing or its sort value's type, behind a row's ``0x80`` and the number."""
+    """The number of the local index that a storage key belongs to, or -1 for an item's key. After the hash value, an
+    item's key has nothing or its sort value's type; an index row's has ``0x80`` and the number."""
     kind = key[HASH_BYTES]
     if kind != _NUMBER:
         at = key.index(b"\0\0", HASH_BYTES + 1) + 2

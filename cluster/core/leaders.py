@@ -1,4 +1,4 @@
-"""How leaders are spread: evenly over zones, then over the nodes in them, and none on a node that is to be left.
+"""Leader balancing: spreads leaders evenly over zones, then over their nodes, and off nodes being drained.
 
 Theory
 ------
@@ -26,7 +26,7 @@ class Led(NamedTuple):
 
 
 class HandOver(NamedTuple):
-    """``group`` is to be led from the node ``to``."""
+    """A planned transfer of the leadership of ``group`` to the node ``to``."""
 
     group: str
     to: str
@@ -43,7 +43,7 @@ _ALL = "*"
 
 
 def spread_leaders(groups: Sequence[Led], zones: Mapping[str, str], leave: Collection[str] = ()) -> list[HandOver]:
-    """The next hand-overs, to be carried out in this order; none where the spread cannot be better.
+    """Plan the next leadership transfers, in execution order; empty if leaders cannot be balanced better.
 
     ``zones`` has every node that could lead. Leaders go away from the nodes in ``leave`` before anything else; that
     nobody goes there is the caller's affair (:attr:`Led.successors`).
@@ -55,8 +55,8 @@ def spread_leaders(groups: Sequence[Led], zones: Mapping[str, str], leave: Colle
 
 
 def _residual(groups: Sequence[Led], zones: Mapping[str, str], leave: Collection[str]) -> list[_Edge]:
-    """What each single change costs. A cost is a number of four digits, each of which counts more than all behind it:
-    leaders on nodes to be left, zones, nodes, and hand-overs."""
+    """Build the residual graph for leader balancing, with the cost of each single change. Costs rank, most significant
+    first: leaders on nodes being drained, zone balance, node balance, and leadership transfers."""
     base = 4 * (len(groups) + 2) * (len(zones) + 2)
     on_node, in_zone = dict.fromkeys(zones, 0), dict.fromkeys(zones.values(), 0)
     edges: dict[tuple[str, str], _Edge] = {}

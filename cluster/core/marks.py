@@ -1,4 +1,4 @@
-"""What an index has had of its table's changes: one number for each part of the table's key space.
+"""High-water marks of the table changes that a global index has applied, one per range of the table's keys.
 
 The changes that a partition sends to one group of an index are numbered (by the partition's clock, which only rises)
 and sent in order, none before its predecessors were acknowledged. So the group need remember only the last number it
@@ -33,17 +33,17 @@ Segment = tuple[bytes, int]
 
 
 class Marks:
-    """The marks of one group of an index. Keys without one are at zero."""
+    """The high-water marks of applied changes in one partition of a global index. Keys without one are at zero."""
 
     def __init__(self, rows: Iterable[tuple[bytes, bytes]] = ()) -> None:
-        """From the group's rows as they are stored."""
+        """Load the high-water marks from the group's stored rows."""
         self._segments: dict[bytes, Segment] = {
             key[len(MARK) :]: (value[MARK_BYTES:], int.from_bytes(value[:MARK_BYTES], "big")) for key, value in rows
         }
         self._starts = sorted(self._segments)
 
     def of(self, key: bytes) -> int:
-        """The mark that counts for an item's changes."""
+        """The high-water mark of applied changes for the key range that contains an item's key."""
         at = bisect_right(self._starts, key) - 1
         if at < 0:
             return 0
@@ -51,11 +51,11 @@ class Marks:
         return mark if not end or key < end else 0
 
     def row(self, start: bytes) -> tuple[bytes, bytes | None]:
-        """The row of the range that begins at ``start``, as it is."""
+        """The row that stores the current high-water mark of the key range beginning at ``start``."""
         return _row(start, self._segments[start])
 
     def raise_to(self, start: bytes, end: bytes, mark: int) -> Rows:
-        """Lift every part of a range to at least ``mark``; the rows that change thereby."""
+        """Raise the high-water marks of a key range to at least ``mark``; return the rows that change."""
         known = self._segments.get(start)
         if known is not None and known[0] == end:  # the same partition as ever
             if known[1] >= mark:
@@ -65,7 +65,7 @@ class Marks:
         return self._recut(start, end, mark)
 
     def _recut(self, start: bytes, end: bytes, mark: int) -> Rows:
-        """Cut all segments at all edges, and lift those inside the range."""
+        """Split the key ranges at every boundary, and raise the high-water marks inside ``[start, end)``."""
         before = self._segments
         edges = {start, end, *before, *(segment[0] for segment in before.values())}
         lows = sorted(edges - {b""}) if start else [b"", *sorted(edges - {b""})]

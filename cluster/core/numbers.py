@@ -39,7 +39,7 @@ def normalise(text: str) -> str:
 
 
 def _split(text: str) -> tuple[bool, str, int]:
-    """``(negative, significant digits, exponent of the first digit)``; no digits for zero."""
+    """Parse a number into ``(negative, significant digits, exponent of the first digit)``; no digits for zero."""
     match = _NUMBER.match(text)
     if match is None:
         raise _no_number(text)
@@ -62,7 +62,7 @@ def _split(text: str) -> tuple[bool, str, int]:
 
 
 def _exponent(written: str, text: str) -> int:
-    """The exponent that a number is written with, of 64 bits; zero is held to its range, too."""
+    """Parse a number's written exponent, which must fit in 64 bits even if the number is zero."""
     digits = written.lstrip("+-").lstrip("0")
     exponent = int(digits or 0) if len(digits) <= _EXPONENT_TEXT_MAX else 2**63
     if exponent >= 2**63:

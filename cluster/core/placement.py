@@ -79,9 +79,9 @@ def crowded(members: Sequence[Candidate]) -> list[Candidate]:
 def spread(
     candidates: Iterable[Candidate], load: Mapping[str, float], members: Sequence[Candidate]
 ) -> tuple[Candidate, Candidate] | None:
-    """The move that brings a group into one more zone: who leaves a zone that holds two members, and who comes in a
-    zone that holds none. None where the group is spread already, or there is no such zone. A group made while a zone
-    was dark is put right this way once the zone is back."""
+    """Choose a replica move (source, target) from a zone with two of a group's members to a zone with none. None if the
+    group is already spread or there is no such zone. This rebalances a group created during a zone outage once the zone
+    is back."""
     zones = [member.az for member in members]
     leaving = crowded(members)
     open_ = [c for c in candidates if c.az not in zones]
@@ -107,8 +107,8 @@ def replacement(
 def share(
     load: Mapping[str, float], members: Sequence[Candidate], back: Candidate, weights: Mapping[str, float] = EQUAL
 ) -> Candidate | None:
-    """The member whose place a node takes that is back and holds less than others of its zone; None where its share is
-    not that large, or a rack would hold two."""
+    """Choose the group member whose replica should move to a recovered, less loaded node in the same zone. None if that
+    node would end up fuller than the source, or a rack would hold two replicas."""
     others = [member for member in members if member.az == back.az]
     if len(others) != 1 or any(member.rack == back.rack for member in members if member is not others[0]):
         return None

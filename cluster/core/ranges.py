@@ -27,7 +27,7 @@ ANY, ITEMS = -2, -1
 
 
 class RangeRead(NamedTuple):
-    """What is asked for. Keys are storage keys."""
+    """A request to read one page of rows from a range of storage keys."""
 
     start: bytes = b""
     """The first key."""
@@ -56,7 +56,7 @@ class RangeRead(NamedTuple):
 
 
 class RangePage(NamedTuple):
-    """What was found. Bytes are DynamoDB's item sizes."""
+    """One page of results of a range read. Sizes are DynamoDB item sizes in bytes."""
 
     items: tuple[bytes, ...] = ()
     """JSON of the items, in order."""
@@ -82,7 +82,7 @@ Layer = Iterable[tuple[bytes, bytes | None]]
 
 
 def clip(read: RangeRead, start: bytes, end: bytes) -> RangeRead | None:
-    """The part of a range with which a partition ``[start, end)`` must begin; None where it is another one's turn."""
+    """Restrict a range read to the partition ``[start, end)``; None if the read begins in another partition."""
     if read.reverse:
         if read.end and read.end <= start:
             return None
@@ -101,19 +101,19 @@ def _lower_end(one: bytes, other: bytes) -> bytes:
 
 
 def rest_of(read: RangeRead, part: RangeRead) -> tuple[bytes, bytes] | None:
-    """What is left of a range once ``part``, its first part, was looked at as a whole."""
+    """The key range that remains to be read after its first part, ``part``, was read in full; None if empty."""
     if read.reverse:
         return (read.start, part.start) if part.start > read.start else None
     return (part.end, read.end) if part.end and part.end != read.end else None
 
 
 def after(read: RangeRead, key: bytes) -> tuple[bytes, bytes]:
-    """``(start, end)`` of what is left of a range behind one of its keys."""
+    """The key range ``(start, end)`` that remains to be read after ``key``, in the direction of the read."""
     return (read.start, key) if read.reverse else (key + b"\0", read.end)
 
 
 def overlay(layers: Iterable[Layer], *, reverse: bool = False) -> Iterator[Row]:
-    """One sequence out of several, newest first: the newest layer that has a key decides it."""
+    """Merge sorted layers of rows, given newest first. For each key the newest layer wins; deletions are skipped."""
     last: bytes | None = None
     for key, image in heapq.merge(*layers, key=itemgetter(0), reverse=reverse):
         if key != last:
@@ -123,7 +123,7 @@ def overlay(layers: Iterable[Layer], *, reverse: bool = False) -> Iterator[Row]:
 
 
 class Gathering:
-    """A page in the making: rows in, until a limit ends it."""
+    """Builds one result page of a range read, accepting rows until a row or byte limit is reached."""
 
     def __init__(self, read: RangeRead, codec: Codec) -> None:
         self.read = read
@@ -164,7 +164,7 @@ class Gathering:
             self._items.append(body)
 
     def page(self, rest: tuple[bytes, bytes] | None) -> RangePage:
-        """What was gathered. ``rest`` is what remains where the page is not full."""
+        """Build the result page of a range read. ``rest`` is the key range that remains if the page is not full."""
         last = b""
         if self.full:
             assert self._last is not None

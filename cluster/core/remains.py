@@ -16,7 +16,7 @@ from cluster.core.splits.lineage import Split
 
 
 class Gap(NamedTuple):
-    """Positions that are missing, both included. ``last`` is 0 where nobody knows how many."""
+    """An inclusive range of log positions missing from the archive. ``last`` is 0 if the end is unknown."""
 
     first: int
     last: int
@@ -27,8 +27,8 @@ class Gap(NamedTuple):
 
 
 class Lost(NamedTuple):
-    """Writes that do not come back: their positions, as in a :class:`Gap`, and the wall clock just before and after
-    them; 0 where nothing there tells."""
+    """Writes that a restore cannot recover: their log positions, as in a :class:`Gap`, and the wall-clock times just
+    before and after them (0 if unknown)."""
 
     first: int
     last: int
@@ -61,12 +61,12 @@ class RestoreSource(NamedTuple):
 
     @property
     def length(self) -> int:
-        """The positions that are taken, of all these logs together."""
+        """The total number of log positions to restore, from the group's log and its ancestors' logs."""
         return self.upto + sum(ancestor.upto for ancestor in self.ancestors)
 
 
 class Remains(NamedTuple):
-    """What there is of one group. ``steps`` are applied in order; the first may be an image."""
+    """A group's usable archive and its gaps. A restore applies ``steps`` in order; the first may be an image."""
 
     steps: tuple[Manifest, ...]
     gaps: tuple[Gap, ...]
@@ -78,16 +78,16 @@ class Remains(NamedTuple):
 
     @property
     def ended_ms(self) -> int:
-        """The wall clock of the last write that is there; 0 where no entry tells."""
+        """The wall-clock time of the last archived write; 0 if no entry has a time."""
         return max((step.ended_ms for step in self.steps), default=0)
 
     def source(self, group: str, carried: tuple[tuple[str, int], ...] = ()) -> RestoreSource:
-        """All of it, as what another group is restored from."""
+        """Describe this whole archived log as the source from which another group is restored."""
         gaps = tuple((gap.first, gap.last) for gap in self.gaps if gap.first <= self.last)
         return RestoreSource(group, self.last, gaps, carried)
 
     def lost(self, *, past_gaps: bool) -> list[Lost]:
-        """What a restore leaves out: what is missing, or without ``past_gaps`` all from the first position that is."""
+        """The writes that a restore loses: the log's gaps or, without ``past_gaps``, all from the first gap on."""
         gaps = self.gaps
         if gaps and not past_gaps:
             last = max(gaps[-1].last, self.last) if gaps[-1].last else 0
@@ -101,19 +101,19 @@ class Remains(NamedTuple):
 
     @property
     def has_image(self) -> bool:
-        """Whether it begins with all of the group's rows, those that it inherited included."""
+        """Whether the restore begins with a full copy of the group's rows, including those inherited in a split."""
         return bool(self.steps) and self.steps[0].kind == IMAGE
 
     def before_gaps(self) -> Remains:
-        """What is as it once was: all before the first gap."""
+        """The part of the archived log before the first gap, which restores to a consistent state."""
         if not self.gaps:
             return self
         return Remains(tuple(step for step in self.steps if step.last < self.gaps[0].first), ())
 
 
 def remains_of(place: ChainOwner, manifests: Sequence[Manifest], lost: Mapping[int, str]) -> Remains:
-    """What is left of a group by its readable manifests, in any order. ``lost`` says by first position what is wrong
-    with segments or images whose manifest or contents cannot be read."""
+    """Find the restorable segments and the gaps in a group's archive from its readable manifests, in any order.
+    ``lost`` maps the first position of each unreadable segment or image to its problem."""
     sound = sorted((m for m in manifests if m.first not in lost and _belongs(place, m)), key=lambda m: m.first)
     base = next((m for m in reversed(sound) if m.kind == IMAGE), None)
     steps = [base] if base is not None else []
@@ -150,7 +150,7 @@ def _gap(first: int, last: int, lost: Mapping[int, str]) -> Gap:
 
 
 def steps_of(place: ChainOwner, manifests: Sequence[Manifest], source: RestoreSource) -> tuple[Manifest, ...]:
-    """What a restore from ``source`` applies. Raises :class:`Damaged` where more is missing than it says."""
+    """The manifests that a restore from ``source`` applies. Raises :class:`Damaged` for gaps it does not list."""
     taken = [m for m in manifests if m.last <= source.upto]
     left_out = {m.first: "left out" for m in taken if any(first <= m.first <= last for first, last in source.gaps)}
     left = remains_of(place, taken, left_out)

@@ -1,4 +1,4 @@
-"""Holds on a group's log for members that catch up from a snapshot.
+"""Keeps a group's log from being trimmed while members catch up from a snapshot.
 
 A snapshot is useless unless the log after it is still there when the copy ends. Without a hold, a member whose copy
 takes longer than the usual tail of the log would be sent one snapshot after another for as long as writes go on.
@@ -21,7 +21,7 @@ class _Hold(NamedTuple):
 
 
 class SnapshotHolds:
-    """The holds of one group, by member. True while there are any."""
+    """One group's log retention holds, one per member catching up from a snapshot. True while there are any."""
 
     def __init__(self) -> None:
         self._holds: dict[int, _Hold] = {}

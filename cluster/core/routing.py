@@ -22,7 +22,7 @@ class MemberView(NamedTuple):
 
 
 class GroupStanding(NamedTuple):
-    """What a group's nodes say of it: highest ``(round, replica, slot)`` wins. ``leader`` is a node name or empty."""
+    """An announcement of a group's members and leader node (or empty). Highest ``(round, replica, slot)`` wins."""
 
     round: int
     replica: int
@@ -53,7 +53,7 @@ class Table(NamedTuple):
 
     @property
     def whole(self) -> tuple[object, ...]:
-        """As it travels with its partitions, which every format can read."""
+        """The table's wire form with its partitions and without the digest, which every format can read."""
         return self[:-1]
 
 

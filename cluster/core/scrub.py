@@ -1,4 +1,4 @@
-"""Judging what replicas say they hold: who differs, in which range of keys, and at which item first. Pure.
+"""Compares replicas' digests in a scrub, to find the replica, key range and first item that differ. Pure.
 
 [P22 §5]: the scrub makes sure that all three replicas of a group are equal, and equal to a copy built from the archived
 log. Everybody speaks of the same position, a barrier in the group's log.
@@ -18,7 +18,7 @@ Rows = Sequence[tuple[bytes, bytes]]
 
 
 class Agreement(NamedTuple):
-    """What a majority of a group's replicas holds, and who holds something else."""
+    """The result of comparing replicas: the correct digest, and the nodes that do and do not match it."""
 
     digest: str | None
     """None: no digest has a majority."""
@@ -35,7 +35,7 @@ class FirstDifference(NamedTuple):
 
 
 def judge(digests: Mapping[str, str], members: int, reference: str | None = None) -> Agreement:
-    """Who agrees with whom. ``digests`` by node; ``members`` is how many there should be.
+    """Classify replicas as good or bad by their ``digests``, given by node; ``members`` is the group's size.
 
     With a ``reference`` that one is right. Without it a majority of all members is, those that did not answer counted
     in: two that differ while the third is silent judge nobody.

@@ -1,4 +1,4 @@
-"""What the leader of a group must know of its table: more than the keys that commands carry, and changing over time.
+"""The partition schema: the changing table settings, beyond the keys in commands, that a group's leader needs.
 
 The control plane keeps a table's :class:`Shape` with its record and sends it to each of its groups (``set-shape``);
 there it is a row of the group (:data:`SHAPE`), so that whoever leads next has it, as of the same log position as
@@ -74,7 +74,7 @@ class StreamShape(NamedTuple):
 
 
 class Shape(NamedTuple):
-    """What a group's leader knows of its table. Fields are added at the end, with defaults."""
+    """A partition's schema: key, indexes, TTL, stream and data key. Fields are added at the end, with defaults."""
 
     version: int
     table: str
@@ -90,7 +90,7 @@ class Shape(NamedTuple):
 
     @property
     def written(self) -> tuple[Any, ...]:
-        """As it is sent and stored: older formats refuse a field that they do not know."""
+        """The schema's stored and wire form: omits an unset ``envelope``, as older formats reject unknown fields."""
         return self[:-1] if self.envelope is None else self
 
     @property
@@ -131,7 +131,7 @@ def types_of(description: Mapping[str, Any]) -> dict[str, str]:
 
 
 def local_indexes(description: Mapping[str, Any]) -> tuple[IndexShape, ...]:
-    """A description's local indexes; their numbers are their places in it."""
+    """The local secondary indexes in a table description, numbered by their position in it."""
     types = types_of(description)
     entries = description.get("LocalSecondaryIndexes") or ()
     return tuple(_index(entry, types, "", number) for number, entry in enumerate(entries))

@@ -1,4 +1,4 @@
-"""Side rows: rows of a group that are not items of its table.
+"""System rows ("side rows"): a replication group's internal rows, stored beside the items of its table.
 
 They live in the same key space, so that they are replicated, digested, scrubbed, snapshotted and recovered exactly as
 items are, with no second mechanism. Their keys begin with :data:`SIDE`: sixteen zero bytes and ``0x80``. An item's key
@@ -38,15 +38,15 @@ FAMILY_BYTES = len(TXN)
 
 
 def is_side(key: bytes) -> bool:
-    """Whether a storage key is a side row's."""
+    """Whether a storage key belongs to a system row rather than an item."""
     return key.startswith(SIDE)
 
 
 def rest(key: bytes) -> bytes:
-    """A side row's key behind its family byte."""
+    """Strip the system prefix and the family byte from a system row's key."""
     return key[FAMILY_BYTES:]
 
 
 def bounds(family: bytes) -> tuple[bytes, bytes]:
-    """``(start, end)`` of a family: ``start <= key < end`` for exactly its rows."""
+    """The key range ``start <= key < end`` that contains exactly one family of system rows."""
     return family, family[:-1] + bytes((family[-1] + 1,))

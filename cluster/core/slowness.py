@@ -29,7 +29,7 @@ PEERS_MIN = 2
 
 
 class Pace(NamedTuple):
-    """What a node measured lately, in seconds: a typical sync of its log, and the way to other nodes and back."""
+    """A node's recent latencies, in seconds: a typical log sync, and the round trip to each other node."""
 
     disk_s: float
     links: dict[str, float]
@@ -49,7 +49,7 @@ class Slow(NamedTuple):
 
 
 class GroupState(NamedTuple):
-    """What matters here of a group. ``whole``: all its members are storage replicas that answer and vote."""
+    """A replication group's members and leader. ``whole``: all members are responsive, voting storage replicas."""
 
     name: str
     members: tuple[str, ...]
@@ -58,10 +58,10 @@ class GroupState(NamedTuple):
 
 
 class Slowness:
-    """What has been slow, and since when. Any order of calls will do, with clocks that do not run backwards."""
+    """Tracks which disks and links are slow, and since when. Calls may come in any order; time must not decrease."""
 
     def __init__(self, factor: float, after_s: float) -> None:
-        """``factor``: how much slower than its peers; ``after_s``: for how long."""
+        """Detect disks and links that are ``factor`` times slower than their peers for ``after_s`` seconds."""
         self.factor = factor
         self.after_s = after_s
         self._heard: dict[str, tuple[float, Pace]] = {}
@@ -70,7 +70,7 @@ class Slowness:
         """Disks that were slow for long, and when they last were."""
 
     def heard(self, node: str, pace: Pace, now: float) -> None:
-        """Take what a node measured."""
+        """Record a node's latency measurements, and recompute which disks and links are slow."""
         self._heard[node] = now, pace
         paces = {name: pace for name, (at, pace) in sorted(self._heard.items()) if now - at <= FRESH_S}
         disks: dict[tuple[str, ...], float] = {(name,): pace.disk_s for name, pace in paces.items() if pace.disk_s > 0}
@@ -97,7 +97,7 @@ class Slowness:
                 yield Slow(nodes, took_s, median(others))
 
     def lasting(self, now: float) -> list[Slow]:
-        """What has been slow for long, disks first."""
+        """The disks and links that have been slow for at least ``after_s`` seconds, disks first."""
         lately = {node for node, (at, _) in self._heard.items() if now - at <= FRESH_S}
         found = [s for s in self._slow.values() if now - s.since >= self.after_s and not lately.isdisjoint(s.nodes)]
         return sorted(found, key=lambda slow: (len(slow.nodes), slow.nodes))
@@ -117,7 +117,7 @@ class Slowness:
         return [(group, node, slow) for (group, node), slow in found.items()]
 
     def _to_blame(self, slow: Slow, group: GroupState, now: float) -> str:
-        """The end of a slow link that is to go: the one that has more of them in this group, or does not lead it."""
+        """Choose the end of a slow link to replace: the node with more slow links in the group, else a follower."""
         lasting = [other.nodes for other in self.lasting(now)]
         links = [nodes for nodes in lasting if len(nodes) > 1 and set(nodes) <= set(group.members)]
         return max(slow.nodes, key=lambda node: (sum(node in link for link in links), node != group.leader, node))

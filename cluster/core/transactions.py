@@ -78,7 +78,7 @@ has been in progress for too long."""
 
 
 class Finish(NamedTuple):
-    """The end of a transaction on items of one group."""
+    """A request to commit or cancel a transaction on items of one group."""
 
     id: str
     stamp: int
@@ -86,7 +86,7 @@ class Finish(NamedTuple):
 
 
 class Vote(NamedTuple):
-    """About one item. ``code`` is empty where it is accepted, else a cancellation reason's or :data:`LATE`."""
+    """A leader's vote on a transaction's item. ``code``: empty for yes, or a cancellation reason or :data:`LATE`."""
 
     code: str = ""
     message: str = ""
@@ -102,7 +102,7 @@ class Vote(NamedTuple):
 
 
 class WriteResult(NamedTuple):
-    """How a write transaction went: by action, what the leaders said; it was carried out if all are accepted."""
+    """A write transaction's result: the leaders' vote on each action. It committed if all were accepted."""
 
     votes: list[Vote]
     repeated: bool = False
@@ -131,7 +131,7 @@ class Pending(NamedTuple):
 
 
 def pack_pending(pending: Pending) -> bytes:
-    """The row of a transaction in flight."""
+    """Serialize a transaction's intent on an item as a row value."""
     name = pending.id.encode()
     flags = _CHECK if pending.check else _DELETE if pending.image is None else 0
     return _PENDING.pack(flags, pending.stamp, len(name)) + name + (pending.image or b"")
@@ -153,8 +153,8 @@ def decide(
     deleted_at: int,
     codec: Codec,
 ) -> tuple[Vote, Pending | None]:
-    """Vote on one action of transaction ``(id_, stamp)``, over the item's image in proposed state and the transaction
-    in progress on it, if any; what is to be held where the vote is yes."""
+    """Vote on one action of transaction ``(id_, stamp)``, given the item's uncommitted state and any existing intent on
+    it. Return the vote and, if it is yes, the intent to store."""
     if held is not None:
         if held.id == id_ and held.stamp == stamp:
             return _again(command, current, held, codec), held
@@ -175,7 +175,7 @@ def decide(
 
 
 def _again(command: Command, current: bytes | None, held: Pending, codec: Codec) -> Vote:
-    """The vote that was given when this was first asked: the item is the same since."""
+    """Recompute the original vote for a repeated transaction prepare; the item has not changed since."""
     outcome = evaluate(command, current, codec).outcome
     return Vote(size_before=outcome.size_before, size_after=outcome.size_after)
 
@@ -187,7 +187,7 @@ def decide_all(
     deleted_at: int,
     codec: Codec,
 ) -> tuple[list[Vote], list[Pending] | None]:
-    """The votes on a group's part of a transaction, and what to hold: all of it, or None if any action is refused."""
+    """Vote on a group's part of a transaction. Return the votes and all intents, or None if any action is refused."""
     votes: list[Vote] = []
     pending: list[Pending] = []
     for command, image, row in zip(request.commands, current, held, strict=True):
@@ -204,37 +204,37 @@ def holds(held: Pending | None, id_: str, stamp: int) -> bool:
 
 
 def cancels(held: Pending | None, id_: str, stamp: int) -> bool:
-    """Whether the end of the attempt ``(id_, stamp)`` takes with it what is in progress on an item: it, or an earlier
-    attempt of the same transaction."""
+    """Whether cancelling transaction attempt ``(id_, stamp)`` removes an item's intent: it does if the intent is from
+    this attempt or an earlier attempt of the same transaction."""
     return held is not None and held.id == id_ and held.stamp <= stamp
 
 
 def record_key(id_: str) -> bytes:
-    """Where a group keeps the record of a transaction that it decided: among what is in progress on items, in the place
-    of an item that cannot be."""
+    """The key of a single-group transaction's commit record. It is stored among the intents, under a key that no item
+    can have."""
     return SIDE + id_.encode()
 
 
 def record(id_: str, stamp: int, item: bytes = b"") -> Pending:
-    """The record of a transaction that was carried out whole. ``item`` is the key of its first item, with which the
-    record goes when the group is split: that is where it is asked for."""
+    """Build a single-group transaction's commit record. ``item`` is the key of its first item; in a split the record
+    follows that item, because it is looked up there."""
     return Pending(id_, stamp, True, item or None)
 
 
 def record_item(row: bytes) -> bytes:
-    """The key that the row of a :func:`record` names; empty in one of a format without splits."""
+    """The item key stored in a transaction's commit :func:`record`; empty in formats that predate splits."""
     return row[_PENDING.size + _PENDING.unpack_from(row)[2] :]
 
 
 def is_homeless(key: bytes, row: bytes) -> bool:
-    """Whether what is held under ``key`` is a record that names no item. Both children of a split would inherit it, and
-    only one be told to let go of it."""
+    """Whether the row at ``key`` is a transaction commit record that names no item. Both children of a split would
+    inherit it, but only one would be told to delete it."""
     return key.startswith(SIDE) and not record_item(row)
 
 
 def bar(current: Sequence[bytes | None], held: Sequence[Pending | None], stamp: int) -> int | None:
-    """Which item to stamp so that a transaction of that timestamp is never carried out whole; -1: it is too late for it
-    already; None: all its items are in others' hands, and nobody can say yet.
+    """The index of the item to timestamp so that a single-group transaction with ``stamp`` can never commit. -1 if it
+    already cannot; None if other transactions hold all its items, so that this cannot be decided yet.
 
     One is enough, since it takes all of them. An item that is held must stay as it is until it is let go of. Of missing
     items nothing is known for certain: when they were deleted is an estimate, too late rather than too early, and the
@@ -299,7 +299,7 @@ class LedgerEntry(NamedTuple):
 
     @property
     def carried_out(self) -> bool:
-        """Whether all of it has happened, as far as the row tells."""
+        """Whether the ledger row shows that the transaction was committed and fully applied."""
         return self.committed if self.state == COMPLETED else self.alone and self.state == COMMITTING
 
 
@@ -334,7 +334,7 @@ def duty(entry: LedgerEntry, happened: bool = False) -> Duty | None:
 
 
 def fate(entry: LedgerEntry | None, stamp: int) -> bool | None:
-    """What an item held by ``(id, stamp)`` is to expect of the ledger's row: True commit, False cancel, None wait.
+    """Resolve a transaction intent from its ledger row: True to commit, False to cancel, None to wait.
 
     A row that is gone, or is about a later attempt, means that this one came to nothing: rows are removed only long
     after all their items were told.

@@ -1,1 +1,1 @@
-"""Who may do what, and with which keys: policies, the directory of users and keys, and envelopes."""
+"""Access control and key management: IAM policies, the directory of users and keys, and encrypted data keys."""

@@ -34,22 +34,22 @@ _OPERATOR = re.compile(
 
 
 class MalformedPolicy(ValueError):
-    """A document that is no policy, or says what cannot be decided here."""
+    """Raised for an IAM policy document that is invalid or uses an unsupported feature."""
 
 
 def like(text: str, pattern: str) -> bool:
-    """With IAM's wildcards, ``*`` and ``?``."""
+    """Whether a string matches a pattern with IAM's wildcards, ``*`` and ``?``."""
     return fnmatchcase(text, pattern.replace("[", "[[]"))
 
 
 def filled(patterns: Sequence[str], context: Context) -> list[str]:
-    """Patterns with their variables replaced. One with a variable that has no value matches nothing."""
+    """Substitute IAM policy variables in patterns. A pattern with an unset variable is dropped: it cannot match."""
     known = [text for text in patterns if all(context(name.lower()) for name in _VARIABLE.findall(text))]
     return [_VARIABLE.sub(lambda found: context(found[1].lower())[0], text) for text in known]
 
 
 def texts(value: Any, element: str) -> tuple[str, ...]:
-    """An element that is one text or a list of them."""
+    """Validate an IAM policy element that is a string or a list of strings, and return it as a tuple."""
     values = [str(one).lower() if isinstance(one, bool) else one for one in (value if type(value) is list else [value])]
     if not values or not all(isinstance(one, str) for one in values):
         raise MalformedPolicy(f"{element} must be a string or a list of strings")
@@ -64,7 +64,7 @@ def _check_known(name: str, known: Sequence[str], what: str) -> None:
 
 
 class KeyTest(NamedTuple):
-    """One operator on one condition key."""
+    """One test in an IAM policy condition: an operator applied to a condition key."""
 
     quantifier: str
     operator: str
@@ -90,7 +90,7 @@ class KeyTest(NamedTuple):
 
 
 def read_condition(element: Any) -> tuple[KeyTest, ...]:
-    """The tests that must all hold. Raises :class:`MalformedPolicy`."""
+    """Parse an IAM ``Condition`` element into tests that must all hold. Raises :class:`MalformedPolicy`."""
     if not isinstance(element, dict) or not all(isinstance(keys, dict) for keys in element.values()):
         raise MalformedPolicy("Condition must map operators to condition keys, and these to values")
     tests = []

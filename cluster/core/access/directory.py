@@ -39,7 +39,7 @@ class CustomerKey(NamedTuple):
 
 
 class Directory(NamedTuple):
-    """As of a version of the catalog."""
+    """The users and encryption keys at one version of the catalog."""
 
     version: int
     users: list[User]

@@ -84,7 +84,7 @@ def refusal(
 
 @lru_cache(maxsize=1024)
 def read_policy(text: str, *, of_resource: bool = False) -> tuple[PolicyStatement, ...]:
-    """The statements of a JSON document. Raises :class:`MalformedPolicy`."""
+    """Parse a JSON IAM policy document into its statements. Raises :class:`MalformedPolicy`."""
     if len(text.encode()) > POLICY_BYTES_MAX:
         raise MalformedPolicy(f"Maximum policy size of {POLICY_BYTES_MAX} bytes exceeded")
     try:

@@ -1,1 +1,1 @@
-"""What backups and restores decide: the time of an entry, and where a moment cuts the logs of a table."""
+"""Pure logic of backups and restores: timestamping log entries, and finding a table's log positions at a time."""

@@ -16,7 +16,7 @@ READINGS_KEPT = 4
 
 
 class WallClocks:
-    """The wall clocks of the nodes that one node hears, and its own."""
+    """One node's estimates of its peers' wall clocks, used with its own to compute a median time."""
 
     def __init__(self, node: str) -> None:
         self._node = node
@@ -25,7 +25,7 @@ class WallClocks:
         """Rises with every reading; 0 while there is none."""
 
     def heard(self, peer: str, wall: float, asked: float, now: float) -> None:
-        """A peer's clock showed ``wall`` between ``asked`` (0: not known) and ``now`` on the boot clock."""
+        """Record a peer's wall clock reading, taken between boot-clock times ``asked`` (0: unknown) and ``now``."""
         readings = self._readings.get(peer)
         if readings is None:
             readings = self._readings[peer] = deque(maxlen=READINGS_KEPT)
@@ -33,13 +33,13 @@ class WallClocks:
         self.version += 1
 
     def all_set(self, step: float) -> None:
-        """Every wall clock was set by so much at once, as in a process of nodes that stood still."""
+        """Shift all peers' wall clock readings by ``step``, as when the process that hosts all nodes was paused."""
         for peer, readings in self._readings.items():
             self._readings[peer] = deque(((low + step, high + step) for low, high in readings), READINGS_KEPT)
             self.version += 1
 
     def median(self, members: Sequence[str], own: float) -> float:
-        """What to add to the boot clock for the time of these nodes; ``own`` is that of this node's wall clock."""
+        """The median offset of these nodes' wall clocks from the boot clock; ``own`` is this node's offset."""
         peers = [node for node in members if node != self._node and node in self._readings]
         known = sorted([own, *(_nearest(self._readings[node], own) for node in peers)])
         low, high = known[(len(known) - 1) // 2], known[len(known) // 2]

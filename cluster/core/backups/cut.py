@@ -1,4 +1,4 @@
-"""Where a moment cuts the logs of a table, so that no transaction is half in. Pure.
+"""Finds a consistent cut of a table's logs at a point in time, so that no transaction is partly included. Pure.
 
 Each log is first cut behind its last entry of that moment. A transaction is *in* if any of its commits lies before a
 cut. Where it is only prepared at another cut, it is carried out there. Clocks of groups differ a little, so its prepare
@@ -32,13 +32,13 @@ class Family(NamedTuple):
 
 
 class Moment(NamedTuple):
-    """A time. Where it was *now*, leaders said how far their logs were, and that counts instead of any clock."""
+    """A point in time for a backup or restore. For *now*, log positions reported by leaders override the clock."""
 
     wall_ms: int
     positions: dict[str, int]
 
     def pinned(self, family: Family) -> dict[str, int]:
-        """The positions, with what follows from them: ancestors count whole, and descendants not at all."""
+        """The reported log positions, extended across splits: ancestors count in full, descendants not at all."""
         found = dict(self.positions)
         for group in self.positions:
             found |= {split.parent.group: split.slot for split in ancestry(family.splits, group)}
@@ -49,7 +49,7 @@ class Moment(NamedTuple):
 
 
 class Cut(NamedTuple):
-    """A table at a moment."""
+    """A consistent cut of a table at a point in time: each group's log position, and the transactions to commit."""
 
     upto: dict[str, int]
     """By group: the last position that counts; 0, or absent, for a group that was born later."""
@@ -59,7 +59,7 @@ class Cut(NamedTuple):
 
 @dataclass(slots=True)
 class Hold:
-    """A transaction in progress on one item, from one position to another; ``ended`` is 0 while it lasts."""
+    """The log positions between which a transaction is in progress on one item; ``ended`` is 0 until it ends."""
 
     attempt: Attempt
     begun: int
@@ -68,7 +68,7 @@ class Hold:
 
 
 class Trail:
-    """One group's log around a moment, as far as transactions are concerned."""
+    """The transaction intents and commits in one group's log around the point in time to be restored."""
 
     def __init__(self, group: str) -> None:
         self.group = group
@@ -78,13 +78,13 @@ class Trail:
         self._open: dict[bytes, Hold] = {}
 
     def inherit(self, parent: Trail, keys: Range) -> None:
-        """Begin with what was in progress when the parent ended."""
+        """Take over the transactions that were in progress in this key range when the parent group split."""
         for item, hold in parent._open.items():
             if keys.holds(item):
                 self._begin(item, hold.attempt, 0)
 
     def entry(self, slot: int, writes: Iterable[tuple[bytes, bytes | None]]) -> None:
-        """The writes of an entry, or the rows of a snapshot. A commit writes the item just before it lets go of it."""
+        """Track transactions in a log entry or snapshot. A commit writes the item just before deleting its intent."""
         written: dict[bytes, bytes | None] = {}
         for key, value in writes:
             if not key.startswith(TXN):
@@ -108,7 +108,7 @@ class Trail:
 
 
 def close(family: Family, trails: Sequence[Trail]) -> Cut:
-    """The earliest cut at or behind the trails' own that has every transaction whole or not at all."""
+    """Advance the groups' log positions to the earliest cut that includes each transaction fully or not at all."""
     upto = {trail.group: trail.upto for trail in trails}
     while True:
         for group in [group for group, slot in upto.items() if slot]:

@@ -19,7 +19,7 @@ DAYS_MAX = 35
 
 @dataclass(frozen=True, slots=True)
 class RecoveryWindow:
-    """Point-in-time recovery is on for a table."""
+    """The point-in-time recovery settings of a table that has the feature enabled."""
 
     table_id: str
     days: int
@@ -32,7 +32,7 @@ class RecoveryWindow:
 
 @dataclass(frozen=True, slots=True)
 class Origin:
-    """The table that a job reads, by the catalog's name."""
+    """The source table of a backup, restore or export job, identified by its catalog name."""
 
     table: str
     id: str
@@ -45,7 +45,7 @@ class Origin:
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """A backup, or another piece of long work. Each step is recorded here or can be repeated."""
+    """The catalog record of a backup, restore, export or import. Each step is recorded here or can be repeated."""
 
     id: str
     """Begins with the time, so that ids sort by age."""

@@ -20,7 +20,7 @@ _OBJECT = re.compile(rf"/[0-9]{{{SLOT_DIGITS}}}\.[a-z]+(-[0-9]+)?$")
 
 
 def keep_from_ms(table_id: str, window: RecoveryWindow | None, jobs: Iterable[Job], now_ms: int) -> int:
-    """The earliest moment of a table that anybody may need."""
+    """The earliest time from which a table's archived log must be kept for streams, recovery and running jobs."""
     needed = [now_ms - STREAMS_MS, *([window.earliest_ms(now_ms)] if window is not None else [])]
     for job in jobs:
         if job.status == RUNNING and job.origin is not None and job.origin.id == table_id:
@@ -29,15 +29,15 @@ def keep_from_ms(table_id: str, window: RecoveryWindow | None, jobs: Iterable[Jo
 
 
 def is_of_a_chain(name: str) -> bool:
-    """Whether an object is ours. In a directory, other programs leave files, too."""
+    """Whether an object name belongs to an archived log. Other programs may leave files in the same directory."""
     return _OBJECT.search(name) is not None
 
 
 def is_of_table(name: str, table_id: str) -> bool:
-    """Tables of one name share a folder, but the names of all groups that a table ever had begin with its id."""
+    """Whether an archive object's group name begins with this table's id. Tables of one name share a folder."""
     return is_of_a_chain(name) and of_generation(name.split("/")[-2], 1).startswith(f"{table_id[:8]}-")
 
 
 def in_order_of_removal(names: Iterable[str]) -> list[str]:
-    """Manifests go first, so that none is left without what it describes."""
+    """Sort archive objects for deletion: manifests first, so that none outlives the data that it describes."""
     return sorted(names, key=lambda name: not name.endswith((".manifest", f".{SNAPSHOT}")))

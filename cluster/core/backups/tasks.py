@@ -18,7 +18,7 @@ FORGOTTEN_AFTER_S = 10.0
 
 
 class FindCut(NamedTuple):
-    """Gives the :class:`Cut` of a moment, once each leaf is archived up to its barrier."""
+    """Task: find a table's :class:`Cut` at a point in time, once each partition is archived up to its barrier."""
 
     family: Family
     moment: Moment
@@ -28,7 +28,7 @@ class FindCut(NamedTuple):
 
 
 class CopyItems(NamedTuple):
-    """Copies one leaf's items for a backup; gives their number and size."""
+    """Task: copy one partition's items for a backup, and return their count and size."""
 
     job: str
     family: Family
@@ -37,7 +37,7 @@ class CopyItems(NamedTuple):
 
 
 class FillGroup(NamedTuple):
-    """For the leader of a new group: writes the items of its keys, from the logs at ``cut`` or from a job's copy."""
+    """Task for a new group's leader: load the items of its key range from the logs at ``cut`` or a job's copy."""
 
     group: str
     family: Family
@@ -48,7 +48,7 @@ class FillGroup(NamedTuple):
 
 
 class ExportItems(NamedTuple):
-    """Writes one leaf's data files; gives their lines of the manifest, and the items' size."""
+    """Task: write one partition's export files, and return their manifest lines and the items' size."""
 
     family: Family
     leaf: Range
@@ -61,7 +61,7 @@ class ExportItems(NamedTuple):
 
 
 class ParseFiles(NamedTuple):
-    """Makes a copy of the items in an import's files, one for each leaf; gives what DescribeImport counts."""
+    """Task: parse an import's files into one copy of items per partition, and return DescribeImport's counts."""
 
     job: str
     family: Family
@@ -71,8 +71,8 @@ class ParseFiles(NamedTuple):
 
 
 class TendLog(NamedTuple):
-    """Makes a snapshot of a leaf if one is due, and deletes what no moment from ``keep_ms`` on needs. Gives the time
-    since which its log has no hole."""
+    """Task: snapshot a partition if due, and delete archived data that no restore to ``keep_ms`` or later needs.
+    Returns the time since which the archived log has no gap."""
 
     family: Family
     leaf: Range
@@ -83,7 +83,7 @@ Task = FindCut | CopyItems | FillGroup | ExportItems | ParseFiles | TendLog
 
 
 class TaskState(NamedTuple):
-    """A node's answer. ``code`` says why it ended without a result."""
+    """A storage node's status report on a backup task. ``code`` says why the task ended without a result."""
 
     done: bool = False
     result: Any = None
@@ -106,7 +106,7 @@ class TaskFailed(Exception):
 
 
 def copy_prefix(cluster: str, job: str) -> str:
-    """The path of every object of a job's copy. No table's name has an exclamation mark."""
+    """The archive path prefix of a job's copy of items. It contains ``!``, which no table name does."""
     return f"{safe(cluster)}/!copy-{job}"
 
 
@@ -115,10 +115,10 @@ def copy_place(cluster: str, job: str, leaf: Range) -> ChainOwner:
 
 
 def scratch_prefix(cluster: str, node: str) -> str:
-    """Where a node keeps what its tasks cannot hold in memory. Nobody else reads or removes it."""
+    """The archive path prefix for task data that does not fit in a node's memory. Only that node uses it."""
     return f"{safe(cluster)}/!scratch/{node}"
 
 
 def bucket_prefix(cluster: str, table_arn: str, bucket: str) -> str:
-    """Where the archive keeps what the owner of a table calls a bucket."""
+    """The archive path prefix that represents an S3 bucket of the account that owns a table."""
     return f"{safe(cluster)}/!buckets/{table_arn.split(':')[4]}/{bucket}"

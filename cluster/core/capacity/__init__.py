@@ -1,1 +1,1 @@
-"""What partitions and storage nodes can take, who is admitted, and which replicas move [P22 §4]."""
+"""Capacity management: limits of partitions and storage nodes, request admission, and rebalancing [P22 §4]."""

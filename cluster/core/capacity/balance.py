@@ -19,7 +19,7 @@ MARGIN = 0.1
 
 
 class Usage(NamedTuple):
-    """What a storage node says of itself."""
+    """A storage node's load report: its total capacity usage, and the replicas that it offers to move away."""
 
     total: CapacityBudget
     offers: dict[str, CapacityBudget]
@@ -27,7 +27,7 @@ class Usage(NamedTuple):
 
 
 class Move(NamedTuple):
-    """One replica, from the node ``source`` to another."""
+    """A planned move of one replica from the node ``source`` to another node."""
 
     group: str
     source: str

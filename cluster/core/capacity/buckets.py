@@ -48,7 +48,7 @@ class Bucket:
         self._at = now
 
     def refill(self, now: float) -> float:
-        """Add what has arrived since the last time; returns what did not fit."""
+        """Add the tokens accrued since the last refill, and return the overflow."""
         tokens = self.tokens + (now - self._at) * self.rate
         self._at = now
         self.tokens = min(tokens, self.rate * self._depth_s)
@@ -56,12 +56,12 @@ class Bucket:
 
 
 class NodeBucket(Bucket):
-    """A node's bucket, or a leader's part of a peer's. A rate of 0 is no limit."""
+    """A storage node's token bucket, or a leader's share of a peer's bucket. A rate of 0 means unlimited."""
 
     __slots__ = ()
 
     def level_s(self, now: float) -> float:
-        """Its tokens, in seconds of its rate: 1 when it is full."""
+        """The token bucket's fill level, in seconds of its rate: 1 when full."""
         self.refill(now)
         return self.tokens / self.rate if self.rate else 1.0
 
@@ -72,7 +72,7 @@ class NodeBucket(Bucket):
 
 
 class PartitionBuckets:
-    """One replica's buckets for one kind of unit."""
+    """One replica's token buckets (cap, allocated and burst) for either reads or writes."""
 
     __slots__ = ("_allocated", "_burst_s", "_cap", "burst")
 
@@ -84,7 +84,7 @@ class PartitionBuckets:
         """Tokens in the burst bucket."""
 
     def allocate(self, rate: float, now: float) -> None:
-        """Set the partition's share of its table. The first one comes with full buckets, as a new table's does."""
+        """Set the partition's share of table capacity. The first allocation fills the buckets, as for a new table."""
         rate = min(rate, self._cap.rate)
         if not self._allocated.rate:
             self._allocated, self.burst = Bucket(rate, now, ALLOCATED_S), rate * self._burst_s
@@ -92,7 +92,7 @@ class PartitionBuckets:
         self._allocated.rate = rate
 
     def refusal(self, node: NodeBucket, peers: Iterable[NodeBucket], now: float) -> str:
-        """Whose limit is in the way of a request; empty if it is admitted."""
+        """The limit that throttles a request (partition, node or peer); empty if the request is admitted."""
         self._refill(now)
         if self._cap.tokens <= 0.0:
             return PARTITION

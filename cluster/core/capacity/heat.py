@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class Heat(NamedTuple):
-    """Capacity units a second. Throttled units are those over the partition's own cap, which a split would serve."""
+    """A partition's load in capacity units a second. Throttled units exceed its cap; a split would serve them."""
 
     reads: float = 0.0
     writes: float = 0.0
@@ -21,5 +21,5 @@ COLD = Heat()
 
 
 def total(heats: Iterable[Heat]) -> Heat:
-    """Several replicas or partitions as one."""
+    """Sum the load of several replicas or partitions."""
     return Heat(*map(sum, zip(COLD, *heats, strict=True)))

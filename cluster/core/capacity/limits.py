@@ -14,15 +14,15 @@ class CapacityBudget(NamedTuple):
     bytes: int = 0
 
     def share_of(self, limit: CapacityBudget) -> float:
-        """The fraction that this takes of whatever it leaves least of."""
+        """The highest fraction of ``limit`` that is used, among reads, writes and stored bytes."""
         return max((used / most for used, most in zip(self, limit, strict=True) if most), default=0.0)
 
     def plus(self, other: CapacityBudget) -> CapacityBudget:
-        """Both together."""
+        """The sum of two capacity budgets."""
         return CapacityBudget(self.reads + other.reads, self.writes + other.writes, self.bytes + other.bytes)
 
     def times(self, factor: float) -> CapacityBudget:
-        """The same at another scale."""
+        """This capacity budget multiplied by ``factor``."""
         return CapacityBudget(self.reads * factor, self.writes * factor, int(self.bytes * factor))
 
 
@@ -34,7 +34,7 @@ UNLIMITED = CapacityBudget()
 
 @dataclass(frozen=True, slots=True)
 class Capacity:
-    """The same for every node of a cluster."""
+    """Cluster-wide capacity settings: limits of partitions and nodes, bursting, and rebalancing."""
 
     enforced: bool = False
     """Whether storage nodes throttle. They measure in any case."""

@@ -1,4 +1,4 @@
-"""An on-demand table takes at once twice its previous peak [P22 §4]; here a peak becomes the previous one."""
+"""Tracks the traffic peaks of on-demand tables, which can instantly serve twice their previous peak [P22 §4]."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ STEP = 1.1
 
 
 class Peak:
-    """One table's traffic since it last grew."""
+    """Tracks an on-demand table's peak traffic since its capacity last grew."""
 
     def __init__(self, after_s: float) -> None:
         self._after_s = after_s
@@ -25,11 +25,11 @@ class Peak:
 
     @property
     def pending(self) -> bool:
-        """Whether the table will grow, even if it is not used any more."""
+        """Whether a capacity increase is pending for the table; it happens even if traffic stops."""
         return self._since is not None
 
     def sample(self, served: CapacityBudget, warm: CapacityBudget, now: float) -> CapacityBudget | None:
-        """Take what was served in a second; returns what the table is to be warm for, once that is due."""
+        """Record one second's traffic; return the table's new warm throughput if an increase is due."""
         self._lately.append(served)
         reads, writes, _ = (HEADROOM * fsum(each) / SAMPLES for each in zip(*self._lately, strict=True))
         self._wanted = CapacityBudget(max(self._wanted.reads, reads), max(self._wanted.writes, writes))

@@ -17,7 +17,7 @@ WELL_BELOW = 0.8
 
 
 class Policy(NamedTuple):
-    """For the reads or the writes of a table or a global index."""
+    """An auto scaling policy for the read or write capacity of a table or global index."""
 
     minimum: int
     maximum: int
@@ -29,7 +29,7 @@ class Policy(NamedTuple):
 
 
 class Tracker:
-    """The consumption that one policy goes by."""
+    """Tracks consumed capacity per minute for one auto scaling policy."""
 
     def __init__(self, now: float) -> None:
         self._minutes: deque[float] = deque(maxlen=MINUTES_DOWN)
@@ -38,7 +38,7 @@ class Tracker:
         self.scaled_at = -math.inf
 
     def sample(self, rate: float, now: float) -> None:
-        """So many units a second were consumed since the last sample."""
+        """Record that ``rate`` capacity units a second were consumed since the last sample."""
         self._units += rate * (now - self._sampled)
         self._sampled = now
         if now - self._began >= MINUTE_S:
@@ -47,11 +47,11 @@ class Tracker:
 
     @property
     def peak(self) -> float:
-        """Of the minutes that a decrease goes by; infinite until all of them were seen."""
+        """The consumption rate of the busiest minute in the scale-in window; infinite until the window is full."""
         return max(self._minutes) if len(self._minutes) == MINUTES_DOWN else math.inf
 
     def wanted(self, policy: Policy, units: int, now: float, elsewhere: float = 0.0) -> int:
-        """What is to be provisioned in place of ``units``. ``elsewhere`` is the peak of others who share them."""
+        """The capacity to provision instead of ``units``. ``elsewhere`` is the peak use of others that share it."""
         target, since_s = units * policy.percent / 100, now - self.scaled_at
         latest, peak = list(self._minutes)[-MINUTES_UP:], max(self.peak, elsewhere)
         if len(latest) == MINUTES_UP and min(latest) > target and since_s >= policy.out_cooldown_s:

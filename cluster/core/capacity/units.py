@@ -29,7 +29,7 @@ def table_units(command: Command, outcome: Outcome) -> float:
 
 
 def units_of(command: Command, outcome: Outcome) -> float:
-    """What a command is to be charged to the table's budget, in which its local indexes share."""
+    """The capacity units that a command costs its table, including writes to local indexes."""
     if command.kind == "get":
         return read_units(outcome.size_before, consistent=command.consistent)
     units = write_units(outcome.size_before, outcome.size_after)

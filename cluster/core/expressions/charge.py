@@ -1,4 +1,4 @@
-"""What a whole UpdateItem is measured at beside the item that it makes: what its expression says, clause by clause.
+"""Computes the size of an UpdateItem expression, clause by clause, which is limited apart from the item's size.
 
 The limit is the item's, and it is the request that is measured, whatever the item is: neither its key nor what the
 expression leaves alone. (Found on the service by others, to the byte; nowhere documented.) Updates of transactions, of
@@ -29,7 +29,7 @@ _WRITTEN_PART = 4
 
 
 def charge(clause: ClauseLike) -> int:
-    """Bytes that the update is measured at."""
+    """The size in bytes that an update expression counts for against the item size limit."""
     values: Mapping[str, Any] = clause.values or {}
     total = _UPDATE
     for action in parse_update(clause.text).actions:

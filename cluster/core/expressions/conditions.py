@@ -31,7 +31,7 @@ def holds(clause: ClauseLike, item: Item | None) -> bool:
 
 
 class _Evaluation:
-    """One condition over one item."""
+    """Evaluates one condition expression against one item."""
 
     __slots__ = ("item", "names", "values")
 

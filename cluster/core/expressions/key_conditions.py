@@ -157,7 +157,7 @@ def check(
 def _check_sorts(
     comparisons: Mapping[str, Comparison], hashes: Sequence[KeyAttribute], sorts: Sequence[KeyAttribute]
 ) -> None:
-    """Of several sort attributes, those before the last with a condition need one of equality."""
+    """In a query on several sort attributes, require equality on all before the last one that has a condition."""
     named = [at for at, attribute in enumerate(sorts) if attribute.name in comparisons]
     if len(sorts) < 2 or not named or any(attribute.name not in comparisons for attribute in hashes):
         return
@@ -176,9 +176,9 @@ def _check_sorts(
 def bounds(
     prefix: bytes, comparisons: Mapping[str, Comparison], sorts: Sequence[KeyAttribute], *, items: bool
 ) -> tuple[bytes, bytes]:
-    """The storage keys ``start <= key < end`` behind a prefix (all that the hash attributes decide) that meet the
-    conditions on sort attributes, which have passed :func:`check`. ``items``: of a table, not of an index, in whose
-    keys anything may follow."""
+    """The storage key range ``start <= key < end`` that meets a query's sort conditions, which have passed
+    :func:`check`. ``prefix`` is the key prefix that the hash attributes determine. ``items``: the keys are a table's,
+    not an index's, whose keys may have any suffix."""
     for attribute in sorts:
         comparison = comparisons.get(attribute.name)
         if comparison is None:

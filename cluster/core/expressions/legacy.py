@@ -20,7 +20,7 @@ COMPARATORS = {"EQ": "=", "NE": "<>", "LT": "<", "LE": "<=", "GT": ">", "GE": ">
 
 
 class Comparison(NamedTuple):
-    """One attribute's condition."""
+    """A legacy (pre-expression) condition on one attribute: an operator and its arguments."""
 
     name: str
     operator: str

@@ -26,7 +26,7 @@ class FunctionCall(NamedTuple):
 
 
 class Arithmetic(NamedTuple):
-    """``+`` or ``-`` in SET."""
+    """Syntax tree node for ``+`` or ``-`` in the SET clause of an update expression."""
 
     operator: str
     left: Operand
@@ -79,7 +79,7 @@ Condition = Compare | Between | In | Not | All | Any | FunctionCall
 
 
 class Parsed(NamedTuple):
-    """A whole expression. Exactly one of the three roots is used, by kind of expression."""
+    """A parsed expression. Depending on its kind, exactly one of ``condition``, ``actions`` and ``paths`` is set."""
 
     text: str
     condition: Condition | None

@@ -56,7 +56,7 @@ _SECTIONS = frozenset(("SET", "REMOVE", "ADD", "DELETE"))
 
 @lru_cache(maxsize=CACHED_TEXTS)
 def parse_condition(text: str) -> Parsed:
-    """A condition, filter or key condition. Raises :class:`ExpressionError`."""
+    """Parse a condition, filter or key condition expression. Raises :class:`ExpressionError`."""
     parser = _ConditionParser(text)
     root = parser.condition_at_root()
     parser.refuse_bad_names()
@@ -65,7 +65,7 @@ def parse_condition(text: str) -> Parsed:
 
 @lru_cache(maxsize=CACHED_TEXTS)
 def parse_update(text: str) -> Parsed:
-    """An update. Raises :class:`ExpressionError`."""
+    """Parse an update expression. Raises :class:`ExpressionError`."""
     parser = _UpdateParser(text)
     actions = parser.sections()
     parser.refuse_bad_names()
@@ -74,7 +74,7 @@ def parse_update(text: str) -> Parsed:
 
 @lru_cache(maxsize=CACHED_TEXTS)
 def parse_projection(text: str) -> Parsed:
-    """A projection. Raises :class:`ExpressionError`."""
+    """Parse a projection expression. Raises :class:`ExpressionError`."""
     parser = _Parser(text)
     paths = [parser.path()]
     while parser.take(","):
@@ -85,7 +85,7 @@ def parse_projection(text: str) -> Parsed:
 
 
 class _Parser:
-    """Tokens, paths and what all grammars share."""
+    """Base class of the expression parsers: token handling, document paths and other shared rules."""
 
     words: frozenset[str] = frozenset()
     """Keywords of the grammar, which are no attribute names in it."""
@@ -113,7 +113,7 @@ class _Parser:
         return self.tokens[self.at]
 
     def wrong(self) -> ExpressionError:
-        """The token here cannot stand here."""
+        """Build a syntax error for the current token."""
         return syntax_error(self.text, self.tokens, self.starts, self.at)
 
     def take(self, token: str) -> bool:
@@ -149,7 +149,7 @@ class _Parser:
         self.depth -= 1
 
     def unknown_function(self) -> ExpressionError | None:
-        """The complaint about the first function that this grammar does not have."""
+        """The error for the first function that this kind of expression does not support, or None."""
         if self.unknown is None:
             return None
         if self.unknown in CONDITION_FUNCTIONS or self.unknown in UPDATE_FUNCTIONS:
@@ -210,7 +210,7 @@ class _Parser:
 
 
 class _Level:
-    """What is known of the condition inside of one open parenthesis, or of the whole."""
+    """The parser's state for the condition inside one open parenthesis, or at the top level."""
 
     __slots__ = ("ands", "left", "low", "nots", "opened", "operator", "ors")
 
@@ -251,7 +251,7 @@ class _ConditionParser(_Parser):
         return root
 
     def condition(self, node: Operand | Condition) -> Condition:
-        """``node`` where only a condition may stand."""
+        """Check that a syntax tree node is a condition, and return it."""
         if isinstance(node, FunctionCall):
             if node.name == "size" and self.misused is None:
                 self.misused = node.name
@@ -261,7 +261,7 @@ class _ConditionParser(_Parser):
         return node
 
     def operand(self, node: Operand | Condition) -> Operand:
-        """``node`` where only an operand may stand."""
+        """Check that a syntax tree node is an operand, and return it."""
         if isinstance(node, FunctionCall):
             if node.name != "size" and self.misused is None:
                 self.misused = node.name
@@ -294,7 +294,7 @@ class _ConditionParser(_Parser):
                 node = self.joined(level, node)
 
     def joined(self, level: _Level, primary: Operand | Condition) -> Operand | Condition | None:
-        """The level with one more primary: what it has come to at its end, None where it goes on."""
+        """Add a primary expression to a nesting level; return the level's syntax tree if complete, else None."""
         node = self.compared(level, primary)
         if node is None:
             return None
@@ -317,7 +317,7 @@ class _ConditionParser(_Parser):
         return node
 
     def compared(self, level: _Level, primary: Operand | Condition) -> Operand | Condition | None:
-        """The comparison that a primary completes, or the primary alone; None where it needs another one."""
+        """Return the comparison that an operand completes, or the operand alone; None if another must follow."""
         operator, left = level.operator, level.left
         if not operator:
             return self.comparison_begun(level, primary)
@@ -356,13 +356,13 @@ class _ConditionParser(_Parser):
         return In(self.operand(left), options)
 
     def simple(self) -> Operand:
-        """A primary without parentheses around it."""
+        """Parse an operand without parentheses: a value placeholder, a function call or a document path."""
         if self.token[0] == ":":
             return self.value()
         return self.call() if self.is_call() else self.path()
 
     def close(self, opened: int, node: Operand | Condition) -> Operand | Condition:
-        """The end of a parenthesis."""
+        """Consume a closing parenthesis and any path suffix after it, noting redundant parentheses."""
         if self.closed == (opened + 1, self.at - 1):
             self.redundant = True
         self.closed = (opened, self.at)

@@ -52,8 +52,8 @@ Values = Mapping[str, Anything]
 
 
 def check_condition(parsed: Parsed, names: Names, values: Values, *, of_key: bool = False) -> None:
-    """Raise :class:`ExpressionError` for a condition that cannot be right with these placeholders; ``of_key``: it is a
-    key condition, of whose comparisons the service speaks in other words."""
+    """Raise :class:`ExpressionError` if a condition is invalid with these placeholders. ``of_key``: it is a key
+    condition, for which DynamoDB words comparison errors differently."""
     assert parsed.condition is not None
     comparison = "operator or function" if of_key else "operator"
     for simple in _simple_conditions(parsed.condition):
@@ -82,7 +82,7 @@ def check_update(parsed: Parsed, names: Names, values: Values) -> None:
 
 
 def types_given(parsed: Parsed, names: Names, values: Values) -> dict[str, str]:
-    """The attributes to which an update gives something of a type that no item changes, with that type."""
+    """Map the top-level attributes that an update writes to their new types, if known without reading the item."""
     types: dict[str, str] = {}
     for action in parsed.actions:
         if len(action.path.parts) == 1 and action.value is not None:
@@ -137,7 +137,7 @@ def _check_simple(node: Compare | Between | In | FunctionCall, names: Names, val
 
 
 def operands_of(node: Compare | Between | In | FunctionCall) -> tuple[Operand, ...]:
-    """What a comparison or call is about, left to right."""
+    """The operands of a comparison or function call, left to right."""
     if isinstance(node, Compare):
         return (node.left, node.right)
     if isinstance(node, Between):
@@ -148,7 +148,7 @@ def operands_of(node: Compare | Between | In | FunctionCall) -> tuple[Operand, .
 
 
 def _calls(node: Compare | Between | In | FunctionCall | Operand) -> Iterator[FunctionCall]:
-    """Function calls in a leaf, inner ones first."""
+    """Yield the function calls in a simple condition or operand, innermost first."""
     if isinstance(node, (Path, ValuePlaceholder)):
         return
     if isinstance(node, Arithmetic):

@@ -14,16 +14,16 @@ _SPACE = re.compile(r"[ \t\r\n]*")
 
 
 class ExpressionError(ApiError):
-    """An expression that can never be right. The text has no ``Invalid ...Expression:`` in front yet."""
+    """Raised for an invalid expression. The message does not yet have the ``Invalid ...Expression:`` prefix."""
 
     def __init__(self, message: str) -> None:
         super().__init__("ValidationException", message)
 
 
 def tokenize(text: str, *, counted: bool = True) -> tuple[list[str], list[int]]:
-    """Tokens and where each starts, ``<EOF>`` last. A character of no token is one by itself, which no rule of the
-    grammar takes. Raises :class:`ExpressionError` for text that is empty or too long;
-    ``counted``: which says how long it is."""
+    """Split an expression into tokens and their offsets, ending with ``<EOF>``. An unrecognized character becomes a
+    token that no grammar rule accepts. Raises :class:`ExpressionError` for text that is empty or too long; with
+    ``counted``, the message includes the size."""
     if not text.strip():
         raise ExpressionError("The expression can not be empty;")
     size = len(text.encode("utf-8", "surrogatepass"))

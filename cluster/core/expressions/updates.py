@@ -34,7 +34,7 @@ def apply(clause: ClauseLike, item: Item, *, exists: bool = True) -> tuple[Item,
 
 
 class _Update:
-    """One update of one item."""
+    """Applies one update expression to a copy of one item."""
 
     def __init__(self, clause: ClauseLike, item: Item, exists: bool) -> None:
         self.actions = parse_update(clause.text).actions
@@ -84,7 +84,7 @@ class _Update:
                     self.put(holder, parts, rest)
 
     def holder(self, parts: Parts) -> Any:
-        """The dict or list, in the copy, that holds the last part; it must exist and be of the right type."""
+        """The map or list in the updated item that contains a path's target; it must exist with the right type."""
         if len(parts) == 1:
             return self.after
         top = str(parts[0])
@@ -117,7 +117,7 @@ class _Update:
             holder.pop(last, None)
 
     def value(self, node: Operand) -> Value:
-        """An operand of SET, read from the item as it was."""
+        """Evaluate an operand of a SET clause against the item as it was before the update."""
         if isinstance(node, ValuePlaceholder):
             found: Value = self.values[node.name]
             return found

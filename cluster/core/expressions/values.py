@@ -15,7 +15,7 @@ SETS = ("SS", "NS", "BS")
 
 
 def kind_of(value: Value) -> str:
-    """A value's type letter."""
+    """An attribute value's DynamoDB type code, such as ``S`` or ``BOOL``."""
     return next(iter(value))
 
 
@@ -37,7 +37,7 @@ def equal(left: Value, right: Value) -> bool:
 
 
 def ordering(value: Value) -> Any:
-    """Something Python orders as DynamoDB orders this value among values of its type; only for :data:`ORDERED`."""
+    """A sort key that orders attribute values of one type as DynamoDB does; only for :data:`ORDERED` types."""
     kind = kind_of(value)
     if kind == "N":
         return Decimal(value["N"])
@@ -47,7 +47,7 @@ def ordering(value: Value) -> Any:
 
 
 def compare(operator: str, left: Value | None, right: Value | None) -> bool:
-    """One comparison; None stands for a missing attribute, which equals nothing and is ordered nowhere."""
+    """Compare two attribute values. None is a missing attribute, for which only ``<>`` is true."""
     if operator == "=":
         return left is not None and right is not None and equal(left, right)
     if operator == "<>":
@@ -68,7 +68,7 @@ def compare(operator: str, left: Value | None, right: Value | None) -> bool:
 
 
 def begins_with(value: Value, prefix: Value) -> bool:
-    """Strings or binaries; any other pair is false."""
+    """Whether a string or binary value starts with a prefix of the same type; false for any other types."""
     if "S" in value and "S" in prefix:
         return bool(value["S"].startswith(prefix["S"]))
     if "B" in value and "B" in prefix:
@@ -77,7 +77,7 @@ def begins_with(value: Value, prefix: Value) -> bool:
 
 
 def contains(value: Value, part: Value) -> bool:
-    """A substring, an element of a set, or an element of a list."""
+    """Whether an attribute value contains ``part`` as a substring, a set element or a list element."""
     kind, other = kind_of(value), kind_of(part)
     if kind in ("S", "B"):
         if kind != other:

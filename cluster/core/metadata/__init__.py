@@ -1,1 +1,1 @@
-"""What MemDS keeps its map in."""
+"""The data structure in which MemDS, the metadata service, stores the routing map."""

@@ -53,8 +53,8 @@ class _Leaf:
 
 
 class _Branch:
-    """The keys of a child begin with its label, which is ``prefix`` and one more byte. If ``prefix`` is a key itself,
-    the first child has that one, and ``prefix`` as its label."""
+    """An inner node of the prefix tree. Each child's keys begin with its label, ``prefix`` plus one byte. If ``prefix``
+    is itself a key, the first child holds it and has ``prefix`` as its label."""
 
     __slots__ = ("children", "digest", "labels", "prefix", "size")
 

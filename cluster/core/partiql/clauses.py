@@ -1,4 +1,4 @@
-"""A statement's conditions and assignments, said in the expression language."""
+"""Translates a PartiQL statement's conditions and assignments into DynamoDB expressions."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _SET_FUNCTIONS = {"set_add": "ADD", "set_delete": "DELETE"}
 
 
 def conjuncts(where: Condition | None) -> list[Condition]:
-    """The conditions that must all hold."""
+    """Flatten a WHERE clause into the list of conditions that AND joins."""
     if where is None:
         return []
     if isinstance(where, And):
@@ -43,7 +43,7 @@ def conjuncts(where: Condition | None) -> list[Condition]:
 
 
 def check_operands(where: Condition | None) -> None:
-    """Refuse order among values that have none: true of the statement, whatever the table."""
+    """Reject ordering comparisons on literals of unordered types in a WHERE clause, regardless of the table."""
     for node in _leaves(where):
         if isinstance(node, Compare) and node.operator not in ("=", "<>"):
             _check_ordered(node.operator, (node.left, node.right))
@@ -97,7 +97,7 @@ def split_key(where: Condition | None, names: Iterable[str]) -> tuple[Item, list
 
 
 def names_a_key(where: Condition | None, names: Iterable[str]) -> bool:
-    """Whether a SELECT of several at once may say this: all of the key, and of presence nothing."""
+    """Whether a batch or transaction SELECT may use this WHERE clause: the full key, and no existence function."""
     split = split_key(where, names)
     if split is None:
         return False
@@ -113,8 +113,8 @@ def heads(conditions: Iterable[Condition]) -> list[str]:
 
 
 def condition_clause(conditions: Iterable[Condition], *, exists: str = "", absent: str = "") -> Clause | None:
-    """All of the conditions as one expression, ``exists`` naming an attribute that must be there besides, ``absent``
-    one without which they need not hold. Raises ``ValidationException``."""
+    """Translate PartiQL conditions into one condition expression. The attribute ``exists`` must also be present; if the
+    attribute ``absent`` is missing, the conditions need not hold. Raises ``ValidationException``."""
     words = _Words()
     parts = [f"attribute_exists({words.path(Path((exists,)))})"] if exists else []
     found = list(conditions)
@@ -133,7 +133,7 @@ def condition_clause(conditions: Iterable[Condition], *, exists: str = "", absen
 
 
 def update_clause(sets: Iterable[Set]) -> Clause:
-    """Assignments as an update expression. Raises ``ValidationException``."""
+    """Translate PartiQL assignments into an update expression. Raises ``ValidationException``."""
     words = _Words()
     sections: dict[str, list[str]] = {}
     for one in sets:
@@ -154,12 +154,12 @@ def update_clause(sets: Iterable[Set]) -> Clause:
 
 
 def _reworded(error: ApiError) -> ApiError:
-    """Placeholders are ours: nobody else should read of them."""
+    """Convert an error in a generated expression to a plain ``ValidationException`` with the same message."""
     return invalid(error.message)
 
 
 class _Words:
-    """Expression text in the making, with its placeholders."""
+    """Builds DynamoDB expression text and its placeholders from PartiQL syntax tree nodes."""
 
     def __init__(self) -> None:
         self.names: dict[str, str] = {}
@@ -191,7 +191,7 @@ class _Words:
         return f"{node.name}({', '.join([self.operand(argument) for argument in node.arguments])})"
 
     def condition(self, node: Condition, level: int) -> str:
-        """``node`` in a place that binds as tightly as ``level``."""
+        """Render a condition as expression text, in parentheses if its precedence is lower than ``level``."""
         if isinstance(node, (Or, And)):
             own, word = (_OR, " OR ") if isinstance(node, Or) else (_AND, " AND ")
             text = word.join([self.condition(part, own + 1) for part in node.conditions])

@@ -23,7 +23,7 @@ class Function(NamedTuple):
 
 
 class Arithmetic(NamedTuple):
-    """``+`` or ``-`` in SET."""
+    """Syntax tree node for ``+`` or ``-`` in a PartiQL SET clause."""
 
     operator: str
     left: Operand

@@ -69,7 +69,7 @@ _AFTER_TABLE = frozenset(("WHERE", "ORDER", "SET", "REMOVE", "RETURNING", "VALUE
 
 
 def parse(text: str, parameters: Sequence[Value]) -> Statement:
-    """The statement, its parameters in their places. Raises ``ValidationException``."""
+    """Parse a PartiQL statement and substitute its parameters. Raises ``ValidationException``."""
     parser = _Parser(text, parameters)
     statement = parser.statement()
     parser.take(";")
@@ -141,7 +141,7 @@ class _Parser(TokenReader):
         return path, falls
 
     def source(self, *, aliased: bool = True) -> list[str]:
-        """A table's name, and perhaps an index's; ``aliased``: another name could follow, which is refused."""
+        """Parse a table name and an optional index name. With ``aliased``, reject an alias that follows."""
         names = [self.name()]
         while self.take("."):
             names.append(self.name())
@@ -192,7 +192,7 @@ class _Parser(TokenReader):
         return Update(table, sets, where, self.returning())
 
     def update_from_first(self) -> Update:
-        """The same with its parts in another order."""
+        """Parse a PartiQL update written in the order ``FROM table WHERE ... SET ...``."""
         table = self.table()
         where = self.where()
         sets = self.changes()
@@ -231,7 +231,7 @@ class _Parser(TokenReader):
         return Set(path, left)
 
     def check_set_function(self, path: Path, node: Function, call: int) -> None:
-        """``call`` is the place of its name among the tokens."""
+        """Validate the arguments of ``set_add`` or ``set_delete``; ``call`` is the token index of its name."""
         name = node.name.upper()
         if node.arguments[0] != path:
             raise invalid(
@@ -276,13 +276,13 @@ class _Parser(TokenReader):
     # --- conditions ---
 
     def condition(self, node: Operand | Condition) -> Condition:
-        """``node`` where only a condition may stand."""
+        """Check that a syntax tree node is a condition, and return it."""
         if isinstance(node, (Path, Literal, Arithmetic)) or (isinstance(node, Function) and node.name == "size"):
             raise StatementError("Expected a condition")
         return node
 
     def operand(self, node: Operand | Condition) -> Operand:
-        """``node`` where only an operand may stand."""
+        """Check that a syntax tree node is an operand, and return it."""
         if isinstance(node, (Path, Literal, Arithmetic, Function)):
             return node
         raise StatementError("Unexpected condition in place of a value")
@@ -354,7 +354,7 @@ class _Parser(TokenReader):
         return Is(left, what, negated)
 
     def options(self) -> tuple[Operand, ...]:
-        """What IN chooses from: in brackets, in parentheses, or one list that is a parameter."""
+        """Parse the value list of an IN condition: in brackets, in parentheses, or a single list parameter."""
         for opening, closing in (("[", "]"), ("(", ")")):
             if self.take(opening):
                 found = [self.operand(self.primary())]
@@ -406,7 +406,7 @@ class _Parser(TokenReader):
 
 
 def _compared(operator: str, left: Operand, right: Operand) -> Condition:
-    """A comparison; that of a function which is a condition with a truth value is the condition, or its opposite."""
+    """Build a comparison node. A predicate compared with a Boolean reduces to the predicate or its negation."""
     for one, other in ((left, right), (right, left)):
         if isinstance(one, Function) and one.name in _PREDICATES and isinstance(other, Literal):
             truth = other.value.get("BOOL")

@@ -18,7 +18,7 @@ _EXPONENT_TEXT_MAX = 11
 
 
 class TokenReader:
-    """Tokens in their order, and the literals and parameters that they make."""
+    """A cursor over a PartiQL statement's tokens that also parses literals and parameters."""
 
     def __init__(self, text: str, parameters: Sequence[Value]) -> None:
         self.text = text
@@ -43,7 +43,7 @@ class TokenReader:
         )
 
     def position(self, token: Token) -> str:
-        """Line, column and length of a token, as refusals tell them."""
+        """Format a token's line, column and length for an error message."""
         line_start = self.text.rfind("\n", 0, token.start) + 1
         line = self.text.count("\n", 0, token.start) + 1
         return f"{line}:{token.start - line_start + 1}:{token.end - token.start}"
@@ -84,7 +84,7 @@ class TokenReader:
     # --- values ---
 
     def value(self) -> Value | None:
-        """A literal or a parameter; None where something else stands."""
+        """Parse a literal or a parameter; return None if the current token begins neither."""
         token = self.token
         kind = token.kind
         if kind == "string":
@@ -120,7 +120,7 @@ class TokenReader:
             raise invalid(f"{error.message} under {''.join(self.place) or 'root'}") from None
 
     def within(self, place: str) -> Value:
-        """A literal that is part of another one; ``place`` is how refusals tell which."""
+        """Parse a literal nested in a collection; ``place`` identifies it in error messages."""
         # The parts of an inserted item are values by themselves: each is called root.
         self.place.append(place if self.place else "root")
         found = self.literal()

@@ -19,7 +19,7 @@ _TOKEN = re.compile(
 
 
 class Token(NamedTuple):
-    """``kind`` is ``word quoted string number mark end``; ``text`` without its quotes."""
+    """A PartiQL token. ``kind`` is one of ``word quoted string number mark end``; ``text`` has no quotes."""
 
     kind: str
     text: str
@@ -29,12 +29,12 @@ class Token(NamedTuple):
 
     @property
     def keyword(self) -> str:
-        """The upper-case word, or empty for anything that is none."""
+        """The token's text in upper case if it is an unquoted word, else an empty string."""
         return self.text.upper() if self.kind == "word" else ""
 
 
 class StatementError(ApiError):
-    """A statement that cannot be read."""
+    """Raised for a syntax error in a PartiQL statement."""
 
     def __init__(self, detail: str = "") -> None:
         super().__init__("ValidationException", f"Statement wasn't well formed, can't be processed: {detail}")

@@ -1,4 +1,4 @@
-"""Why a group changes its leader, as those know it who decide it. For people: nothing in the protocol depends on it.
+"""Reasons for leader changes, as recorded by the replicas involved. Diagnostic only: the protocol ignores them.
 
 Two members decide: the one that stops leading, unless it dies, and the one that stands for election. Each says why.
 """
@@ -45,7 +45,7 @@ ASKED = "asked"
 
 
 class Cause(NamedTuple):
-    """``nodes`` are those whose doing it was, where it was anybody's."""
+    """The reason for a leader change, with the ``nodes`` that caused it, if any."""
 
     why: str
     nodes: tuple[str, ...] = ()

@@ -58,7 +58,7 @@ class Member(NamedTuple):
 
 
 class Configuration(NamedTuple):
-    """Who votes (``voters``, and ``incoming`` too while joint) and who only listens (``learners``)."""
+    """A replication group's membership: ``voters``, ``incoming`` voters while joint, and non-voting ``learners``."""
 
     voters: tuple[Member, ...]
     incoming: tuple[Member, ...] = ()
@@ -70,7 +70,7 @@ class Configuration(NamedTuple):
         return bool(self.incoming)
 
     def voter_sets(self) -> tuple[tuple[Member, ...], ...]:
-        """The sets of which every decision needs a majority each."""
+        """The sets of voters (two in a joint configuration); a decision needs a majority of each."""
         return (self.voters, self.incoming) if self.incoming else (self.voters,)
 
     def voting(self) -> tuple[Member, ...]:
@@ -78,7 +78,7 @@ class Configuration(NamedTuple):
         return _unique(self.voters + self.incoming)
 
     def members(self) -> tuple[Member, ...]:
-        """Everybody, each once, in a stable order."""
+        """All voters and learners of the group, each once, in a stable order."""
         return _unique(self.voters + self.incoming + self.learners)
 
     def find(self, replica: int) -> Member | None:
@@ -88,11 +88,11 @@ class Configuration(NamedTuple):
         return None
 
     def held(self) -> frozenset[int]:
-        """The storage replicas in whose places log replicas stand, or are about to."""
+        """The ids of the storage replicas that log replicas substitute for, or are about to."""
         return frozenset(member.stands_for for member in self.voting() + self.learners if member.log_only)
 
     def stood_in_for(self, voters: tuple[Member, ...]) -> tuple[Member, ...]:
-        """The members in whose places log replicas vote in one of the sets."""
+        """The storage replicas that the log replicas among ``voters`` substitute for."""
         places = {member.stands_for for member in voters if member.log_only}
         return tuple(member for member in self.members() if member.replica in places)
 
@@ -192,12 +192,12 @@ def left(config: Configuration) -> Configuration:
 
 
 def encode(config: Configuration) -> bytes:
-    """The payload of a CONFIG entry."""
+    """Serialize a group's membership as the payload of a CONFIG log entry."""
     return json.dumps(config, separators=(",", ":")).encode()
 
 
 def decode(payload: bytes) -> Configuration:
-    """Inverse of :func:`encode`. Raises :class:`ValueError` for anything else."""
+    """Parse a group's membership as written by :func:`encode`. Raises :class:`ValueError` for anything else."""
     try:
         voters, incoming, learners, number = json.loads(payload)
         parts = (voters, incoming, learners)

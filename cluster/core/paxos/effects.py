@@ -23,8 +23,8 @@ class Send(NamedTuple):
 
 
 class MissingLog(NamedTuple):
-    """Decided log that a candidate lacks and that nobody who promised it still has: the slots behind ``after`` up to
-    ``upto``, where the entry is of ``ballot``."""
+    """Committed log entries that a candidate lacks and that no replica that promised its ballot still has: the slots
+    above ``after`` up to ``upto``, whose entry has ``ballot``."""
 
     after: int
     upto: int
@@ -33,7 +33,7 @@ class MissingLog(NamedTuple):
 
 @dataclass(slots=True)
 class Effects:
-    """What one :meth:`Group.take` hands over.
+    """The output of :meth:`Group.take`: records to persist, messages to send, entries to apply, and a timer.
 
     ``persist``    records with their sequence numbers, in order; the numbers rise by one within a life of the group.
     ``sends``      messages, in order.
@@ -59,7 +59,7 @@ class Effects:
 
 @dataclass(slots=True)
 class LivenessEffects:
-    """What :class:`cluster.core.paxos.lease.Liveness` asks for.
+    """The output of :class:`cluster.core.paxos.lease.Liveness`: heartbeats to send, lease changes, and a timer.
 
     ``sends``     (node, message) pairs; losing them only costs time.
     ``lapsed``    nodes that this one has stopped supporting: call ``Group.peer_lapsed`` on the groups shared with them.

@@ -1,4 +1,4 @@
-"""Phase 1: doubting the leader, asking around, and collecting promises.
+"""Leader election (Paxos phase 1): suspecting the leader, holding a pre-vote, and collecting promises.
 
 States of a member that does not lead::
 
@@ -48,14 +48,14 @@ from cluster.core.paxos.state import Asking, Candidacy, GatheredPromise, PaxosSt
 
 
 def start(state: PaxosState, now: float) -> None:
-    """A member begins (again) knowing of no leader."""
+    """Set the election timer of a replica that starts or restarts with no known leader."""
     state.now = now
     if not state.amnesiac and state.may_lead:
         state.wait(max(now, state.leases.quiet_until), state.options.settle_s)
 
 
 def on_support_given_changed(state: PaxosState, node: str, now: float) -> None:
-    """This node's support for ``node`` has ended, or moved to another epoch."""
+    """Schedule a pre-vote if this node's lease support for the leader's node has ended or changed epoch."""
     state.now = now
     owed = state.obligation
     if state.amnesiac or owed is None or owed.node != node or state.leases.supporting(node, owed.epoch, now):
@@ -69,7 +69,7 @@ def on_support_given_changed(state: PaxosState, node: str, now: float) -> None:
 
 
 def wake(state: PaxosState, now: float) -> None:
-    """A deadline of a member that does not lead may have come."""
+    """Handle a non-leader's election timer, if it has expired."""
     state.now = now
     if state.leading is not None or state.deadline is None or now < state.deadline:
         return
@@ -94,7 +94,7 @@ def _back_off(state: PaxosState, now: float, at_least_s: float = 0.0) -> None:
 
 
 def _ask(state: PaxosState, now: float) -> None:
-    """Ask every voter, and the leader that this member owes a lease, whether it is free."""
+    """Start a pre-vote: ask every voter, and the leader whose lease this replica backs, if it is free to vote."""
     may_lead = state.may_lead
     if not may_lead and not state.owes_farewell:
         state.deadline = None
@@ -163,15 +163,15 @@ def on_gone(state: PaxosState, sender: int, message: Gone, now: float) -> None:
 
 
 def _on_gone_for_good(state: PaxosState, sender: int, token: int, now: float) -> None:
-    """A replica does not exist (any more). If it answers a question put after we came to owe it a lease, it cannot be
-    leading; older news of its absence could date from before it was made."""
+    """Stop backing the lease of a leader whose replica is reported not to exist. Only a reply to a pre-vote sent after
+    the lease was backed counts: an older report could predate the replica's creation."""
     owed = state.obligation
     if owed is not None and owed.ballot.replica == sender and state.asking is not None and state.asking.token == token:
         _release(state, sender, owed.ballot, now, causes.GONE)
 
 
 def _release(state: PaxosState, owner: int, ballot: Ballot, now: float, why: str = causes.LEFT) -> None:
-    """The owner of ``ballot`` does not lead under it or a lower one, and never will again."""
+    """Stop following ``owner`` and backing its lease: it will never again lead under ``ballot`` or a lower one."""
     owed = state.obligation
     released = owed is not None and owed.ballot.replica == owner and owed.ballot <= ballot
     if released:
@@ -189,8 +189,8 @@ def _release(state: PaxosState, owner: int, ballot: Ballot, now: float, why: str
 
 
 def campaign(state: PaxosState, now: float, cause: Cause | None = None) -> None:
-    """Phase 1a: promise oneself a ballot above all seen, and ask the others. ``cause``: where it is not that this
-    member doubts the leader."""
+    """Start an election (Paxos phase 1a): promise a ballot above all seen, and send Prepare to the other voters.
+    ``cause`` gives the reason, if other than this replica suspecting the leader."""
     state.now = now
     if state.amnesiac or state.leading is not None or state.candidacy is not None or not state.may_lead:
         return
@@ -218,7 +218,7 @@ def on_persisted(state: PaxosState, now: float) -> None:
 
 
 def on_prepare(state: PaxosState, sender: int, message: Prepare, now: float) -> None:
-    """Phase 1b: promise, unless a higher ballot is promised or a leader is owed its lease."""
+    """Handle Prepare (Paxos phase 1b): promise, unless a higher ballot is promised or a leader's lease forbids it."""
     state.now = now
     state.learn(sender, message.node)
     ballot = message.ballot
@@ -284,8 +284,8 @@ def on_refuse(state: PaxosState, sender: int, message: Refuse, now: float) -> No
 
 
 def _on_outbid(state: PaxosState, now: float) -> None:
-    """A member has promised a higher ballot. While our lease holds, nobody can have won that: bid higher, so that the
-    member can follow again. Otherwise somebody may have; give way."""
+    """As leader, handle a member's promise of a higher ballot. While the lease holds, that ballot cannot have won, so
+    campaign with a higher one that the member can follow. Otherwise it may have won, so step down."""
     if state.may_lead and leadership.lease_until(state, now) > now:
         state.leading = None
         state.stopped = Cause(causes.OUTBID)
@@ -308,7 +308,7 @@ def _press_on(state: PaxosState, candidacy: Candidacy, now: float) -> None:
 
 
 def _give_up(state: PaxosState, candidacy: Candidacy, now: float, wait_s: float = 0.0, successor: int = 0) -> None:
-    """Abandon the ballot for good. With a ``successor`` it is handed over to who is in a better position to win."""
+    """Abandon this candidacy's ballot for good, and ask a better placed ``successor``, if given, to campaign."""
     state.candidacy = None
     state.changed = True
     if successor:
@@ -336,7 +336,7 @@ def _ask_for_more(state: PaxosState, candidacy: Candidacy, replica: int) -> None
 
 
 def _best(state: PaxosState, candidacy: Candidacy) -> int:
-    """Whose log is the greatest of those promised; the own one where there is no better."""
+    """The replica with the most up-to-date log among those that promised; this replica if none is ahead of it."""
     best, end = state.me, state.log.end
     for replica, answer in candidacy.answers.items():
         if answer.end > end:
@@ -345,7 +345,7 @@ def _best(state: PaxosState, candidacy: Candidacy) -> int:
 
 
 def _heir(state: PaxosState, candidacy: Candidacy) -> int:
-    """Who of those that promised may lead, and has the greatest log, if that is greater than ours; else 0."""
+    """The storage replica with the most up-to-date log among those that promised, if ahead of this one; else 0."""
     heir, end = 0, state.log.end
     for replica, answer in candidacy.answers.items():
         if answer.end > end and replica < LOG_REPLICAS_FROM:
@@ -354,7 +354,7 @@ def _heir(state: PaxosState, candidacy: Candidacy) -> int:
 
 
 def _try_to_win(state: PaxosState, candidacy: Candidacy, now: float) -> None:
-    """Take the greatest log, see which configuration it says, and lead if a quorum of *that* has promised."""
+    """Become leader with the most up-to-date log if a quorum of the configuration in *that* log has promised."""
     if not candidacy.own_durable:
         return
     best = _best(state, candidacy)
@@ -388,7 +388,7 @@ def _try_to_win(state: PaxosState, candidacy: Candidacy, now: float) -> None:
 
 
 def fill(state: PaxosState, entries: Sequence[Entry], now: float) -> None:
-    """See :meth:`cluster.core.paxos.group.Group.fill`.
+    """Add archived entries that a candidate's log lacks. See :meth:`cluster.core.paxos.group.Group.fill`.
 
     It is safe because whoever let go of it had promised our ballot: all of it was decided under lower ones, and we
     have promised no less since."""

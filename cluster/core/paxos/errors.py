@@ -23,7 +23,7 @@ class ChangeRefused(Exception):
 
 
 class Misuse(Exception):
-    """The caller broke a duty named in :mod:`cluster.core.paxos.group`."""
+    """Raised when a caller violates the replication API's contract, given in :mod:`cluster.core.paxos.group`."""
 
 
 class BrokenHistory(Exception):

@@ -111,7 +111,7 @@ _HANDLERS = {
 
 
 class Group:
-    """One member of one replication group. See the module's text for what the caller owes it."""
+    """The Multi-Paxos state machine of one replica of a group. The module docstring lists the caller's duties."""
 
     __slots__ = ("_state",)
 
@@ -129,7 +129,7 @@ class Group:
         snapshot: Snapshot | None = None,
         amnesiac: bool = False,
     ) -> None:
-        """``hard``: :meth:`HardState.fresh` for a new member, :meth:`HardState.replay` after a restart.
+        """Start a replica from ``hard``: :meth:`HardState.fresh` if new, :meth:`HardState.replay` on restart.
 
         ``applied`` is the position of the state machine: entries above it come out of :meth:`take` (again).
         ``snapshot``: what the state machine was last replaced with (as given to :meth:`snapshot_installed`; keep it
@@ -163,7 +163,7 @@ class Group:
         return replication.propose(self._state, payloads, now)
 
     def expect_entries(self, now: float) -> None:
-        """More will be proposed soon: word of a commit that is due now may wait to ride on that."""
+        """Delay a due commit notice so that it can be piggybacked on entries that will be proposed soon."""
         sending.put_off_telling(self._state, now)
 
     def propose_config(self, change: Change, now: float) -> int:
@@ -175,7 +175,7 @@ class Group:
         return membership.propose_config(self._state, change, now)
 
     def persisted(self, seq: int, now: float) -> None:
-        """Every record up to sequence number ``seq`` is durable. Only now may own votes count."""
+        """Report that records up to sequence number ``seq`` are durable, so this replica's votes may count."""
         if seq > self._state.seq:
             raise Misuse(f"sequence number {seq} was never handed out; the last is {self._state.seq}")
         if seq > self._state.durable_seq:
@@ -184,21 +184,21 @@ class Group:
             replication.on_persisted(self._state, now)
 
     def wake(self, now: float) -> None:
-        """``wake_at`` has come. Calling it early or twice does no harm."""
+        """Handle the replica's expired timers; call at ``wake_at``. Early or repeated calls are harmless."""
         if not self._state.amnesiac:
             election.wake(self._state, now)
             leadership.wake(self._state, now)
 
     def peer_lapsed(self, node: str, now: float) -> None:
-        """This node no longer supports ``node``: if the leader lives there it is suspect."""
+        """Report that this node's lease support for ``node`` has expired; a leader there becomes suspect."""
         election.on_support_given_changed(self._state, node, now)
 
     def peer_regained(self, node: str, now: float) -> None:
-        """This node supports ``node`` in a new epoch, in which nothing is confirmed yet."""
+        """Report that this node supports ``node`` in a new lease epoch, in which no lease is confirmed yet."""
         election.on_support_given_changed(self._state, node, now)
 
     def support_changed(self, node: str, now: float) -> None:
-        """The support that ``node`` gives this one began, ended, or changed epoch or incarnation."""
+        """Report that the lease support from ``node`` began, ended, or changed epoch or incarnation."""
         leadership.on_support_received_changed(self._state, node, now)
 
     def relinquish(self, now: float, to: int | None = None, why: str = causes.ASKED) -> None:
@@ -229,8 +229,8 @@ class Group:
         replication.install(self._state, Snapshot(slot, config, ballot, as_of), now)
 
     def fill(self, entries: Sequence[Entry], now: float) -> None:
-        """Archived entries of the :attr:`missing_log`, in order: all of them, or the next part. Ignored where nothing
-        is missing any more, or somebody else leads."""
+        """Add all or the next part of the :attr:`missing_log` entries, read in order from the archive. Ignored if
+        nothing is missing any more or another replica leads."""
         election.fill(self._state, entries, now)
 
     def trim(self, slot: int) -> None:
@@ -239,14 +239,14 @@ class Group:
         replication.trim(self._state, slot)
 
     def take(self) -> Effects:
-        """Everything to do since the last take, as of the last ``now``."""
+        """Collect the effects (writes, messages, commits) produced since the last call, as of the last ``now``."""
         sending.flush(self._state)
         return self._state.collect()
 
     @property
     def has_effects(self) -> bool:
-        """Whether a :meth:`take` is worth its while: where this is False, it would hand over nothing that the last one
-        did not. Much cheaper than a take; most messages of a settled group only confirm something."""
+        """Whether :meth:`take` may return new effects; if False, the call can be skipped. Much cheaper than
+        :meth:`take`, and most messages in a stable group are only confirmations."""
         return self._state.gathered or sending.is_due(self._state)
 
     # --- what a driver may want to know -------------------------------------------------------------------------------
@@ -292,7 +292,7 @@ class Group:
 
     @property
     def commit(self) -> int:
-        """Every slot up to this one is decided."""
+        """The commit index: every log slot up to this one is decided."""
         return self._state.commit
 
     @property
@@ -307,7 +307,7 @@ class Group:
 
     @property
     def removed(self) -> bool:
-        """A decided configuration is without this member: it may be destroyed."""
+        """Whether a committed configuration excludes this replica, so that it may be destroyed."""
         state = self._state
         config = state.log.config
         return 0 <= state.member_number < config.number and self.config_committed and config.find(state.me) is None
@@ -322,7 +322,7 @@ class Group:
         return self._state.log.base_slot + 1
 
     def held_bytes(self) -> int:
-        """About what the entries that are still in the log weigh. It walks over all of them."""
+        """The approximate size in bytes of the untrimmed log entries. Takes linear time."""
         return weight(self._state.log.slice(self.first_slot, self.last_slot))
 
     def decided(self, first: int, last: int) -> list[Entry]:
@@ -340,8 +340,8 @@ class Group:
 
     @property
     def ready_to_serve(self) -> bool:
-        """Leader, and an entry of its own ballot was handed out as committed, and with it all that earlier leaders
-        decided: whoever has applied what :meth:`take` gave knows what they answered. Reads still need a lease.
+        """Whether this replica leads and :meth:`take` has returned a committed entry of its own ballot, and so every
+        write that earlier leaders acknowledged. Reads still need a lease.
 
         Decided is not enough: followers may have the entry durably before this member has, which hands out nothing
         that it could lose."""

@@ -50,7 +50,7 @@ def confirm(state: PaxosState, message: Accept, now: float) -> int:
 
 
 def settled(state: PaxosState, now: float) -> bool:
-    """Whether this member backs the lease of a leader that is here to stay. If not, it must have a deadline."""
+    """Whether this replica backs the lease of a leader that is still a member. If not, it needs an election timer."""
     owed = state.obligation
     return (
         owed is not None
@@ -61,7 +61,7 @@ def settled(state: PaxosState, now: float) -> bool:
 
 
 def answer_gone(state: PaxosState, sender: int, message: Message) -> None:
-    """This member has lost its memory: to the others it does not exist."""
+    """Reply ``Gone`` for a replica that has lost its state, so that its peers treat it as nonexistent."""
     if isinstance(message, Accept | Prepare | Ask):
         state.learn(sender, message.node)
         state.send(sender, gone_for(message))
@@ -71,7 +71,7 @@ def answer_gone(state: PaxosState, sender: int, message: Message) -> None:
 
 
 def lease_until(state: PaxosState, now: float) -> float:
-    """Until when no other replica can become leader; 0.0: it may have happened already."""
+    """The end of the leader's lease, before which no other replica can become leader; 0.0 without a lease."""
     leading = state.leading
     if leading is None:
         return 0.0
@@ -90,14 +90,14 @@ def _earned(state: PaxosState, leading: Leading, now: float) -> float:
 
 
 def forget_lease(state: PaxosState, now: float) -> None:
-    """Who must back the lease has changed: what was earned from others is void."""
+    """Discard and recompute the leader's lease, because the voters that must back it have changed."""
     if state.leading is not None:
         state.leading.lease_until = 0.0
         watch_lease(state, now)
 
 
 def watch_lease(state: PaxosState, now: float) -> None:
-    """Without a lease, set a limit to how long to try for it; with one, none is needed until the support changes."""
+    """Set a step-down deadline if the leader has no lease; clear the deadline if it has one."""
     leading = state.leading
     if leading is None:
         return
@@ -108,7 +108,7 @@ def watch_lease(state: PaxosState, now: float) -> None:
 
 
 def on_support_received_changed(state: PaxosState, node: str, now: float) -> None:
-    """``node`` supports this one in another epoch or incarnation than before, or no more."""
+    """Recheck the leader's lease after the support from ``node`` ended or changed epoch or incarnation."""
     state.now = now
     leading = state.leading
     if leading is None:
@@ -124,14 +124,14 @@ def on_support_received_changed(state: PaxosState, node: str, now: float) -> Non
 
 
 def doubted_by(state: PaxosState, sender: int) -> None:
-    """A member asks around whether it should replace this leader: it has not heard enough of it."""
+    """Schedule a heartbeat and lease confirmation for a member whose pre-vote shows that it suspects this leader."""
     progress = state.leading.progress.get(sender) if state.leading is not None else None
     if progress is not None:
         progress.unconfirmed = progress.poke = True
 
 
 def wake(state: PaxosState, now: float) -> None:
-    """One of the leader's deadlines may have come."""
+    """Handle the leader's expired timers: step down if the lease was not regained, else send what is due."""
     leading = state.leading
     if leading is None:
         return

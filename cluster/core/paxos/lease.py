@@ -54,7 +54,7 @@ EPOCHS_PER_LIFE = 1 << 24
 
 @dataclass(frozen=True, slots=True)
 class LeaseOptions:
-    """Seconds, but for ``drift``: how much faster than another a clock of the cluster may run, as a fraction."""
+    """Lease timing, in seconds. ``drift`` is the fraction by which one node's clock may outrun another's."""
 
     lease_s: float = 1.5
     renewal_s: float = 0.3
@@ -69,8 +69,8 @@ class LeaseOptions:
 
 @dataclass(frozen=True, slots=True)
 class Granted:
-    """Support that a peer, in its life ``incarnation``, gives this node in ``epoch`` until ``until`` (this node's
-    clock)."""
+    """Lease support that a peer, in its ``incarnation``, grants this node in ``epoch``. It expires at ``until`` on this
+    node's clock."""
 
     epoch: int
     incarnation: int
@@ -78,28 +78,28 @@ class Granted:
 
 
 class LeaseView(Protocol):
-    """What a group needs to know about nodes; :class:`Liveness` is one."""
+    """The view of node-to-node leases that a replication group needs; :class:`Liveness` implements it."""
 
     node: str
     incarnation: int
     quiet_until: float
 
     def supporting(self, peer: str, epoch: int, now: float) -> bool:
-        """Does this node support (``peer``, ``epoch``)? Once False it stays so."""
+        """Whether this node grants ``peer`` lease support in ``epoch``. Once False, it stays False."""
         ...
 
     def support_epoch(self, peer: str, now: float) -> int:
-        """The epoch in which this node supports ``peer``; 0: in none."""
+        """The epoch in which this node grants ``peer`` lease support; 0 if it grants none."""
         ...
 
     def granted(self, peer: str, now: float) -> Granted | None:
-        """The support that ``peer`` gives this node, unless it is over."""
+        """The unexpired lease support that ``peer`` grants this node, or None."""
         ...
 
 
 @dataclass(slots=True)
 class _Given:
-    """What this node, as supporter, gives one peer."""
+    """The state of the lease support that this node grants to one peer."""
 
     epoch: int = 0
     until: float = 0.0
@@ -112,8 +112,8 @@ class Liveness:
     """The node's side of all its leases, as supporter and as supported. Implements :class:`LeaseView`."""
 
     def __init__(self, node: str, incarnation: int, options: LeaseOptions, now: float, *, fresh: bool = False) -> None:
-        """``fresh``: no replica on this node was ever part of a group (its disk is new), so there is nothing that an
-        earlier life could have granted and that would have to be waited out."""
+        """Create a node's lease state. ``fresh``: the disk is new and no replica here was ever in a group, so there are
+        no leases granted by an earlier incarnation to wait out."""
         if not 0 < incarnation < 1 << 38:
             raise Misuse(f"an incarnation is a positive number below 2**38, not {incarnation}")
         self.node = node
@@ -130,29 +130,29 @@ class Liveness:
     # --- as supporter -------------------------------------------------------------------------------------------------
 
     def supporting(self, peer: str, epoch: int, now: float) -> bool:
-        """Does this node support (``peer``, ``epoch``)? Once False it stays so, for heartbeats that come too late
-        change nothing and a heartbeat in time would have been processed already: ``now`` never decreases."""
+        """Whether this node grants ``peer`` lease support in ``epoch``. Once False, it stays False: late heartbeats
+        change nothing, and timely ones were already processed, since ``now`` never decreases."""
         if peer == self.node:
             return True
         given = self._given.get(peer)
         return given is not None and given.epoch == epoch and self._advance(now) < given.until
 
     def support_epoch(self, peer: str, now: float) -> int:
-        """The epoch in which this node supports ``peer``; 0: in none."""
+        """The epoch in which this node grants ``peer`` lease support; 0 if it grants none."""
         given = self._given.get(peer)
         return given.epoch if given is not None and self._advance(now) < given.until else 0
 
     # --- as supported -------------------------------------------------------------------------------------------------
 
     def granted(self, peer: str, now: float) -> Granted | None:
-        """The support that ``peer`` gives this node, unless it is over."""
+        """The unexpired lease support that ``peer`` grants this node, or None."""
         granted = self._granted.get(peer)
         return granted if granted is not None and self._advance(now) < granted.until else None
 
     # --- events -------------------------------------------------------------------------------------------------------
 
     def set_peers(self, peers: Iterable[str]) -> None:
-        """The nodes that share a group with this one. Support given to others runs out by itself, and is honoured."""
+        """Set the nodes that share a group with this one. Leases granted to others are honoured until they expire."""
         wanted = tuple(sorted(set(peers) - {self.node}))
         if any(peer not in self._peers for peer in wanted):
             self._next_beat = min(self._next_beat, self._now)  # a new group should not wait for its first lease
@@ -192,7 +192,7 @@ class Liveness:
         return self._now
 
     def _beat(self, now: float, pause_s: float, out: LivenessEffects) -> None:
-        """Heartbeats to every peer, and the next ones after a pause."""
+        """Send a heartbeat to every peer, and schedule the next round after ``pause_s``."""
         self._next_beat = now + pause_s
         for peer in self._peers:
             out.sends.append((peer, self._heartbeat(peer, now)))
@@ -207,7 +207,7 @@ class Liveness:
         return Heartbeat(self.incarnation, epoch, now, given.epoch, given.request_sent_at, granted_s)
 
     def _take_request(self, peer: str, message: Heartbeat, now: float, out: LivenessEffects) -> bool:
-        """Support the sender where that is allowed. True where the answer should not wait for the next heartbeat."""
+        """Grant a heartbeat's lease request if allowed. True if the reply should not wait for the next heartbeat."""
         given = self._given.setdefault(peer, _Given())
         if message.epoch < max(given.epoch, 1):
             # An old request, or one from an earlier life; or from a later one that counts lower, and has to be told.
@@ -227,7 +227,7 @@ class Liveness:
         return False
 
     def _take_answer(self, peer: str, message: Heartbeat, now: float, out: LivenessEffects) -> bool:
-        """Count the support that the sender gives. True where this node moved to a new epoch and should ask again."""
+        """Record the lease that a heartbeat grants. True if this node moved to a new epoch and should ask again."""
         asked = self._epochs.get(peer)
         if asked is None or message.granted_epoch < asked:
             return False

@@ -18,7 +18,7 @@ ENTRY_OVERHEAD_BYTES = 64
 
 
 class Log:
-    """Slots ``base_slot + 1 .. last_slot``. Reading at the base itself gives its ballot and configuration, no entry."""
+    """A replica's in-memory log: slots ``base_slot + 1 .. last_slot``, plus the base's ballot and configuration."""
 
     __slots__ = (
         "_configs", "_entries", "base_ballot", "base_config", "base_slot", "config", "config_slot", "last_slot",
@@ -29,7 +29,7 @@ class Log:
         self.reset(base_slot, base_ballot, base_config)
 
     def reset(self, base_slot: int, base_ballot: Ballot, base_config: Configuration) -> None:
-        """Forget everything and begin above ``base_slot``."""
+        """Discard all log entries and restart the log above ``base_slot``."""
         self.base_slot = base_slot
         self.base_ballot = base_ballot
         self.base_config = base_config
@@ -44,8 +44,8 @@ class Log:
 
     @property
     def end(self) -> tuple[Ballot, int]:
-        """What logs are compared by: of two, the one with the greater end holds everything that can have been
-        decided."""
+        """The last entry's (ballot, slot), by which logs are compared: the log with the greater pair holds everything
+        that can have been decided."""
         return self.last_ballot, self.last_slot
 
     def entry(self, slot: int) -> Entry:
@@ -74,7 +74,7 @@ class Log:
         return self._entries[first - self.base_slot - 1 : last - self.base_slot]
 
     def chunk(self, first: int, bytes_max: int) -> tuple[Entry, ...]:
-        """Entries from ``first`` on, as many as fit, but at least one."""
+        """Log entries from slot ``first`` on, as many as fit in ``bytes_max``, but at least one."""
         entries = self._entries
         start = first - self.base_slot - 1
         end, size, total = start, 0, len(entries)
@@ -97,7 +97,7 @@ class Log:
             self._note_config()
 
     def truncate(self, first: int) -> None:
-        """Drop ``first`` and everything above."""
+        """Drop the log entries from slot ``first`` on."""
         if first <= self.base_slot:
             raise ProtocolBroken(f"slot {first} is decided and trimmed (base {self.base_slot}); it cannot be truncated")
         if first > self.last_slot:
@@ -119,16 +119,16 @@ class Log:
         self._note_config()
 
     def install(self, slot: int, config: Configuration, ballot: Ballot) -> None:
-        """Begin above a snapshot at ``slot``. Where the entry there is the snapshot's, what follows it here is kept:
-        it goes on from this history and votes for it may have counted. Otherwise it is of another history, which was
-        not decided."""
+        """Restart the log above a snapshot at ``slot``. If the entry there matches the snapshot, later entries are
+        kept: they continue the same history, and votes for them may have counted. Otherwise they belong to an
+        uncommitted history and are dropped."""
         if self.holds(slot, ballot):
             self.trim(slot)
         else:
             self.reset(slot, ballot, config)
 
     def records(self) -> Iterable[Accepted]:
-        """Records that restore the entries."""
+        """The write-ahead log records from which this log's entries can be restored."""
         return (Accepted(entry) for entry in self._entries)
 
     def _note_config(self) -> None:
@@ -136,5 +136,5 @@ class Log:
 
 
 def weight(entries: Sequence[Entry]) -> int:
-    """Bytes that entries count for in the limits."""
+    """The size in bytes of log entries, including a fixed overhead for each, as counted against size limits."""
     return sum([len(entry.payload) for entry in entries]) + len(entries) * ENTRY_OVERHEAD_BYTES

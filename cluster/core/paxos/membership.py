@@ -18,7 +18,7 @@ from cluster.core.paxos.state import Leading, MemberProgress, PaxosState
 
 
 def propose_config(state: PaxosState, change: Change, now: float) -> int:
-    """See :meth:`cluster.core.paxos.group.Group.propose_config`."""
+    """Propose a membership change. See :meth:`cluster.core.paxos.group.Group.propose_config`."""
     state.now = now
     leading = state.leading
     if leading is None:
@@ -31,7 +31,7 @@ def propose_config(state: PaxosState, change: Change, now: float) -> int:
 
 
 def on_commit(state: PaxosState, leading: Leading) -> None:
-    """Go on where a committed configuration asks for it: leave a joint one; let go of members, even of oneself."""
+    """Act on a committed configuration: exit a joint one, or drop removed members, the leader included."""
     log = state.log
     if leading.seen_through is log.config or log.config_slot > state.commit or state.commit < leading.first_slot:
         return
@@ -62,8 +62,8 @@ def _append(state: PaxosState, leading: Leading, config: Configuration) -> int:
 
 
 def _tell_removed(state: PaxosState, progress: MemberProgress) -> None:
-    """One last message, so that a removed member learns of it if it has the entry; if not, its node learns from
-    placement."""
+    """Send a removed member a last commit notice, so that it learns of its removal if it has that entry; otherwise its
+    node learns of it from placement."""
     last = min(progress.matched, state.commit)
     if last >= state.log.base_slot:
         ballot = state.log.ballot_at(last)

@@ -21,7 +21,7 @@ LEASE, OUTBID, QUIET, AMNESIA = 1, 2, 3, 4
 
 
 class Entry(NamedTuple):
-    """One slot's value. ``ballot`` is that of the leader that first proposed it; (slot, ballot) determines the rest."""
+    """A log entry. ``ballot`` is that of the leader that first proposed it; (slot, ballot) determines the rest."""
 
     slot: int
     ballot: Ballot
@@ -33,15 +33,15 @@ class Entry(NamedTuple):
 
 
 class Promised(NamedTuple):
-    """No ballot below this one is promised or accepted any more."""
+    """Durable record of a Paxos promise: no lower ballot is promised or accepted any more."""
 
     ballot: Ballot
 
 
 class Accepted(NamedTuple):
-    """The entry stands in the log at its slot; where it differs from what stood there, that and all above it are
-    gone. When it was written, everything up to ``commit`` was known to be decided: a :class:`Committed` that costs no
-    record of its own."""
+    """Durable record of an accepted log entry. If its slot held a different entry, that and all later ones are
+    discarded. ``commit`` is the commit index at the time of writing, which saves a separate :class:`Committed`
+    record."""
 
     entry: Entry
     commit: int = 0
@@ -95,8 +95,8 @@ class Prepare(NamedTuple):
 
 
 class Promise(NamedTuple):
-    """Phase 1b. ``entries`` follow the entry (``prev_slot``, ``prev_ballot``); more may be asked for by another
-    Prepare."""
+    """Paxos phase 1b: a promise to a candidate, with the log ``entries`` that follow (``prev_slot``, ``prev_ballot``).
+    Another Prepare may ask for more."""
 
     ballot: Ballot
     commit: int
@@ -119,7 +119,7 @@ class Refuse(NamedTuple):
 
 
 class Accept(NamedTuple):
-    """Phase 2a; without entries it is the leader's heartbeat.
+    """Paxos phase 2a: the leader sends log entries to a follower. Without entries it is a heartbeat.
 
     ``entries`` follow the entry (``prev_slot``, ``prev_ballot``). ``epoch``, where not 0, asks the receiver to
     confirm the leader's lease under the support epoch that its node granted to ``node``.
@@ -162,7 +162,7 @@ class Ask(NamedTuple):
 
 
 class AskReply(NamedTuple):
-    """``free``: the sender owes nothing to any leader. Otherwise ``wait_s`` says when to ask again at the earliest."""
+    """Pre-vote reply. ``free``: no lease binds the sender. Otherwise ask again after ``wait_s`` at the earliest."""
 
     token: int
     promised: Ballot
@@ -180,8 +180,8 @@ class Relinquish(NamedTuple):
 
 
 class Decided(NamedTuple):
-    """Everything up to ``slot`` of the log of ``ballot``'s leader is decided. Nobody answers it: whoever has sent
-    nothing since that tells of the commit is asked by an :class:`Accept` later."""
+    """Commit notice: the log of ``ballot``'s leader is decided up to ``slot``. It gets no reply; a follower that has
+    not confirmed the commit otherwise is sent an :class:`Accept` later."""
 
     ballot: Ballot
     slot: int
@@ -200,7 +200,7 @@ class Gone(NamedTuple):
 
 
 class Heartbeat(NamedTuple):
-    """One node to another, once an interval: a request for support, and the answer to the last such request.
+    """Periodic message between nodes: a request for lease support, and the reply to the peer's last request.
 
     Request: the sender, in life ``incarnation``, wants support in ``epoch``; ``sent_at`` is its own clock. Answer: in
     its life ``incarnation`` the sender supports the receiver in ``granted_epoch`` for ``granted_s`` from ``echo_at``

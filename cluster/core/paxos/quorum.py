@@ -34,7 +34,7 @@ class Quorum:
         return all(voters.held(granted) for voters in self._sets)
 
     def until(self, untils: Mapping[int, float]) -> float:
-        """The latest time to which a majority of every set has given its word (absent: 0.0)."""
+        """The latest time until which a majority of every voter set backs the lease (absent replicas: 0.0)."""
         return min(voters.until(untils) for voters in self._sets)
 
 

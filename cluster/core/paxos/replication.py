@@ -31,7 +31,7 @@ from cluster.core.paxos.state import Candidacy, Leading, MemberProgress, PaxosSt
 
 
 def lead(state: PaxosState, candidacy: Candidacy, adopted: Sequence[Entry], now: float) -> None:
-    """A quorum has promised: make the adopted log one's own, and open the ballot with a NOOP."""
+    """Become leader after a quorum has promised: accept the adopted log entries, and open the ballot with a NOOP."""
     for entry in adopted:
         if not state.log.holds(entry.slot, entry.ballot):
             state.accept(entry)
@@ -58,7 +58,7 @@ def lead(state: PaxosState, candidacy: Candidacy, adopted: Sequence[Entry], now:
 
 
 def propose(state: PaxosState, payloads: Sequence[bytes], now: float) -> int:
-    """See :meth:`cluster.core.paxos.group.Group.propose`."""
+    """Append data entries to the leader's log. See :meth:`cluster.core.paxos.group.Group.propose`."""
     state.now = now
     leading = state.leading
     if leading is None:
@@ -70,7 +70,7 @@ def propose(state: PaxosState, payloads: Sequence[bytes], now: float) -> int:
 
 
 def on_persisted(state: PaxosState, now: float) -> None:
-    """The leader's own votes count from now."""
+    """Count the leader's newly durable entries towards the quorum, and advance the commit index if possible."""
     leading = state.leading
     if leading is None:
         return
@@ -114,9 +114,9 @@ def on_accept_reply(state: PaxosState, sender: int, message: AcceptReply, now: f
 
 
 def _resend_from(state: PaxosState, progress: MemberProgress, need: int, now: float) -> None:
-    """A follower has a gap. What it asks for may lie at or below what it has acknowledged durably: after a restart it
-    knows how far its log reaches, but not how far that is ours; then the entry after ``matched`` tells it. Either way
-    the same gap, which every Accept under way reports anew, is filled once in a while."""
+    """Resend entries to a follower that reports a gap. After a restart it may ask for slots that it already
+    acknowledged, not knowing how far its log matches the leader's; the entry after ``matched`` settles that. Every
+    Accept in flight reports the same gap again, so resends are rate-limited."""
     slot = max(need, progress.matched + 1)
     again = slot == progress.rewound or need <= progress.matched
     if again and now < progress.rewound_at + state.options.resend_s:
@@ -187,7 +187,7 @@ def on_accept(state: PaxosState, sender: int, message: Accept, now: float) -> No
 
 
 def on_decided(state: PaxosState, sender: int, message: Decided, now: float) -> None:
-    """Word of a commit from the leader that is followed here; any other's says nothing of this log."""
+    """Apply a commit notice from the current leader; ignore any other, which says nothing about this log."""
     state.now = now
     if message.ballot != state.promised or message.ballot != state.leader or message.ballot.replica != sender:
         return
@@ -197,7 +197,7 @@ def on_decided(state: PaxosState, sender: int, message: Decided, now: float) -> 
 
 
 def _take_entries(state: PaxosState, message: Accept) -> int:
-    """Accept what follows on what is here. The slot from which the leader should send again, or 0."""
+    """Append an Accept's entries if they continue this log. Return the slot to resend from, or 0 on success."""
     log = state.log
     if message.prev_slot > log.last_slot:
         return log.last_slot + 1 if state.matched == log.last_slot else state.commit + 1
@@ -216,7 +216,7 @@ def _take_entries(state: PaxosState, message: Accept) -> int:
 
 
 def install(state: PaxosState, snapshot: Snapshot, now: float) -> None:
-    """See :meth:`cluster.core.paxos.group.Group.snapshot_installed`."""
+    """Move the log's base to a snapshot. See :meth:`cluster.core.paxos.group.Group.snapshot_installed`."""
     state.now = now
     slot, config, ballot = snapshot.slot, snapshot.config, snapshot.ballot
     if state.amnesiac or state.leading is not None:
@@ -245,7 +245,7 @@ def install(state: PaxosState, snapshot: Snapshot, now: float) -> None:
 
 
 def trim(state: PaxosState, slot: int) -> None:
-    """See :meth:`cluster.core.paxos.group.Group.trim`."""
+    """Discard applied log entries up to ``slot``. See :meth:`cluster.core.paxos.group.Group.trim`."""
     log = state.log
     slot = min(slot, state.emitted)
     if slot > log.base_slot:

@@ -1,4 +1,4 @@
-"""Builds the messages of a member, once per take.
+"""Builds a replica's outgoing replication messages, in one batch per ``Group.take``.
 
 A leader sends without waiting for answers, within a window per follower: one Accept carries all that was proposed since
 the last take. Followers hear of a commit with the next entries, or at once where none are under way. While one write
@@ -19,7 +19,7 @@ from cluster.core.paxos.state import Leading, MemberProgress, PaxosState
 
 
 def flush(state: PaxosState) -> None:
-    """Turn what has gathered since the last take into messages."""
+    """Build messages for the log entries, commit notices and replies pending since the last ``Group.take``."""
     if state.reply_due:
         _reply(state)
     leading = state.leading
@@ -40,7 +40,7 @@ def flush(state: PaxosState) -> None:
 
 
 def is_due(state: PaxosState) -> bool:
-    """Whether :func:`flush` may do anything. Sometimes true in vain, never false where it would."""
+    """Whether :func:`flush` may have messages to send or schedule. False positives occur, false negatives never."""
     if state.reply_due:
         return True
     leading = state.leading
@@ -82,7 +82,7 @@ def resend(state: PaxosState, leading: Leading, now: float) -> None:
 
 
 def put_off_telling(state: PaxosState, now: float) -> None:
-    """See :meth:`cluster.core.paxos.group.Group.expect_entries`."""
+    """Briefly delay a commit notice that is due. See :meth:`cluster.core.paxos.group.Group.expect_entries`."""
     leading = state.leading
     if leading is not None and leading.commit_at is not None and leading.commit_at <= now:
         leading.commit_at = now + state.options.commit_delay_s
@@ -108,7 +108,7 @@ def _owed(state: PaxosState, progress: MemberProgress) -> bool:
 def _send_to(
     state: PaxosState, leading: Leading, progress: MemberProgress, shared: dict[tuple[int, int], Accept]
 ) -> None:
-    """Send one follower what it is due. Followers that are due the same share one message object."""
+    """Send a follower its pending entries, heartbeat or commit notice. Identical messages share one object."""
     log, options = state.log, state.options
     replica = progress.member.replica
     if progress.next <= log.base_slot:

@@ -24,7 +24,7 @@ STORAGE_WELL_MIN = 2
 
 
 def absent(config: Configuration, well: Collection[int]) -> int:
-    """The storage replica for which somebody should stand in, and nobody votes yet; 0: none.
+    """The id of an unreachable storage replica that needs a log replica to vote in its place; 0 if none.
 
     ``well``: the replicas whose nodes answer the leader's, itself included."""
     voters = config.voters
@@ -35,8 +35,8 @@ def absent(config: Configuration, well: Collection[int]) -> int:
 
 
 def places(config: Configuration, well: Collection[int], lost: int, open_zones: Collection[str]) -> tuple[str, ...]:
-    """The zones in which log replicas stand in for ``lost``: its own if a node there is free to, else every zone with a
-    voter that is well, or any other. ``open_zones``: those with a node that could hold one."""
+    """Choose the zones for log replicas that substitute for ``lost``: its own if possible, else every zone with a
+    healthy voter, else any other. ``open_zones``: those with a node that could host one."""
     home = next((m.zone for m in config.voters if lost in (m.replica, m.stands_for) and m.replica not in well), "")
     if home in open_zones:
         return (home,)
@@ -45,8 +45,8 @@ def places(config: Configuration, well: Collection[int], lost: int, open_zones: 
 
 
 def droppable(acked: Mapping[int, int], well: Collection[int], base: int, archived: int | None) -> int:
-    """Up to where log replicas may let go of their log. ``acked``: what each storage replica that votes has on disk;
-    ``base``: below it the leader has let go of its own; ``archived``: None where there is no archive.
+    """The slot up to which log replicas may trim their log. ``acked``: each voting storage replica's last durable slot;
+    ``base``: how far the leader has trimmed; ``archived``: None if there is no archive.
 
     What all of them have goes once it is archived, or the leader had to let go of it without that. What only those that
     are well have goes with the leader's: a candidate that lacks it reads it from the archive."""
@@ -60,7 +60,7 @@ def droppable(acked: Mapping[int, int], well: Collection[int], base: int, archiv
 def next_change(
     config: Configuration, well: Collection[int], caught_up: Collection[int], ready: Sequence[Member]
 ) -> Change | None:
-    """The next step of the whole, or None where there is nothing to do now. The configuration is decided.
+    """The next membership change to add or retire log replicas, or None. The configuration must be committed.
 
     ``caught_up``: learners that have nearly all of the leader's log. ``ready``: log replicas made for the absent one;
     all of them are to join."""
@@ -92,7 +92,7 @@ def next_change(
 def _retire(
     config: Configuration, standing: Sequence[Member], well: Collection[int], caught_up: Collection[int]
 ) -> ChangeVoters | None:
-    """Who has come back votes again, and those who stood in for it go, in one step."""
+    """The single membership change that restores a recovered replica's vote and removes its log replicas, or None."""
     for member in standing:
         replica = member.stands_for
         replaced = config.find(replica) is None and len(config.voters) - len(standing) >= REPLICAS

@@ -34,7 +34,7 @@ from cluster.core.paxos.quorum import Quorum
 
 
 class ElectionRng(Protocol):
-    """The randomness that elections need: spread, no secrecy."""
+    """A source of random jitter for election timers; it need not be cryptographically secure."""
 
     def random(self) -> float: ...
 
@@ -76,7 +76,7 @@ class GroupOptions:
 
 @dataclass(slots=True)
 class HardState:
-    """What a member knows after a restart (or, ``fresh``, at its creation)."""
+    """A replica's durable Paxos state (log, promise, commit index), recovered on restart or created ``fresh``."""
 
     log: Log
     promised: Ballot = NO_BALLOT
@@ -86,21 +86,20 @@ class HardState:
 
     @classmethod
     def fresh(cls, config: Configuration) -> HardState:
-        """A member that has never run, under an id that nobody has used: founding members get the group's first
-        configuration, and learners that join later the one that made them learners. It is recorded by the first
-        take."""
+        """The initial state of a new replica with an unused id. Founding members get the group's first configuration,
+        later learners the one that added them. The first ``Group.take`` records it."""
         return cls(Log(0, NO_BALLOT, config), is_fresh=True)
 
     @classmethod
     def fresh_above(cls, snapshot: Snapshot) -> HardState:
-        """A log replica that has never run: its log begins above a decided slot, whose state it does not need. Like
-        whoever learns of decisions from somebody, it promises no less than that one had."""
+        """The initial state of a new log replica: its log begins above a committed slot, whose rows it does not need.
+        Like any replica that learns of commits from another, it promises at least that one's ballot."""
         log = Log(snapshot.slot, snapshot.ballot, snapshot.config)
         return cls(log, max(snapshot.ballot, snapshot.as_of), snapshot.slot, is_fresh=True)
 
     @classmethod
     def replay(cls, records: Iterable[Record]) -> HardState:
-        """Rebuild from the records in the order in which they were persisted. Raises :class:`BrokenHistory`."""
+        """Rebuild a replica's Paxos state from its persisted records, in order. Raises :class:`BrokenHistory`."""
         hard: HardState | None = None
         for record in records:
             if hard is None:
@@ -134,7 +133,7 @@ class HardState:
             self.commit = max(self.commit, record.slot)
 
     def install(self, snapshot: Snapshot) -> None:
-        """The state machine was replaced by a snapshot, and the restart came before the log knew."""
+        """Apply a snapshot that replaced the state machine but was not recorded in the log before the restart."""
         self.log.install(snapshot.slot, snapshot.config, snapshot.ballot)
         self.commit = max(self.commit, snapshot.slot)
         self.promised = max(self.promised, snapshot.ballot, snapshot.as_of)
@@ -152,7 +151,7 @@ class Obligation:
 
 @dataclass(slots=True)
 class Asking:
-    """A round of questions before a candidacy: who is free to promise?"""
+    """The state of a pre-vote round: which replicas are free to promise a new ballot."""
 
     token: int
     free: set[int]
@@ -176,7 +175,7 @@ class GatheredPromise:
 
 @dataclass(slots=True)
 class Candidacy:
-    """Phase 1 under way."""
+    """A candidate's state during a leader election (Paxos phase 1)."""
 
     ballot: Ballot
     seq: int
@@ -190,7 +189,7 @@ class Candidacy:
 
 @dataclass(slots=True)
 class MemberProgress:
-    """What a leader knows of one other member."""
+    """The leader's view of one follower's replication progress and lease confirmation."""
 
     member: Member
     next: int
@@ -218,7 +217,7 @@ class MemberProgress:
 
 @dataclass(slots=True)
 class Leading:
-    """Phase 2 under way: what only a leader has."""
+    """The state that a replica has only while it is the leader (Paxos phase 2)."""
 
     first_slot: int
     """The slot of the NOOP that opened this ballot: slots from here on are of the own ballot, those below are not."""
@@ -366,8 +365,8 @@ class PaxosState:
 
     @property
     def owes_farewell(self) -> bool:
-        """This member led the highest ballot it knows of, and stopped. The others may still wait for it, so it keeps
-        saying so."""
+        """Whether this replica stepped down as leader of the highest ballot it knows. Its peers may still wait for it,
+        so it must keep announcing that."""
         return self.stepped_down == self.promised != NO_BALLOT
 
     def leader_node(self) -> str:
@@ -388,7 +387,7 @@ class PaxosState:
             self.known[replica] = Member(replica, node, "", "")
 
     def note_config(self) -> None:
-        """The active configuration may have changed."""
+        """Recompute whether this replica may vote and lead, after a possible change of configuration."""
         self.changed = True
         config = self.log.config
         self.votes = config.votes(self.me)
@@ -397,7 +396,7 @@ class PaxosState:
             self.member_number = config.number
 
     def write(self, record: Record) -> int:
-        """Have a record persisted; its sequence number."""
+        """Queue a record to be persisted, and return its sequence number."""
         self.seq += 1
         self.persist.append((self.seq, record))
         return self.seq
@@ -425,7 +424,7 @@ class PaxosState:
         self.unstable.append((self.vote_seq, entry.slot))
 
     def promise(self, ballot: Ballot) -> None:
-        """Be bound to ``ballot``, and whatever this member was under a lower one, be it no more."""
+        """Promise ``ballot``, and give up any role (leader, candidate or follower) held under a lower ballot."""
         if ballot <= self.promised:
             raise ProtocolBroken(f"{self.group}: promise of {ballot} after {self.promised}")
         if self.leading is not None:
@@ -443,7 +442,7 @@ class PaxosState:
         self.changed = True
 
     def append(self, leading: Leading, values: Sequence[tuple[int, bytes]]) -> int:
-        """As leader: put values of the own ballot at the end of the log; the first one's slot."""
+        """As leader, append values to the log under the current ballot; return the first one's slot."""
         first = self.log.last_slot + 1
         ballot = self.promised
         size = 0
@@ -454,14 +453,14 @@ class PaxosState:
         return first
 
     def unsettle(self, now: float) -> None:
-        """Back no leader: give one some time to turn up, then ask around."""
+        """Reset the election timer: wait some time for a leader to appear before starting a pre-vote."""
         self.asking = None
         self.deadline = None
         if self.may_lead or self.owes_farewell:
             self.wait(now, self.options.settle_s)
 
     def doubts(self, why: str, node: str) -> None:
-        """Keep in mind why the leader that was followed is followed no more, unless that is known."""
+        """Record why this replica stopped following its leader, unless a reason is already recorded."""
         if self.doubt == causes.NONE:
             self.doubt = Cause(why, (node,) if node else ())
 
@@ -470,27 +469,27 @@ class PaxosState:
         self.deadline = start + seconds * (1 + self.rng.random())
 
     def durable(self, seq: int) -> None:
-        """Records up to ``seq`` are durable."""
+        """Mark records up to sequence number ``seq`` as durable, and advance the last durable log slot."""
         self.durable_seq = seq
         unstable = self.unstable
         while unstable and unstable[0][0] <= seq:
             self.stable_slot = unstable.popleft()[1]
 
     def commit_to(self, slot: int) -> None:
-        """Everything up to ``slot`` is decided."""
+        """Advance the commit index to ``slot``."""
         if slot < self.commit or slot > self.log.last_slot:
             raise ProtocolBroken(f"{self.group}: commit from {self.commit} to {slot} of {self.log.last_slot}")
         self.commit = slot
 
     @property
     def gathered(self) -> bool:
-        """Whether there is anything to hand over, if only another time to be woken at."""
+        """Whether any effects are pending for the driver, even if only a new wake-up time."""
         if self.persist or self.sends or self.changed or self.missing or self.behind:
             return True
         return self.emitted < min(self.commit, self.stable_slot) or self._wake_at() != self.wake_told
 
     def collect(self) -> Effects:
-        """Hand over what has gathered."""
+        """Return and clear the pending effects: records to persist, messages to send, and committed entries."""
         if self.persist and self.commit > self.recorded_commit:
             self.recorded_commit = self.commit
             self.write(Committed(self.commit))
@@ -521,7 +520,7 @@ class PaxosState:
 
 
 def check_payloads(payloads: Iterable[bytes]) -> None:
-    """Entries are bytes; anything else would only be noticed by a codec, far away."""
+    """Reject log entry payloads that are not bytes, which would otherwise fail much later in a codec."""
     for payload in payloads:
         if not isinstance(payload, bytes):
             raise Misuse(f"a payload must be bytes, not {type(payload).__name__}")

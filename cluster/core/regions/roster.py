@@ -25,7 +25,7 @@ ASKED, COPYING, ACTIVE, LEAVING, FAILED, GONE = range(6)
 
 
 class Seat(NamedTuple):
-    """One region's replica."""
+    """The incarnation, lifecycle state and setting overrides of one region's replica of a global table."""
 
     life: int
     state: int
@@ -38,7 +38,7 @@ class Seat(NamedTuple):
 
 
 class SharedSettings(NamedTuple):
-    """The table's definition, as the region had it that changed it last."""
+    """A global table's shared definition, from the region that changed it last."""
 
     version: int
     region: str
@@ -46,7 +46,7 @@ class SharedSettings(NamedTuple):
 
 
 class Scaling(NamedTuple):
-    """The auto scaling of one capacity. Of two for the same capacity, the greater one holds."""
+    """Auto scaling settings for one read or write capacity of a global table. In a merge, the greater value wins."""
 
     index_name: str
     """Empty for the table itself."""
@@ -58,7 +58,7 @@ class Scaling(NamedTuple):
 
 
 class Roster(NamedTuple):
-    """What regions tell each other. ``id`` is that of the table from which it all began."""
+    """A global table's replicas and settings, as exchanged between regions. ``id`` is the original table's id."""
 
     table: str
     id: str
@@ -69,16 +69,16 @@ class Roster(NamedTuple):
 
     @property
     def written(self) -> Roster:
-        """As it is stored and sent: without a field that it has no use for, which format 4 could not read."""
+        """The roster's stored and wire form: omits an empty ``scaling`` field, which format 4 cannot read."""
         return self if self.scaling else cast("Roster", self[:-1])
 
     def with_state(self, region: str, state: int) -> Roster:
-        """The same with a replica that is at least so far."""
+        """A copy of the roster with one region's replica advanced to at least ``state``."""
         seat = self.seats[region]
         return self._replace(seats={**self.seats, region: seat._replace(state=max(state, seat.state))})
 
     def merged(self, other: Roster) -> Roster:
-        """All that either knows."""
+        """Merge two rosters of a global table, keeping the newer of each replica state and setting."""
         seats = {name: max(seat, self.seats.get(name, seat)) for name, seat in other.seats.items()}
         settings = max(self.settings, other.settings, key=lambda each: each[:2])
         scaling = tuple({each[:2]: each for each in sorted((*self.scaling, *other.scaling))}.values())
@@ -86,7 +86,7 @@ class Roster(NamedTuple):
 
 
 class Replication(NamedTuple):
-    """A row of one region's catalog. It outlives its table until the other regions have heard of the end."""
+    """A region's catalog record of a global table. It is kept until the other regions know of the deletion."""
 
     roster: Roster
     region: str
@@ -96,7 +96,7 @@ class Replication(NamedTuple):
 
     @property
     def state(self) -> int:
-        """That of this region's replica."""
+        """The lifecycle state of this region's replica of the global table."""
         seat = self.roster.seats[self.region]
         return seat.state if seat.life == self.life else GONE
 
@@ -108,7 +108,7 @@ class Replication(NamedTuple):
         }
 
     def status(self, own: str) -> str:
-        """The table's status as callers and routers are to know it, given that of its record."""
+        """The global table's status as shown to clients and routers, given the local table record's status."""
         if own == "DELETING" or self.state == FAILED:
             return own
         if self.state != ACTIVE:

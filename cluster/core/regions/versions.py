@@ -39,7 +39,7 @@ Rows = list[tuple[bytes, bytes | None]]
 
 
 class Version(NamedTuple):
-    """The greater one wins: the later time in microseconds, and of equal times the region whose name sorts last."""
+    """An item's last-writer-wins version: the later time in microseconds wins, then the greater region name."""
 
     stamp: int
     region: str
@@ -67,7 +67,7 @@ class UpdateBatch(NamedTuple):
 
 
 def owed(number: int) -> bytes:
-    """The family of the marks for a region."""
+    """The key prefix of the rows that mark items as pending replication to a region."""
     return SIDE + bytes((_OWED_FROM + number,))
 
 
@@ -84,20 +84,20 @@ def wins(theirs: Version, ours: Version | None) -> bool:
 
 
 def rows_of(update: ItemUpdate, owed_to: list[RegionLink]) -> Rows:
-    """What goes into the entry that writes an item."""
+    """The system rows logged with a global table write: version, pending replication markers, deletion marker."""
     key = update.key
     marks: Rows = [(owed(link.number) + key, b"") for link in owed_to]
     return [(VERSION + key, update.version.pack()), *marks, *([(DELETED + key, b"")] if update.image is None else [])]
 
 
 def is_expected(delivery: UpdateBatch, stream: StreamShape | None, now: float) -> bool:
-    """Whether a delivery is for this replica, from one that it knows, and young enough."""
+    """Whether a cross-region update batch is addressed to this replica, from a known one, and not expired."""
     known = stream is not None and stream.own == delivery.target and delivery.source in stream.links
     return known and now - delivery.sent_at <= DELIVERY_LIFE_S
 
 
 def swept(key: bytes, row: bytes, now: float, *, alive: bool, is_owed: bool) -> Rows:
-    """What becomes of a ``DELETED`` row and its tombstone; ``alive``: the item was written again."""
+    """The writes that garbage-collect a tombstone and its ``DELETED`` row; ``alive``: the item was rewritten."""
     if alive:
         return [(DELETED + key, None)]
     if is_owed:

@@ -36,7 +36,7 @@ MARKS_MAX = 1024
 
 
 class Advice(NamedTuple):
-    """``why`` is :data:`SIZE` or :data:`CONSUMPTION`, with the key to split at; or one of :data:`NO_USE`."""
+    """Advice on a partition split. ``why``: :data:`SIZE` or :data:`CONSUMPTION` with a key, or in :data:`NO_USE`."""
 
     why: str
     key: bytes = b""
@@ -58,7 +58,7 @@ def middle(group: Range) -> bytes:
 
 
 def halve(group: Range, weighed: Sequence[tuple[bytes, int]], *, collections: bool) -> tuple[bytes, float]:
-    """The key that parts weights, given in key order, most evenly, and the lesser side's share: 0 if none does."""
+    """Find the split key that divides sorted, weighted keys most evenly, and the smaller side's share (0 if none)."""
     total = sum(weight for _, weight in weighed)
     best, lesser, left, before = b"", 0, 0, b""
     for key, weight in weighed:

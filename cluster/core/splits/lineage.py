@@ -1,4 +1,4 @@
-"""What a split leaves behind, and how to follow it. No group ever changes its range: it ends, and two others go on.
+"""Records and ancestry of partition splits. A group never changes its key range: two child groups replace it.
 
 - The parent's last data entry is of kind ``SPLIT``, and writes a :class:`Split` to the row :data:`SPLIT`. It ends an
   archived segment. Only elections and changes of membership may follow it.
@@ -47,7 +47,7 @@ class Range(NamedTuple):
 
 
 class Split(NamedTuple):
-    """The end of one group and the beginning of two. While it is only planned, the last three fields are 0."""
+    """A partition's split into two child groups. While it is only planned, the last three fields are 0."""
 
     parent: Range
     key: bytes
@@ -68,12 +68,12 @@ class Split(NamedTuple):
         return Range(self.left, self.parent.start, self.key), Range(self.right, self.key, self.parent.end)
 
     def child(self, group: str) -> Range:
-        """One of the two, by name."""
+        """The key range of the split's child group with the given name."""
         return self.children[group == self.right]
 
 
 class SplitProgress(NamedTuple):
-    """How far one node is with a plan."""
+    """One node's progress on a planned partition split."""
 
     decided: Split | None
     rows: int = 0
@@ -81,13 +81,13 @@ class SplitProgress(NamedTuple):
 
 
 def names_of_children(parent: str, version: int) -> tuple[str, str]:
-    """``1a2b3c4d-003_17a`` and ``1a2b3c4d-003_17b``: the first ancestor's name and the version of the plan."""
+    """Name a split's children after the first ancestor and plan version: ``1a2b3c4d-003_17a`` and ``..._17b``."""
     stem = _CHILD.sub("", parent)
     return f"{stem}_{version}a", f"{stem}_{version}b"
 
 
 def is_child(group: str) -> bool:
-    """Whether a group's log begins with a birth. Its replicas must know before they have any of it."""
+    """Whether a group's name marks it as the child of a split. Its replicas must know before they have any log."""
     return _CHILD.search(group) is not None
 
 
@@ -107,7 +107,7 @@ def inherits(child: Range, key: bytes, value: bytes | None) -> bool:
 
 
 def inherited(child: Range, rows: Iterable[tuple[bytes, Value]]) -> list[tuple[bytes, Value]]:
-    """Those of the parent's rows that go to a child."""
+    """Select the parent partition's rows that a child inherits in a split."""
     return [(key, value) for key, value in rows if inherits(child, key, value)]
 
 

@@ -30,7 +30,7 @@ CLIENT, EXPIRY = "", "!expiry"
 
 
 class Note(NamedTuple):
-    """What an entry says of a change beyond the write itself."""
+    """Stream metadata for one write in a log entry: the old item and the origin of the change."""
 
     write: int
     """Which of the entry's writes it is."""
@@ -39,7 +39,7 @@ class Note(NamedTuple):
 
 
 class Notes(NamedTuple):
-    """The changes of one entry, and the stream that they were noted for."""
+    """The stream metadata of all item changes in one log entry, and the stream that it belongs to."""
 
     stream: int
     view: str
@@ -60,7 +60,7 @@ class Position(NamedTuple):
 
 
 class StreamRecord(NamedTuple):
-    """One change of one item."""
+    """A stream record: one change of one item."""
 
     position: Position
     wall_ms: int
@@ -72,7 +72,7 @@ class StreamRecord(NamedTuple):
 
 
 class Read(NamedTuple):
-    """What a router asks of a storage node."""
+    """A router's request to a storage node for a page of stream records."""
 
     table: str
     group: str
@@ -92,7 +92,7 @@ another replica has yet to archive it."""
 
 
 class Page(NamedTuple):
-    """What it answers."""
+    """A storage node's reply to a stream read: a page of records and the position to continue from."""
 
     records: list[StreamRecord]
     position: Position
@@ -116,12 +116,12 @@ def differ(before: bytes | None, after: bytes | None, codec: Codec) -> bool:
 
 
 def shown(image: bytes | None, wanted: bool) -> bytes | None:
-    """An image as far as a view wants it."""
+    """Return an item image if the stream's view type includes it, else a placeholder; None stays None."""
     return image if wanted or image is None else UNSHOWN
 
 
 class Paging:
-    """Gathers a page. Feed it the entries from its position on, in order."""
+    """Builds a page of stream records. Feed it the log entries from its position on, in order."""
 
     def __init__(self, read: Read, position: Position) -> None:
         self._read = read
@@ -133,7 +133,7 @@ class Paging:
         self.full = False
 
     def take(self, wall_ms: int, writes: Sequence[tuple[bytes, bytes | None]], noted: Notes | None) -> None:
-        """The entry at the page's position. ``wall_ms`` is 0 for one that carries no time."""
+        """Add the next log entry's stream records to the page. ``wall_ms`` is 0 if the entry has no time."""
         slot, first = self.position
         if wall_ms >= self.since_ms:
             self.since_ms = 0

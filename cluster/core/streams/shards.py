@@ -23,7 +23,7 @@ PLACES = 10**6
 
 
 class Shard(NamedTuple):
-    """Slots ``first`` to ``last`` of a group's log; ``last`` is None while it is open."""
+    """A stream shard: slots ``first`` to ``last`` of a group's log; ``last`` is None while it is open."""
 
     number: int
     group: str
@@ -34,7 +34,7 @@ class Shard(NamedTuple):
 
 
 class Stream(NamedTuple):
-    """A stream. It outlives its table by a day, so it has what describing it needs of that."""
+    """A stream's catalog record. It outlives its table by a day, so it copies the table details that describe it."""
 
     table: str
     """By the catalog's name."""
@@ -52,12 +52,12 @@ class Stream(NamedTuple):
         return stream_name(self.table, self.id)
 
     def is_over(self, now: float) -> bool:
-        """Whether all its records are trimmed, and no more will come."""
+        """Whether the stream is disabled and all its records have passed the retention period."""
         return self.status == DISABLED and now - self.ended_at > RETENTION_S
 
 
 class Descent(NamedTuple):
-    """A group that goes on where ``parent`` ended, with slot ``last``."""
+    """A group that succeeds ``parent`` in a stream's lineage; the parent's log ended at slot ``last``."""
 
     group: str
     parent: str
@@ -65,12 +65,12 @@ class Descent(NamedTuple):
 
 
 def stream_name(table: str, stream: int) -> str:
-    """What the catalog keeps a stream under."""
+    """The key under which the catalog stores a stream."""
     return f"{table}/{stream}"
 
 
 def followed(shards: Sequence[Shard], descents: Iterable[Descent], now: float) -> tuple[Shard, ...]:
-    """The shards once each new group has one, its parent's is closed, and those that were closed a day ago are gone.
+    """Update a stream's shards: add one for each new group, close its parent's, and drop those closed over a day ago.
     Parents come before their children in ``descents``."""
     by_group = {shard.group: shard for shard in shards}
     number = max((shard.number for shard in shards), default=0)
@@ -86,12 +86,12 @@ def followed(shards: Sequence[Shard], descents: Iterable[Descent], now: float) -
 
 
 def sequence_number(shard: int, position: Position) -> str:
-    """What callers know a record by."""
+    """Encode a stream record's shard and log position as the sequence number that clients see."""
     return str(((_SHARDS_FROM + shard) * _SLOTS + position.slot) * PLACES + position.place)
 
 
 def position_of(shard: Shard, number: str) -> Position | None:
-    """The inverse; None for a number that is not of this shard."""
+    """Decode a stream sequence number into a log position; None if it does not belong to this shard."""
     if not (number.isascii() and number.isdigit()):
         return None
     rest, place = divmod(int(number), PLACES)

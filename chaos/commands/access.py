@@ -6,21 +6,22 @@ import json
 import secrets
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 
 from blackstart.errors import InputError, PlatformError
 from chaos.commands import ownership
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption
+from chaos.commands.terminal import console
 from cluster.core.access.conditions import like
 from cluster.core.access.directory import USER_KEY_PREFIX
 from cluster.core.access.policy import read_policy
 from cluster.documents import source
 from cluster.documents.problems import DocumentError, nearest
-
-if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster
+from cluster.runtime import attach
+from cluster.runtime.base import Cluster
+from cluster.runtime.control import Control, ControlError, RemoteError
 
 CALL_TIMEOUT_S = 8.0
 ACTING_TIMEOUT_S = 20.0
@@ -44,8 +45,6 @@ Key = Annotated[str, typer.Argument(help="The table's KMSMasterKeyId, or the key
 
 def ask(cluster: Cluster, region: str | None, request: dict[str, str]) -> dict[str, Any]:
     """Send a request to the control plane's leader, with retries."""
-    from cluster.runtime.control import Control, ControlError, RemoteError
-
     regions = cluster.topology.zones_by_region
     home = regions.get(region or cluster.region)
     if home is None:
@@ -71,8 +70,6 @@ def ask(cluster: Cluster, region: str | None, request: dict[str, str]) -> dict[s
 
 def change(cluster: str | None, region: str | None, force: bool, as_json: bool, **request: str) -> dict[str, Any]:
     """Send a change of a user, access key or policy to the control plane, and print the new state."""
-    from chaos.commands.show import console
-
     if "/" in request.get("user", ""):
         request["account"], request["user"] = request["user"].split("/", 1)
     made = ownership.attach_to_change(cluster, force=force)
@@ -94,8 +91,6 @@ def change(cluster: str | None, region: str | None, force: bool, as_json: bool, 
 @app.command()
 def show(cluster: ClusterOption = None, region: Region = None, as_json: AsJson = False) -> None:
     """List users and customer keys; --json has the policies, too."""
-    from cluster.runtime import attach
-
     made = attach(ownership.chosen(cluster).id)
     found = ask(made, region, {"action": "show"})
     if as_json:
@@ -150,8 +145,6 @@ def put_policy(
     as_json: AsJson = False,
 ) -> None:
     """Attach a policy to a user, in place of one of the same name."""
-    from cluster.runtime import attach
-
     try:
         text = source.read_text(file)
     except DocumentError as error:
@@ -170,7 +163,6 @@ def put_policy(
 
 def warn_of_unknown_actions(policy: str) -> None:
     """Warn of a policy's unknown actions, which IAM accepts too. A misspelt action in a Deny forbids nothing."""
-    from chaos.commands.show import console
     from cluster.api import OPERATIONS, STREAM_OPERATIONS
     from cluster.api.access.permissions import OTHER_ACTIONS
 
@@ -184,8 +176,6 @@ def warn_of_unknown_actions(policy: str) -> None:
 
 def warn_of_other_regions(policy: str, region: str) -> None:
     """Warn of resource ARNs in other regions, as in a policy copied from AWS: they match nothing here."""
-    from chaos.commands.show import console
-
     for arn in dict.fromkeys(arn for statement in read_policy(policy) for arn in statement.resources):
         parts = arn.split(":")
         if len(parts) > 4 and parts[2] == "dynamodb" and "${" not in parts[3] and not like(region, parts[3]):

@@ -13,7 +13,8 @@ from rich.table import Table
 
 from blackstart.errors import ExitCode
 from chaos.commands.ownership import AsJson
-from chaos.commands.show import COLOURS, results
+from chaos.commands.show import COLOURS
+from chaos.commands.terminal import results
 from chaos.commands.which_run import HELP, game_day
 from reports import regressions
 from reports.all_figures import all_figures

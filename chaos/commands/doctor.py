@@ -15,9 +15,9 @@ import typer
 from rich.markup import escape
 
 from chaos.commands.ownership import AsJson
-from chaos.commands.show import results
+from chaos.commands.terminal import results
 from chaos.nemesis.availability import which
-from cluster.runtime import list_clusters, processes, state
+from cluster.runtime import ON_MACHINES, list_clusters, processes, runtime_of_kind, state, trial
 from cluster.runtime.base import NEEDS_LINUX
 
 app = typer.Typer(add_completion=False)
@@ -74,8 +74,6 @@ def elsewhere() -> Iterator[Diagnosis]:
 def runtimes() -> Iterator[Diagnosis]:
     """Check the prerequisites of the docker and local runtimes, then try each. One usable runtime is enough. Their
     error messages include the remedy."""
-    from cluster.runtime import ON_MACHINES, runtime_of_kind, trial
-
     usable = []
     for kind in ON_MACHINES:
         runtime = runtime_of_kind(kind)

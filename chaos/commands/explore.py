@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import msgspec
 import typer
@@ -21,14 +21,19 @@ from rich.table import Table
 from blackstart.errors import InputError
 from chaos.commands.plants import for_exploring
 from chaos.commands.progress import redraws, working
-from chaos.commands.show import console, results
+from chaos.commands.terminal import console, results
 from chaos.engine.records import commit
+from chaos.explore import workers
+from chaos.explore.coverage import Coverage
+from chaos.explore.features import FEATURES
+from chaos.explore.picture import draw
 from chaos.explore.plain_words import in_plain_words
+from chaos.explore.plants import planted, scenario_of
+from chaos.explore.play import ScenarioOutcome, play
 from chaos.explore.scenario import extra_faults, from_yaml, to_yaml
-
-if TYPE_CHECKING:
-    from chaos.explore.coverage import Coverage
-    from chaos.explore.play import ScenarioOutcome
+from chaos.explore.shrink import shrink as reduce
+from chaos.explore.survey import SEEDS as ENOUGH
+from chaos.explore.survey import survey
 
 app = typer.Typer(add_completion=False)
 SHOWN_MAX = 12
@@ -55,8 +60,6 @@ def explore(
     as_json: Annotated[bool, typer.Option("--json", help="Print the summary as JSON on stdout.")] = False,
 ) -> None:
     """Explore the cluster in the simulator: random topologies, loads and faults, checked at every step."""
-    from chaos.explore.features import FEATURES
-
     if shrink is not None and replay is not None:
         raise InputError("--shrink and --replay exclude each other", hint="--replay plays what --shrink saved.")
     wanted = wanted or []
@@ -79,9 +82,6 @@ def explore(
 def _swarm(
     seeds: range, plant: str | None, wanted: list[str], jobs: int, people: Console, *, keep_going: bool, as_json: bool
 ) -> int:
-    from chaos.explore import workers
-    from chaos.explore.coverage import Coverage
-
     jobs = jobs or workers.cores()
     people.print(f"seeds {seeds.start} to {seeds.stop - 1}, commit {commit() or 'unknown'}, {jobs} processes"
                  + (f", seeded bug {plant}" if plant else "") + (f", with {', '.join(wanted)}" if wanted else ""),
@@ -112,10 +112,6 @@ def _swarm(
 
 def _survey(seeds: int | None, jobs: int, *, as_json: bool) -> int:
     """Search for each seeded bug, printing rows on stdout as they come."""
-    from chaos.explore import workers
-    from chaos.explore.survey import SEEDS as ENOUGH
-    from chaos.explore.survey import survey
-
     found = []
     out = sys.stdout  # saved first, because the status line redirects it
     with working("exploring with seeded bugs"):
@@ -230,9 +226,6 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
 
 
 def _replay(path: Path, *, as_json: bool) -> int:
-    from chaos.explore.plants import planted
-    from chaos.explore.play import play
-
     try:
         text = path.read_text()
     except OSError as error:
@@ -256,10 +249,6 @@ def _say_outcome(outcome: ScenarioOutcome, people: Console) -> None:
 
 
 def _shrink(seed: int, plant: str | None, wanted: list[str], out: Path, *, as_json: bool) -> int:
-    from chaos.explore.picture import draw
-    from chaos.explore.plants import planted, scenario_of
-    from chaos.explore.shrink import shrink as reduce
-
     module = planted(plant) if plant is not None else None
     with working("shrinking") as status:
 

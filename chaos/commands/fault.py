@@ -12,7 +12,7 @@ import typer
 from blackstart.errors import Deviation, ExitCode, InputError, PlatformError
 from chaos.commands.operating.environment import Environment, TargetsOption
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
-from chaos.commands.show import console, results
+from chaos.commands.terminal import console, results
 from chaos.faults.registry import faults
 from chaos.machines.record import known_ids, load
 from chaos.machines.registry import machine_of, machine_types

@@ -15,7 +15,7 @@ import typer
 from blackstart.errors import ExitCode, InputError, PlatformError
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change, use_of
-from chaos.commands.show import console as notes
+from chaos.commands.terminal import console as notes
 from cluster.runtime.base import Cluster
 from cluster.runtime.claims import Use
 from loadgen.address import Address, on_aws, region_of

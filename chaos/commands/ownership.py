@@ -8,15 +8,16 @@ from __future__ import annotations
 
 import sys
 from contextlib import AbstractContextManager, nullcontext
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 import typer
 
 from blackstart.errors import InputError
-
-if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster
-    from cluster.runtime.claims import Claim, Use
+from chaos.keeper.process import keeper_of
+from cluster.runtime import KINDS, RuntimeFailed, attach, claims, list_clusters, runtime_of_kind, state
+from cluster.runtime.base import Cluster
+from cluster.runtime.claims import BY_HAND, GAME_DAY, SERVED, Claim, Use, current_user
+from cluster.runtime.processes import command_line
 
 ClusterOption = Annotated[
     str | None, typer.Option("--cluster", help="Cluster id; by default the one that you started yourself.")
@@ -46,15 +47,11 @@ class ClusterFacts(NamedTuple):
 
     def by_hand(self) -> bool:
         """Whether the current user started the cluster manually."""
-        from cluster.runtime.claims import BY_HAND, SERVED, current_user
-
         return self.owner is not None and self.owner.what in (BY_HAND, SERVED) and self.owner.user == current_user()
 
     def objections(self, *, alone: bool, stays: bool = False) -> list[str]:
         """List the owner and users because of whom changing a cluster needs confirmation. With ``alone``, this user's
         own programs count too. This user's ``serve`` does not count if the cluster ``stays``."""
-        from cluster.runtime.claims import SERVED, current_user
-
         if self.owner is None:
             return [self.owned()]
         me = current_user()
@@ -69,9 +66,6 @@ class ClusterFacts(NamedTuple):
 
     def owned(self) -> str:
         """Describe the cluster's owner, with its command line if it is a running program."""
-        from cluster.runtime.claims import BY_HAND, GAME_DAY, SERVED
-        from cluster.runtime.processes import command_line
-
         if self.owner is None:
             return f"another installation's: {self.elsewhere}" if self.elsewhere else UNKNOWN
         program = self.owner.what not in (BY_HAND, GAME_DAY, SERVED) and self.owner.pid and self.owner.active()
@@ -91,9 +85,6 @@ class ClusterFacts(NamedTuple):
 
 def standing(cluster_id: str, kind: str) -> ClusterFacts:
     """Look up a cluster's owner and users in this machine's records. Its observers do not count as users."""
-    from chaos.keeper.process import keeper_of
-    from cluster.runtime import claims, state
-
     directory = state.clusters() / cluster_id
     if cluster_id not in state.known_ids():
         return ClusterFacts(cluster_id, kind, None, elsewhere=trace_of(cluster_id, kind))
@@ -110,8 +101,6 @@ def standing(cluster_id: str, kind: str) -> ClusterFacts:
 
 def trace_of(cluster_id: str, kind: str) -> str:
     """Describe a cluster that has no record; empty if nothing is known."""
-    from cluster.runtime import KINDS, RuntimeFailed, runtime_of_kind
-
     try:
         return str(runtime_of_kind(kind).trace_of(cluster_id)) if kind in KINDS else ""
     except RuntimeFailed:
@@ -120,8 +109,6 @@ def trace_of(cluster_id: str, kind: str) -> str:
 
 def all_standing() -> list[ClusterFacts]:
     """The owner and users of every cluster found on this machine."""
-    from cluster.runtime import list_clusters
-
     return [standing(cluster_id, kind) for cluster_id, kind in list_clusters().items()]
 
 
@@ -139,8 +126,6 @@ def one_name(argument: str | None, option: str | None) -> str | None:
 
 def existing(named: str) -> ClusterFacts:
     """The cluster of that id. Raises :class:`InputError` if there is none."""
-    from cluster.runtime import list_clusters
-
     known = list_clusters()
     if named not in known:
         raise InputError(f"there is no cluster {named} here", hint=f"There are: {', '.join(known) or 'none'}.")
@@ -176,8 +161,6 @@ def allow(asked: ClusterFacts, *, force: bool, alone: bool = False, stays: bool 
 
 def use_of(cluster: Cluster | None, what: str) -> AbstractContextManager[Use | None]:
     """A context manager that registers this process as a user of the cluster, for other commands to see."""
-    from cluster.runtime.claims import Use
-
     return nullcontext() if cluster is None else Use(cluster.state_dir, what)
 
 
@@ -188,8 +171,6 @@ def at_terminal() -> bool:
 
 def attach_to_change(named: str | None, *, force: bool) -> Cluster:
     """Attach to the cluster that a command is about to change. Raises :class:`InputError` if not allowed."""
-    from cluster.runtime import attach
-
     asked = chosen(named)
     allow(asked, force=force, stays=True)
     return attach(asked.id)

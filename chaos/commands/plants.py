@@ -11,6 +11,7 @@ from rich.table import Table
 
 from blackstart.errors import InputError
 from chaos.commands.ownership import AsJson
+from chaos.commands.terminal import console, results
 from chaos.plants import Plant, Planted, catalogue, find_plant
 
 if TYPE_CHECKING:
@@ -21,8 +22,6 @@ app = typer.Typer(add_completion=False)
 @app.command()
 def plants(as_json: AsJson = False) -> None:
     """List the seeded bugs, what each breaks, and what catches it: a game day's check or 'blackstart explore'."""
-    from chaos.commands.show import console, results
-
     found = catalogue()
     explored = only_explored()
     if as_json:

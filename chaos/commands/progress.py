@@ -8,10 +8,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from chaos.commands.show import console
+from rich.console import Console
+
+from chaos.commands.terminal import console
 
 if TYPE_CHECKING:
-    from rich.console import Console
     from rich.status import Status
 
 COUNT_EVERY_S = 10.0

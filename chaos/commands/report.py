@@ -13,7 +13,8 @@ from rich.table import Table
 from blackstart.errors import InputError
 from chaos.commands.compare import hold_against
 from chaos.commands.progress import working
-from chaos.commands.show import COLOURS, console, results
+from chaos.commands.show import COLOURS
+from chaos.commands.terminal import console, results
 from chaos.commands.which_run import HELP, game_day
 from reports.conclude import publish, stored_verdict, unrepeatable
 from reports.figures import NOT_RECORDED

@@ -18,7 +18,8 @@ from chaos.commands.live import Display
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
 from chaos.commands.ownership import ForceOption
 from chaos.commands.plants import for_exploring, for_game_days
-from chaos.commands.show import console, results, show_plan, show_verdict
+from chaos.commands.show import show_plan, show_verdict
+from chaos.commands.terminal import console, results
 from chaos.commands.watching.receivers import Receivers
 from chaos.engine.game import GameDay, Listener
 from chaos.engine.stop import StopRequest, signals

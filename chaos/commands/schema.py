@@ -12,7 +12,7 @@ import typer
 from canaries.notify import file as notify_file
 from canaries.rules import file as rules_file
 from canaries.watch import file as watch_file
-from chaos.commands.show import console
+from chaos.commands.terminal import console
 from chaos.playbook import find, json_schema
 from chaos.playbook.load import KIND
 from chaos.playbook.reference import notify_tables, rules_tables, table_of, tables, topology_tables, watch_tables

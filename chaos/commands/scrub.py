@@ -6,22 +6,26 @@ import json
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import msgspec
 import typer
+from rich.console import Console
 
 from blackstart.errors import ExitCode, PlatformError
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
+from chaos.commands.terminal import console, results
 from chaos.engine.view import EMPTY
+from chaos.systems.dynamo.evidence.compare_regions import RegionScrub
+from chaos.systems.dynamo.evidence.scrub import scrub as run_scrub
+from chaos.systems.dynamo.evidence.scrub import scrub_reader_of
 from chaos.systems.dynamo.watch import WATCHED
+from cluster.runtime.base import Cluster
+from cluster.runtime.claims import Use
+from cluster.runtime.control import Control
+from reports.checkers.dynamo import archive_agrees, replicas_agree
 from reports.phrases import counted
-
-if TYPE_CHECKING:
-    from rich.console import Console
-
-    from cluster.runtime.base import Cluster
-    from reports.rundir import CheckResult, Scrub, ScrubDisk, ScrubGroup
+from reports.rundir import CheckResult, Scrub, ScrubDisk, ScrubGroup
 
 app = typer.Typer(add_completion=False)
 
@@ -43,13 +47,6 @@ def scrub(
 
     A partition's rows are its items and its system keys, so their number differs from region to region.
     """
-    from chaos.commands.show import console, results
-    from chaos.systems.dynamo.evidence.compare_regions import RegionScrub
-    from chaos.systems.dynamo.evidence.scrub import scrub as run_scrub
-    from chaos.systems.dynamo.evidence.scrub import scrub_reader_of
-    from cluster.runtime.claims import Use
-    from cluster.runtime.control import Control
-
     it = attach_to_change(cluster, force=force)
     out = console()
     told: list[dict[str, Any]] = []
@@ -86,8 +83,6 @@ def scrub(
 
 def judge(done: Scrub) -> list[CheckResult]:
     """Run the replica and archive checks on a scrub; none if there is no table yet."""
-    from reports.checkers.dynamo import archive_agrees, replicas_agree
-
     if not done.groups:
         return []
     return [replicas_agree.check(done), archive_agrees.check(done, expected=done.archived)]

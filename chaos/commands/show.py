@@ -1,24 +1,20 @@
-"""Terminal output: results on stdout, notes on stderr."""
+"""Prints plans and verdicts on the terminal."""
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
-from typing import IO, Any, cast
 
 from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
+from chaos.commands.terminal import results
 from chaos.planning.planned import Planned
-from chaos.planning.prepare import Prepared
+from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition
 from cluster.documents.units import format_duration
 from reports.rundir import Verdict
-
-NO_EDGE = 10_000
-"""The width of non-terminal output, large enough that nothing wraps."""
 
 NARROW = 100
 
@@ -34,41 +30,8 @@ COLOURS = {
 }
 
 
-def console() -> Console:
-    """The console for notes: progress, warnings, hints."""
-    return _console(stderr=True)
-
-
-def results(*, beside_json: bool = False) -> Console:
-    """The console for results: stdout, or stderr if stdout is reserved for JSON."""
-    return _console(stderr=beside_json)
-
-
-def _console(*, stderr: bool) -> Console:
-    made = Console(stderr=stderr, highlight=False)
-    if not made.file.isatty():
-        made.width = NO_EDGE
-        made.file = cast("IO[str]", Unpadded(made.file))
-    return made
-
-
-class Unpadded:
-    """A file wrapper that strips trailing spaces: tables pad every line to the longest, which may be very long."""
-
-    def __init__(self, file: IO[str]) -> None:
-        self._file = file
-
-    def write(self, text: str) -> int:
-        return self._file.write(re.sub(r" +\n", "\n", text))
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._file, name)
-
-
 def show_plan(prepared: Prepared, to: Console | None = None) -> None:
     """Print everything that a run of this playbook would do."""
-    from chaos.planning.prepare import ExternalTarget
-
     out = to or results()
     plan, playbook = prepared.plan, prepared.playbook
     system = prepared.subject.system if isinstance(prepared.subject, ExternalTarget) else None
@@ -126,8 +89,6 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
 
 
 def load_text(prepared: Prepared) -> str:
-    from chaos.planning.prepare import ExternalTarget
-
     load, subject = prepared.playbook.load, prepared.subject
     floor = f" (invalid below {load.floor:g})" if load.floor else ""
     offered = (

@@ -17,7 +17,7 @@ import typer
 from blackstart.errors import InputError, PlatformError
 from chaos.commands.fault import heal_everything
 from chaos.commands.ownership import AsJson
-from chaos.commands.show import console, results
+from chaos.commands.terminal import console, results
 from chaos.machines import record, registry
 from chaos.nemesis import lockout, reaper
 from chaos.nemesis.healing import heal_entry

@@ -13,6 +13,8 @@ import typer
 
 from blackstart.errors import InputError, PlatformError
 from chaos.commands.ownership import ClusterOption, chosen
+from chaos.systems.dynamo.evidence.stream import calls_to
+from cluster.runtime import attach
 from loadgen.streams.consumer import Call, CallRefused, Consumer, Json, ask
 
 app = typer.Typer(add_completion=False, no_args_is_help=True)
@@ -38,9 +40,6 @@ def tail(
     as_json: Annotated[bool, typer.Option("--json", help="Print one record per line, in GetRecords format.")] = False,
 ) -> None:
     """Print a table's changes, those of each item in order, until Ctrl-C or the end of the stream."""
-    from chaos.systems.dynamo.evidence.stream import calls_to
-    from cluster.runtime import attach
-
     it = attach(chosen(cluster).id)
     if region is not None and region not in it.topology.zones_by_region:
         raise InputError(

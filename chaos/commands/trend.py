@@ -13,7 +13,8 @@ from rich.markup import escape
 from rich.table import Table
 
 from blackstart.errors import InputError
-from chaos.commands.show import COLOURS, console, results
+from chaos.commands.show import COLOURS
+from chaos.commands.terminal import console, results
 from reports.figures import FIGURES, stored
 from reports.phrases import shortened
 from reports.render.trend import Point, costs_of, latest, page, point

@@ -5,12 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from blackstart.errors import InputError
-
-if TYPE_CHECKING:
-    from reports.rundir import RunDir
+from reports.rundir import RunDir, RunDirError, is_played
 
 RUNS = Path("runs")
 LATEST = "latest"
@@ -32,8 +29,6 @@ def game_day(named: str) -> RunDir:
 
 
 def _ended(path: Path) -> RunDir:
-    from reports.rundir import RunDir, is_played
-
     if (path / "plan.json").exists() and _of_canaries(run := RunDir.open(path)):
         hint = f"`blackstart dashboard {run.path}` shows what they saw."
         raise InputError(f"{run.path} was recorded by canaries: there is no game day to judge", hint=hint)
@@ -43,8 +38,6 @@ def _ended(path: Path) -> RunDir:
 
 
 def _by_time(named: str) -> RunDir:
-    from reports.rundir import is_played
-
     ended = (run for run in _game_days() if not is_played(run.path))
     latest = next(ended, None)
     if latest is None:
@@ -65,8 +58,6 @@ def _by_time(named: str) -> RunDir:
 
 def _game_days() -> Iterator[RunDir]:
     """Yield the run directories of all game days under :data:`RUNS`, newest first."""
-    from reports.rundir import RunDir, RunDirError
-
     for path in sorted(RUNS.glob("*/plan.json"), reverse=True):  # their names begin with the time
         try:
             run = RunDir.open(path.parent)

@@ -16,7 +16,7 @@ from chaos.commands.backups.client import ApiClient, ApiRefused, Json, RegionOpt
 from chaos.commands.backups.places import BUCKET, UserFiles, staging, user_files
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
 from chaos.commands.progress import working
-from chaos.commands.show import console
+from chaos.commands.terminal import console
 from cluster.api import create_table
 from cluster.core.errors import ApiError
 from cluster.wire.item_files.found import UnreadableFile

@@ -13,13 +13,17 @@ import typer
 
 from blackstart.errors import ExitCode, InputError, Interrupted
 from chaos.commands import ownership
+from chaos.commands.terminal import console
 from chaos.nemesis.journal import Journal
+from chaos.systems.dynamo.releases.ledger import Ledger
+from cluster.runtime import Cluster
+from cluster.runtime.claims import Use
+from cluster.runtime.control import Control
 
 if TYPE_CHECKING:
     from chaos.playbook.deploy import DeployOptions
     from chaos.systems.dynamo.releases.plan import Deployment, Order
     from chaos.systems.dynamo.releases.real import RealFleet
-    from cluster.runtime import Cluster
 
 RUNTIMES = ("docker", "local")
 
@@ -48,9 +52,7 @@ def deploy(
 ) -> None:
     """Deploy a release: one node, one zone, then the others. Exit code 1 if it was rolled back."""
     from chaos.systems.dynamo.releases.deployer import plan
-    from chaos.systems.dynamo.releases.ledger import Ledger
     from chaos.systems.dynamo.releases.real import RealFleet
-    from cluster.runtime.control import Control
 
     asked = {"label": label, "batch": batch, "bake": bake, "error-rate": error_rate, "latency": latency}
     options = checked(asked | {"patience": patience})
@@ -103,8 +105,6 @@ def checked(asked: dict[str, Any]) -> DeployOptions:
 
 def give(made: Cluster, order: Order) -> Deployment:
     """Tell a cluster's unfinished deployment to pause, resume or abort; a stuck one retries its rollback."""
-    from chaos.systems.dynamo.releases.ledger import Ledger
-
     ledger = Ledger(made.state_dir)
     it = ledger.read()
     if it is None or not it.unfinished:
@@ -120,9 +120,7 @@ def give(made: Cluster, order: Order) -> Deployment:
 def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
     """Run a deployment and print its progress. Raises :class:`Interrupted` on a signal, with no node left stopped."""
     from chaos.systems.dynamo.releases.deployer import Deployer, Surroundings
-    from chaos.systems.dynamo.releases.ledger import Ledger
     from chaos.systems.dynamo.releases.watchers import Watchers
-    from cluster.runtime.claims import Use
 
     began, watchers, journal = time.monotonic(), Watchers(made.state_dir), Journal(made.state_dir)
 
@@ -176,8 +174,6 @@ def way_on(made: Cluster) -> str:
 
 
 def say(text: str) -> None:
-    from chaos.commands.show import console
-
     console().print(text, markup=False, highlight=False, soft_wrap=True)
 
 
@@ -192,7 +188,6 @@ def described(it: Deployment) -> dict[str, Any]:
 
 def in_status(made: Cluster) -> tuple[dict[str, Any], list[str]]:
     """The deployment's JSON fields and text lines for ``cluster status``."""
-    from chaos.systems.dynamo.releases.ledger import Ledger
     from chaos.systems.dynamo.releases.real import running_on
 
     ledger = Ledger(made.state_dir)
@@ -211,7 +206,5 @@ def in_status(made: Cluster) -> tuple[dict[str, Any], list[str]]:
 
 def refuse_while_unfinished(made: Cluster) -> None:
     """Raise :class:`InputError` while a deployment is unfinished, for changes that would prevent its rollback."""
-    from chaos.systems.dynamo.releases.ledger import Ledger
-
     if (it := Ledger(made.state_dir).read()) is not None and it.unfinished:
         raise InputError(it.says(), hint="Nothing was changed: this would prevent a rollback. Let it end first.")

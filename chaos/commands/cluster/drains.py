@@ -12,11 +12,13 @@ from blackstart.errors import InputError
 from blackstart.nodes import select
 from chaos.commands import ownership
 from chaos.commands.ownership import AsJson, ClusterId
+from chaos.commands.progress import working
+from chaos.commands.terminal import results
+from cluster.runtime.base import Cluster
 from reports.phrases import counted
 
 if TYPE_CHECKING:
     from chaos.systems.dynamo.faults.drain import DrainProgress
-    from cluster.runtime.base import Cluster
 
 ToDrain = Annotated[str, typer.Argument(metavar="NODE|az=b", help="A node, or a selector as in playbooks.")]
 
@@ -29,7 +31,6 @@ def drain(
     as_json: AsJson = False,
 ) -> None:
     """Move leaders and replicas off nodes so that they can be stopped. Exit code 1 if the drain is incomplete."""
-    from chaos.commands.progress import working
     from chaos.machines.cluster import ClusterMachine
     from chaos.systems.dynamo.faults.drain import draining_of
 
@@ -54,8 +55,6 @@ def drain(
 
 def show(cluster: str, what: str, nodes: list[str], said: str, now: DrainProgress) -> None:
     """Print the result of a drain, and whether the nodes can be stopped now."""
-    from chaos.commands.show import results
-
     out = results()
     out.print(f"{', '.join(nodes)}: {said}", markup=False, soft_wrap=True)
     if now.can_stop:
@@ -75,7 +74,6 @@ def undrain(
     as_json: AsJson = False,
 ) -> None:
     """Return drained nodes to service. Leaders and replicas move back automatically."""
-    from chaos.commands.show import results
     from chaos.machines.cluster import ClusterMachine
     from chaos.systems.dynamo.faults.drain import draining_of
 

@@ -5,16 +5,15 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from blackstart.errors import InputError, PlatformError
 from chaos.commands import ownership
 from chaos.commands.cluster.deploy import refuse_while_unfinished
 from chaos.commands.ownership import AsJson, ClusterId
+from chaos.commands.terminal import results
 from cluster.core.formats import NEWEST, OLDEST
-
-if TYPE_CHECKING:
-    from cluster.runtime.control import Control
+from cluster.runtime.control import Control, RemoteError, Unreachable
 
 ACTIVATE_TIMEOUT_S = 10.0
 """The control plane waits up to 2 s for each node, in parallel."""
@@ -52,8 +51,6 @@ def describe_format(cluster_id: str, rows: Sequence[dict[str, Any]]) -> str:
 
 def raise_format(control: Control, admins: Sequence[str]) -> Activated:
     """Ask the control plane's leader to upgrade the format. Raises :class:`InputError` if nodes are not ready."""
-    from cluster.runtime.control import RemoteError, Unreachable
-
     deadline = time.monotonic() + ACTING_TIMEOUT_S
     while True:
         said = []
@@ -87,9 +84,6 @@ def activate(
     as_json: AsJson = False,
 ) -> None:
     """Let a cluster of an older release use the formats of this one. There is no way back to the older release."""
-    from chaos.commands.show import results
-    from cluster.runtime.control import Control
-
     made = ownership.attach_to_change(ownership.one_name(cluster, option), force=force)
     refuse_while_unfinished(made)
     admins = [node.name for node in made.nodes.values() if node.role == "autoadmin"]

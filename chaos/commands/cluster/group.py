@@ -11,14 +11,16 @@ from blackstart.errors import InputError
 from chaos.commands import ownership
 from chaos.commands.cluster import deploy, drains, formats, grow, recover, status, up
 from chaos.commands.ownership import AsJson, ClusterId
+from chaos.commands.terminal import console, results
+from chaos.keeper.process import end_keeper
+from cluster import runtime as runtimes
+from cluster.runtime import claims, state
 
 app = typer.Typer(add_completion=False, no_args_is_help=True, help="Start, inspect and stop a cluster.")
 
 
 def list_all(as_json: AsJson = False) -> None:
     """List the clusters on this machine: owner, purpose, start time and users."""
-    from chaos.commands.show import console, results
-
     found = ownership.all_standing()
     if as_json:
         print(json.dumps({"schema": 1, "clusters": [one.to_json() for one in found]}))
@@ -37,8 +39,6 @@ def down(
     as_json: AsJson = False,
 ) -> None:
     """Remove a cluster and everything it made on this machine, also after its controller was killed."""
-    from chaos.commands.show import console
-
     named = ownership.one_name(cluster, option)
     if everything and (force or named is not None):
         raise InputError("--all takes neither a cluster nor --force", hint="Name a cluster that others have, too.")
@@ -63,11 +63,6 @@ def down(
 
 def take_down(one: ownership.ClusterFacts) -> None:
     """Remove a cluster and notify its users."""
-    from chaos.commands.show import console
-    from chaos.keeper.process import end_keeper
-    from cluster import runtime as runtimes
-    from cluster.runtime import claims, state
-
     end_keeper(one.id)
     out = console()
     for claim in one.users:

@@ -7,18 +7,20 @@ import re
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
 from blackstart.errors import InputError
 from chaos.commands import ownership
 from chaos.commands.ownership import AsJson, ClusterId
+from chaos.commands.progress import working
+from chaos.commands.terminal import results
+from cluster.growth import plan_growth
+from cluster.runtime.base import Cluster
+from cluster.runtime.control import Control, ControlError
+from cluster.topology import RACK_NODES_MAX, ROLES
 from reports.phrases import counted
-
-if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster
-    from cluster.runtime.control import Control
 
 EXAMPLE = "Write --add storage=1,az=b or storage=2,rack=b1; without a place, every zone gets so many."
 STALLED_S = 60.0
@@ -37,11 +39,7 @@ def grow(
     as_json: AsJson = False,
 ) -> None:
     """Add storage nodes, and wait until they have their share of replicas. Exit code 1 while they do not."""
-    from chaos.commands.progress import working
-    from chaos.commands.show import results
     from chaos.systems.dynamo.actions import growth
-    from cluster.growth import plan_growth
-    from cluster.runtime.control import Control
 
     wanted = [parse(text) for text in add]
     made = ownership.attach_to_change(ownership.one_name(cluster, option), force=force)
@@ -71,8 +69,6 @@ def grow(
 
 def parse(text: str) -> tuple[int, str]:
     """Parse ``--add`` into a node count and a rack or zone (empty for every zone). Raises :class:`InputError`."""
-    from cluster.topology import RACK_NODES_MAX, ROLES
-
     terms = [term.partition("=") for term in text.replace(" ", "").split(",")]
     given = {name: value for name, _, value in terms}
     if others := [name for name in given if name in ROLES and name != "storage"]:
@@ -95,7 +91,6 @@ def wait_until_filled(
 ) -> tuple[dict[str, int], bool]:
     """Wait for rebalancing; return each new node's replica count, and whether it finished."""
     from chaos.systems.dynamo.actions.growth import POLL_S, acting_status
-    from cluster.runtime.control import ControlError
 
     held, progress_at = dict.fromkeys(names, 0), time.monotonic()
     while True:

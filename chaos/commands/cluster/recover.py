@@ -16,6 +16,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
+from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
@@ -23,16 +24,17 @@ from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands import ownership
 from chaos.commands.cluster.up import wait_serving
+from chaos.commands.progress import working
+from chaos.commands.terminal import results
 from cluster.core.archive import of_generation
 from cluster.core.shape import is_index_table
+from cluster.runtime import ON_MACHINES, Cluster, RuntimeFailed, attach
+from cluster.runtime.control import Control, ControlError, RemoteError, Unreachable
+from cluster.runtime.host import HostError
 from cluster.world import ObjectFailed
 
 if TYPE_CHECKING:
-    from rich.console import Console
-
     from cluster.node.inventory import Inventory
-    from cluster.runtime import Cluster
-    from cluster.runtime.control import Control
 
 CONTROL, STORAGE = "autoadmin", "storage"
 REFUSE, STOP, SKIP = "refuse", "stop", "skip"
@@ -214,9 +216,6 @@ def show(out: Console, found: Inventory, standing: Survivors, lost: list[str], *
 
 def start_all(made: Cluster, tell: Tell) -> list[str]:
     """Start every stopped node; return those that fail, whose disks count as lost."""
-    from cluster.runtime import RuntimeFailed
-    from cluster.runtime.host import HostError
-
     off = [name for name in made.nodes if made.process(name) is None]
     if not off:
         return []
@@ -238,8 +237,6 @@ def start_all(made: Cluster, tell: Tell) -> list[str]:
 
 def statuses(made: Cluster, control: Control) -> tuple[Answers, dict[str, str]]:
     """Query the running storage and control plane nodes; return their statuses, and the unresponsive ones' roles."""
-    from cluster.runtime.control import ControlError
-
     found, silent = {}, {}
     for node in made.nodes.values():
         if node.role in (CONTROL, STORAGE) and made.process(node.name) is not None:
@@ -275,7 +272,6 @@ def look(made: Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
 def carry_out(made: Cluster, standing: Survivors, found: Inventory, *, past_gaps: bool, tell: Tell) -> None:
     """Replace the disks and restore until every table serves. Raises :class:`PlatformError`."""
     from cluster.node.control.catalog import Catalog
-    from cluster.runtime.control import Control
 
     generation = max(found.generation, *made.state.generations.values(), 1) + 1
     sources = found.sources(past_gaps=past_gaps) if standing.lost else None
@@ -304,8 +300,6 @@ def is_under_way(made: Cluster, control: Control) -> bool:
 
 def ask(control: Control, admins: Sequence[str], method: str, params: Any = None) -> Any:
     """Call a method on the control plane's leader, with retries. Raises :class:`PlatformError` on a timeout."""
-    from cluster.runtime.control import RemoteError, Unreachable
-
     deadline = time.monotonic() + BEGIN_TIMEOUT_S
     while True:
         said = []
@@ -369,11 +363,6 @@ def recover(
     as_json: ownership.AsJson = False,
 ) -> None:
     """Bring a cluster that lost its disks back from its archive."""
-    from chaos.commands.progress import working
-    from chaos.commands.show import results
-    from cluster.runtime import ON_MACHINES, attach
-    from cluster.runtime.control import Control
-
     if gaps not in GAPS:
         raise InputError(f"--gaps {gaps} is none of {', '.join(GAPS)}")
     named = ownership.one_name(cluster, option)

@@ -6,9 +6,10 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import typer
+from rich.console import Console
 from rich.markup import escape
 from rich.measure import Measurement
 from rich.table import Table
@@ -18,14 +19,13 @@ from chaos.commands.cluster import deploy, formats
 from chaos.commands.cluster.reach import described
 from chaos.commands.cluster.up import show_observers
 from chaos.commands.ownership import AsJson, ClusterId
+from chaos.commands.terminal import NO_EDGE, results
 from chaos.systems.dynamo.watch import placement
 from cluster.core.keys import HASH_BYTES
-
-if TYPE_CHECKING:
-    from rich.console import Console
-
-    from cluster.runtime import Cluster
-    from cluster.runtime.control import Control
+from cluster.runtime import Cluster, RuntimeFailed, attach
+from cluster.runtime.control import Control, ControlError
+from cluster.runtime.host import HostError
+from cluster.world import ObjectFailed
 
 CALL_TIMEOUT_S = 2.0
 WORKERS = 12
@@ -55,10 +55,6 @@ LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage")
 
 def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as_json: AsJson = False) -> None:
     """Show zones, racks, nodes and leaders. Exit code 1 if a node is down or its disk is failing."""
-    from chaos.commands.show import results
-    from cluster.runtime import attach
-    from cluster.runtime.control import Control
-
     asked = ownership.chosen(ownership.one_name(cluster, option))
     made = attach(asked.id)
     with Control(made.peers, made.key, made.id) as control:
@@ -97,10 +93,6 @@ def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as
 
 def node_rows(made: Cluster, control: Control) -> Iterator[dict[str, Any]]:
     """Query each node and yield its status row, in zone and rack order; an unresponsive node's row has the reason."""
-    from cluster.runtime import RuntimeFailed
-    from cluster.runtime.control import ControlError
-    from cluster.runtime.host import HostError
-
     pids: dict[str, int | None] = {}
 
     def ask(name: str) -> dict[str, Any] | str:
@@ -132,7 +124,6 @@ def node_rows(made: Cluster, control: Control) -> Iterator[dict[str, Any]]:
 def ask_archive(made: Cluster, name: str) -> dict[str, Any] | str:
     """Probe the archive node, which has no status call, with a listing; return its resource usage or an error."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
-    from cluster.world import ObjectFailed
 
     reader, process = reader_of(made), made.nodes[name].process()
     if process is None:
@@ -173,8 +164,6 @@ def show_status(out: Console, made: Cluster, rows: list[dict[str, Any]], parts: 
 
 def width_of(out: Console, table: Table) -> int:
     """The table's width without truncation."""
-    from chaos.commands.show import NO_EDGE
-
     return Measurement.get(out, out.options.update(width=NO_EDGE), table).maximum
 
 
@@ -215,8 +204,6 @@ def partition_rows(placed: Mapping[str, Any]) -> list[dict[str, Any]]:
 
 def partition_sizes(control: Control, rows: list[dict[str, Any]]) -> dict[str, int]:
     """The size in bytes of each group's largest B-tree. Older releases report none."""
-    from cluster.runtime.control import ControlError
-
     sizes: dict[str, int] = {}
     for name in [row["name"] for row in rows if row["role"] == "storage" and row["replicas"]]:
         with suppress(ControlError):

@@ -8,7 +8,7 @@ import time
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 from urllib.parse import urlsplit
 
 import typer
@@ -18,12 +18,17 @@ from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.cluster.reach import described, show_reach
 from chaos.commands.ownership import AsJson
 from chaos.commands.plants import for_game_days
+from chaos.commands.progress import working
+from chaos.commands.terminal import results
 from chaos.embedded import PROGRAM
+from chaos.embedded.kept import Kept
+from chaos.keeper.process import directory_of, end_keeper, keeper_of, start_keeper
+from cluster import runtime as runtimes
+from cluster import serving
+from cluster.runtime import Cluster, Runtime, embedded
+from cluster.runtime.claims import BY_HAND, FOR
+from cluster.topology import Topology, load
 from cluster.wire.sigv4 import sign
-
-if TYPE_CHECKING:
-    from cluster.runtime import Cluster, Runtime
-    from cluster.topology import Topology
 
 CALL_TIMEOUT_S = 2.0
 SERVING_TIMEOUT_S = 60.0
@@ -52,11 +57,6 @@ def up(
     as_json: AsJson = False,
 ) -> None:
     """Start a cluster, wait until it serves, and print how to reach it."""
-    from chaos.commands.progress import working
-    from chaos.commands.show import results
-    from chaos.keeper.process import end_keeper, keeper_of, start_keeper
-    from cluster.runtime.claims import BY_HAND, FOR
-
     if data is not None and runtime not in (None, "embedded"):
         raise InputError("--data is for --runtime embedded", hint="Other clusters keep their disks until they go down.")
     if observe:
@@ -105,10 +105,6 @@ def up(
 
 def choose(runtime: str | None, topology: str | None) -> tuple[Runtime, Topology]:
     """The requested runtime and topology, or this machine's defaults. Raises :class:`InputError`."""
-    from cluster import runtime as runtimes
-    from cluster import serving
-    from cluster.topology import load
-
     if runtime is not None and runtime not in runtimes.KINDS:
         raise InputError(f"there is no runtime '{runtime}'", hint=f"The runtimes are {', '.join(runtimes.KINDS)}.")
     chosen = None if topology is None else load(topology)
@@ -120,9 +116,6 @@ def choose(runtime: str | None, topology: str | None) -> tuple[Runtime, Topology
 
 def kept_in(data: Path, topology: Topology, how: dict[str, Any]) -> Cluster:
     """Start the embedded cluster that lives in ``data``, or a new one there."""
-    from chaos.embedded.kept import Kept
-    from cluster.runtime import embedded
-
     with closing(Kept(data)) as kept:
         known = kept.known(topology)
         if known is not None:
@@ -135,9 +128,6 @@ def kept_in(data: Path, topology: Topology, how: dict[str, Any]) -> Cluster:
 
 def show_observers(cluster_id: str) -> None:
     """Print the URLs of a cluster's Prometheus, Alertmanager and canaries, if it has them."""
-    from chaos.commands.show import results
-    from chaos.keeper.process import directory_of, keeper_of
-
     if (found := keeper_of(cluster_id)) is not None and found.urls:
         lines = [
             f"Prometheus    {found.urls['prometheus']}",

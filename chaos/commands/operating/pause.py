@@ -10,6 +10,7 @@ import typer
 from blackstart.errors import InputError
 from chaos.commands.which_run import RUNS
 from chaos.engine.pause import PAUSED
+from reports.rundir.playing import ABORT, is_abortable
 
 app = typer.Typer(add_completion=False)
 resume_app = typer.Typer(add_completion=False)
@@ -36,8 +37,6 @@ def resume(run: Where = RUNS) -> None:
 
 def being_played(below: Path) -> Path:
     """Find the one running game day under ``below`` that has not reached rollback. Raises :class:`InputError`."""
-    from reports.rundir.playing import ABORT, is_abortable
-
     marks = [mark for depth in ("", "*/", "*/*/") for mark in sorted(below.glob(depth + ABORT))]
     runs = [mark.parent for mark in marks if is_abortable(mark.parent)]
     if not runs:

@@ -22,7 +22,8 @@ from chaos.commands.operating.environment import Environment, RunningOption, Tar
 from chaos.commands.ownership import ForceOption
 from chaos.commands.progress import working
 from chaos.commands.run import play
-from chaos.commands.show import console, results, show_plan, show_verdict
+from chaos.commands.show import show_plan, show_verdict
+from chaos.commands.terminal import console, results
 from chaos.engine.hours import Hours
 from chaos.engine.system import RunOptions
 from chaos.faults.fields import duration

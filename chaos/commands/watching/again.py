@@ -14,7 +14,7 @@ import typer
 from blackstart.errors import InputError
 from canaries.notify.file import NotifyFile
 from canaries.notify.notifier import Notifier
-from chaos.commands.show import console
+from chaos.commands.terminal import console
 from chaos.commands.watching.notify import report
 from chaos.monitoring.canary_run import CanaryRun, MonitorTarget, remember, unfinished
 from reports.rundir import RunDir

@@ -15,7 +15,7 @@ from rich.text import Text
 
 from blackstart.errors import InputError
 from canaries.sources.store import COLUMNS, FILE, LabelledRequests, read_breakdown
-from chaos.commands.show import results
+from chaos.commands.terminal import results
 from cluster.documents.units import parse_duration
 from reports.phrases import percent
 

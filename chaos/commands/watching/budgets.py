@@ -14,11 +14,11 @@ from rich.table import Table
 from rich.text import Text
 
 from blackstart.errors import ExitCode, InputError
-from canaries.rules.budget import ErrorBudget
+from canaries.rules.budget import OBJECTIVES, SERIES, ErrorBudget, budgets
 from canaries.rules.file import load
 from canaries.trouble import reads_only_mark
 from chaos.commands.ownership import AsJson
-from chaos.commands.show import results
+from chaos.commands.terminal import results
 from reports.phrases import percent, span
 from reports.rundir import read_events
 
@@ -36,8 +36,6 @@ def print_budgets(
     as_json: AsJson = False,
 ) -> None:
     """Print how much of each objective's error budget is left, and how fast it burns."""
-    from canaries.rules.budget import OBJECTIVES, SERIES, budgets
-
     objectives = [] if rules is None else load(rules)[0].objectives
     if rules is not None and not objectives:
         raise InputError(f"{rules}: has no objectives", hint="'blackstart schema rules --example' prints some.")

@@ -24,7 +24,7 @@ from canaries.series import Series
 from canaries.watch.file import SecondSource, load
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.ownership import ClusterOption, ForceOption, at_terminal, attach_to_change, use_of
-from chaos.commands.show import console
+from chaos.commands.terminal import console
 from chaos.commands.watching.again import command_of, take_leave
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving

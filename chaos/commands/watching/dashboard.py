@@ -16,7 +16,7 @@ import typer
 
 from blackstart.errors import InputError, PlatformError
 from canaries.dashboard.source import ShownRun
-from chaos.commands.show import console
+from chaos.commands.terminal import console
 from cluster.runtime.state import home, write_private
 
 app = typer.Typer(add_completion=False)

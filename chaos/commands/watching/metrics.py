@@ -12,7 +12,7 @@ import typer
 from blackstart.errors import InputError
 from canaries.metrics.meter import Meter
 from chaos.commands.serving import only_here
-from chaos.commands.show import console
+from chaos.commands.terminal import console
 from chaos.commands.watching.dashboard import LOOPBACK, bound
 
 MetricsOption = Annotated[

@@ -16,7 +16,7 @@ from canaries.notify.delivery import deliver
 from canaries.notify.episodes import Notice
 from canaries.notify.file import NotifyFile, Secrets, load
 from canaries.notify.notifier import Notifier, Result
-from chaos.commands.show import console
+from chaos.commands.terminal import console
 from chaos.monitoring.canary_run import CanaryRun
 
 NotifyOption = Annotated[

@@ -28,7 +28,7 @@ from canaries.series import Series
 from canaries.trouble import Trouble, denial_of, reads_only_mark
 from canaries.watchdog import Watchdog
 from chaos.commands.progress import redraws
-from chaos.commands.show import console
+from chaos.commands.terminal import console
 from chaos.commands.watching.availability import (
     LONG_S,
     budget_line,

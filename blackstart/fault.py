@@ -22,7 +22,7 @@ Harm = Literal["none", "cut", "down", "log-damaged"]
 
 
 class NoOptions(Strict):
-    """There are none."""
+    """The options of a fault that takes none."""
 
 
 OptionsT = TypeVar("OptionsT", bound=Strict)

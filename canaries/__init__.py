@@ -1,5 +1,5 @@
 """Canaries: a client in each zone that continuously probes the database, and the alarms on the probes' results.
 
-``plan`` decides what a canary tries, ``availability`` counts it in windows, ``alarms`` judges the windows, ``board``
-puts the two together (all pure); ``driver`` is the process in a zone, ``fleet`` all of them as one.
+``plan`` decides what a canary tries, ``availability`` counts it in windows, ``alarms`` judges the windows, and
+``alarm_board`` combines the two (all pure); ``driver`` is the process in a zone, ``fleet`` manages all of them.
 """

@@ -109,7 +109,7 @@ class Receiver(_Model):
 
 
 class NotifyFile(_Model):
-    """All receivers."""
+    """A notify file: the receivers of alarm notifications."""
 
     version: Literal[1] = Field(description="of this format")
     receivers: list[Receiver] = Field(min_length=1, max_length=RECEIVERS_MAX)

@@ -84,7 +84,7 @@ Length = Annotated[
 
 
 class Case(Strict):
-    """One test of the rules."""
+    """A test case for alarm rules: windows of probe results, and the alarms expected after each."""
 
     name: str = Field(min_length=1, description="what it shows")
     window: Length = Field(default=10.0, description="how long a window lasts")

@@ -92,7 +92,7 @@ Label = Annotated[Name, AfterValidator(_free)]
 
 
 class AvailabilityRule(Strict):
-    """Too many of the last windows are bad."""
+    """Fires an alarm when availability is low in too many of the last windows."""
 
     threshold: Share = Field(description="availability below which a window is bad: 0.9 or 90%")
     windows: Count = Field(default=2, description="bad windows needed to fire the alarm")
@@ -135,7 +135,7 @@ class BurnRateRule(Strict):
 
 
 class CompositeRule(Strict):
-    """Several other alarms are on."""
+    """Fires an alarm when several other alarms are firing."""
 
     alerts: list[str] = Field(min_length=1, description="rules above this one; one `by: az` stands for all its alarms")
     count: Many = Field(description="how many of their alarms must be firing")
@@ -195,7 +195,7 @@ class AlertRule(Strict):
 
 
 class RulesFile(Strict):
-    """All objectives and rules."""
+    """A rules file: availability objectives and alarm rules."""
 
     version: Literal[1] = Field(description="of this format")
     objectives: list[Objective] = Field(default=[], max_length=OBJECTIVES_MAX)

@@ -50,7 +50,7 @@ def _zone_name(name: str) -> str:
 
 
 class Calendar(Strict):
-    """Where periods begin."""
+    """When the calendar periods of an availability objective begin."""
 
     start_time: Annotated[str, BeforeValidator(_start)] = Field(
         default="2024-01-01 00:00:00", alias="startTime", description="when any one period began; this was a Monday"

@@ -75,7 +75,7 @@ class WatchedEndpoint(Strict):
 
 
 class SecondSource(Strict):
-    """What servers or clients measured themselves."""
+    """A source of availability data besides the canaries: what servers or clients measured themselves."""
 
     name: Name = Field(description="such as servers or clients")
     prometheus: Annotated[str, AfterValidator(_source_url), _URL] | None = Field(

@@ -86,7 +86,7 @@ else:
 
 
 class RestartLoopOptions(Strict):
-    """A crash that finds a target still starting waits for it."""
+    """Timing of a loop of crashes and restarts. A crash waits for a target that is still starting."""
 
     every: Duration = Field(default=4.0, ge=1, description="from one crash to the next")
     down: Duration = Field(default=0.5, gt=0, description="from a crash to the next start")

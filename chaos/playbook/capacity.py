@@ -37,7 +37,7 @@ class TableSpec(Strict):
 
 
 class SurgeOptions(Strict):
-    """How much traffic, and where."""
+    """Options of a traffic surge: the extra request rate, and the table or partition that receives it."""
 
     rate: float = Field(gt=0, le=100_000, description="operations a second on top of the load's")
     ramp: Duration = Field(default=0.0, description="time to rise from zero to the full rate")
@@ -64,7 +64,7 @@ class SurgeOptions(Strict):
 
 
 class GrowOptions(Strict):
-    """How many nodes, and where."""
+    """Options of the ``grow`` action: how many storage nodes to add, and in which zones or racks."""
 
     storage: int = Field(default=1, ge=1, le=16, description="storage nodes for each of the places")
     in_: list[str] = Field(default=[], max_length=16, description="zones or racks, as [a, b2]; every zone by default")

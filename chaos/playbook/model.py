@@ -155,7 +155,7 @@ class Budget(Strict):
 
 
 class Safety(Strict):
-    """Limits of the run."""
+    """A playbook's safety limits: maximum duration, fault lease, blast radius and stop conditions."""
 
     max_duration: Duration = Field(default=600.0, description="the whole run, at most")
     lease: Duration = Field(default=15.0, description="how long a fault may outlive a dead controller")
@@ -241,7 +241,7 @@ class Verify(Strict):
 
 
 class ReportSpec(Strict):
-    """Fault-free periods, as the timeline's baseline."""
+    """How long a run goes without faults at its start and end, as a baseline for the report."""
 
     before: Duration = Field(default=10.0, description="quiet running before the first fault")
     after: Duration = Field(default=20.0, description="and after the last heal")

@@ -44,7 +44,7 @@ Words = Annotated[
 
 
 class Question(Strict):
-    """Exactly one of ``http``, ``tcp`` and ``command``."""
+    """A pass/fail probe of a system. Exactly one of ``http``, ``tcp`` and ``command`` must be set."""
 
     http: Url | None = Field(default=None, description="a URL to GET; {address} stands for the node's")
     tcp: int | None = Field(default=None, ge=1, le=65535, description="a port of the node that takes connections")

@@ -39,7 +39,7 @@ class TableDump(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class IndexRows(msgspec.Struct, frozen=True, kw_only=True):
-    """The file. ``tables`` are those with indexes; ``looked_at`` counts all tables."""
+    """The contents of ``indexes.json``. ``tables`` are those with indexes; ``looked_at`` counts all tables."""
 
     schema: int = 1
     looked_at: int = 0

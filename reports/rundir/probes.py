@@ -15,7 +15,7 @@ ProbeOp = Literal["put", "get", "eget", "update", "query", "transaction", "delet
 
 
 class Probe(msgspec.Struct, frozen=True, kw_only=True):
-    """One attempt at one operation. ``boot`` is when it was sent (boot-clock seconds), ``ms`` how long it took.
+    """One request of a canary. ``boot`` is when it was sent (boot-clock seconds), ``ms`` how long it took.
 
     ``endpoint_az`` is the zone of the router it was pinned to, ``az`` the canary's own. ``outcome``: ``ok``; ``fail``:
     certainly did not happen; ``unknown``: may have happened; ``wrong``: the answer was incorrect.

@@ -105,7 +105,7 @@ class Chain(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Recovery(msgspec.Struct, kw_only=True, frozen=True):
-    """How the cluster took one fault, in seconds after its injection.
+    """The cluster's recovery times for one fault, in seconds after its injection.
 
     ``detected_s``: until the cluster's own view showed it (a group below three voters, or a new leader).
     ``writes_stopped_s``: the longest time without an acknowledged write that began before the fault was healed and

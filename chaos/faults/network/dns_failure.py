@@ -15,7 +15,7 @@ from chaos.machines.linux import Victim
 
 
 class DnsFailureOptions(Strict):
-    """The failure mode."""
+    """Options of the ``dns-failure`` fault: whether lookups time out or are refused."""
 
     how: Literal["timeout", "refuse"] = Field(default="timeout", description="no answer comes, or an error at once")
 

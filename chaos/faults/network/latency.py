@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class LatencyOptions(Between):
-    """The added delay."""
+    """Options of the ``latency`` fault: the delay and jitter added to outgoing packets."""
 
     delay: Duration = Field(default=0.05, ge=0.001, le=10, description="added to each packet that a target sends")
     jitter: Duration = Field(default=0.0, le=10, description="maximum extra delay; packets keep their order")

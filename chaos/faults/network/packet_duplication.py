@@ -23,7 +23,7 @@ COPY = 0x0800_0000
 
 
 class PacketDuplicationOptions(Between):
-    """The duplication rate."""
+    """Options of the ``packet-duplication`` fault: the percentage of packets sent twice."""
 
     percent: float = Field(default=10, ge=0.5, le=100, description="of the packets that a target sends")
 

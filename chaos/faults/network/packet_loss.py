@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class PacketLossOptions(Between):
-    """The loss rate."""
+    """Options of the ``packet-loss`` fault: the percentage of incoming packets dropped."""
 
     percent: float = Field(default=10, ge=0.5, le=100, description="of the packets that a target is sent")
 

@@ -28,7 +28,7 @@ Cut = Literal["isolate", "isolate-each", "zones", "halves", "majority-minority",
 
 
 class PartitionOptions(Strict):
-    """Which packets are stopped, and how."""
+    """Options of a network partition: which packets are stopped, and how."""
 
     cut: Cut = Field(
         default="isolate",

@@ -37,7 +37,7 @@ class Sector(NamedTuple):
 
 
 class BitRotOptions(Strict):
-    """Which bytes change."""
+    """Options of the ``bit-rot`` fault: which data on disk is corrupted, and how."""
 
     place: Literal["btree", "log", "archive"] = Field(
         default="btree", description="pages of a replica's B-tree, the node's log, or the archive's objects"

@@ -22,7 +22,7 @@ TICK_S = 0.05
 
 
 class ClockDriftOptions(Strict):
-    """The drift rate."""
+    """Options of the ``clock-drift`` fault: the rate and direction of the drift."""
 
     percent: float = Field(default=10, ge=1, le=100, description="rate at which the clock gains or loses time")
     direction: Literal["ahead", "back"] = Field(default="ahead", description="ahead: it gains")

@@ -18,7 +18,7 @@ from chaos.machines.linux import Victim
 
 
 class DiskErrorOptions(Strict):
-    """The operation that fails."""
+    """Options of the ``disk-error`` fault: which disk operations fail."""
 
     fails: Literal["writes", "syncs", "reads"] = Field(
         default="writes", description="operations that fail with EIO; reads only in the simulator"

@@ -15,7 +15,7 @@ SLACK_BYTES = MIB
 
 
 class DiskFullOptions(Strict):
-    """The space left free."""
+    """Options of the ``disk-full`` fault: how much disk space stays free."""
 
     left_mib: float = Field(
         default=0, ge=0, le=1 << 20, description="MiB that stay free; a node steps aside when a sixteenth is left"

@@ -22,7 +22,7 @@ CLOSED_MEANWHILE_MAX = 16
 
 
 class FdExhaustionOptions(Strict):
-    """The descriptors left free."""
+    """Options of the ``fd-exhaustion`` fault: how many file descriptors stay free."""
 
     left: int = Field(default=0, ge=0, le=10_000, description="descriptors that each process can still open")
 

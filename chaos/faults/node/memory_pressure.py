@@ -11,7 +11,7 @@ from chaos.machines.linux import Victim
 
 
 class MemoryPressureOptions(Strict):
-    """The memory left free."""
+    """Options of the ``memory-pressure`` fault: how much memory a target can still allocate."""
 
     left_mib: int = Field(default=16, ge=4, le=1024, description="MiB that each target can still allocate")
 

@@ -21,7 +21,7 @@ OR_KEEP = "Or say 'with: {unsynced: keep}': the node is then silenced and killed
 
 
 class PowerOffOptions(Strict):
-    """What is lost, and how the nodes start again."""
+    """Options of the ``power-off`` fault: whether unsynced writes are lost, and the time between boots."""
 
     unsynced: Literal["lose", "keep"] = Field(
         default="lose",

@@ -63,13 +63,13 @@ class Traits(Strict):
 
 
 class TargetRole(Traits):
-    """With ``leader``, the role's nodes are one replication group, whose majority the budget protects."""
+    """Settings of a role. With ``leader``, its nodes are a replication group whose majority is protected."""
 
     leader: Question | None = None
 
 
 class TargetNode(Traits):
-    """One node, or all containers of a scaled service."""
+    """A target file's entry for one node, or for all containers of a scaled service."""
 
     service: str | None = Field(default=None, description="a service of the Compose project; by default, NAME")
     container: str | None = Field(default=None, description="alternatively, a container's name")

@@ -42,8 +42,8 @@ from cluster.store.wal import Wal
 from cluster.world import Handle, World
 
 STOP_GRACE_S = 0.1
-SYNCS_KEPT = 256
 """Time for the last messages of a clean stop to leave."""
+SYNCS_KEPT = 256
 
 BORN = "born"
 """Small file: when the data directory was formatted, by the wall clock."""

@@ -49,7 +49,7 @@ def as_text(value: Any) -> Any:
 
 
 class ApiFaultOptions(Strict):
-    """Which requests are affected, and how."""
+    """Options of an API fault: which requests are affected, and how."""
 
     what: What = Field(description="what the client gets, see 'Faults of the API'")
     tables: list[str] = Field(default=[], description="only requests to these tables")

@@ -3,6 +3,7 @@
 import pytest
 
 from chaos.explore.recovering import CONTROL, of_role
+from cluster.node.rpc import RpcError
 from tests.helpers.database import SimDatabase
 
 AFTER_S = 20.0
@@ -52,3 +53,13 @@ def test_a_drained_node_may_stay_off(db):
     ask(db, "drain", {"nodes": ["storage-c1"]})
     db.sim.crash("storage-c1")
     assert not any(named(db, 7))
+
+
+def test_a_leader_whose_lease_has_just_ended_refuses_and_does_not_crash(db):
+    admins = of_role(db, CONTROL)
+    (leader,) = [name for name in admins if db.sim.call(name, "status")["acting"]]
+    (replica,) = db.host(leader).replicas.values()
+    db.sim.partition([leader], admins)
+    db.sim.run_until(lambda: not replica.serving, 5, every_s=0.001)
+    with pytest.raises(RpcError, match="deposed"):
+        db.sim.call(leader, "failed-node", AFTER_S)

@@ -8,6 +8,8 @@ version, so that nodes refuse one that is out of date.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from cluster.api import OPERATIONS
@@ -86,13 +88,13 @@ class AutoAdmin:
         rpc.register("report", self._report, Report, repeated=True)
         rpc.register("export", self._export)
         rpc.register("compare", self._compare, comparison.Question)
-        rpc.register_async("control", self._control, tuple[str, Any])
-        rpc.register_async("activate", self._activate)
-        rpc.register_async("failed-node", self._failed_node, float)
+        rpc.register_async("control", partial(self._as_leader, self._control), tuple[str, Any])
+        rpc.register_async("activate", partial(self._as_leader, lambda _: self._activation.activate()))
+        rpc.register_async("failed-node", partial(self._as_leader, self._failed.next), float)
         rpc.register("map", self._map)
         rpc.register("pace", self._pace, Pace)
-        rpc.register_async("drain", self._drain, dict[str, Any])
-        rpc.register_async("drop-account", self._drop_account, dict[str, str])
+        rpc.register_async("drain", partial(self._as_leader, self._drain), dict[str, Any])
+        rpc.register_async("drop-account", partial(self._as_leader, self._drop_account), dict[str, str])
         rpc.register_async("recover", self._recover, tuple[list[tuple[bytes, bytes]], dict[str, RestoreSource] | None])
         rpc.register("recovery", self._recovery)
 
@@ -231,55 +233,35 @@ class AutoAdmin:
     def _pace(self, sender: str, pace: Pace, responder: Responder) -> None:
         self.state.slowness.heard(sender, pace, self._world.now())
 
-    async def _control(self, sender: str, params: tuple[str, Any]) -> Any:
-        """Execute a control plane operation. Refused as ``not-leader`` if it had no effect, or as ``deposed`` if it may
-        have happened, both with a hint naming the leader."""
+    async def _as_leader(self, handler: Callable[[Any], Awaitable[Any]], sender: str, params: Any) -> Any:
+        """Run an RPC handler that needs the catalog. Refused as ``not-leader`` if it had no effect, or as ``deposed``
+        if it may have had one, both with a hint naming the leader."""
+        if self.state.catalog is None:
+            raise RpcError("not-leader", self._hint())
+        try:
+            return await handler(params)
+        except NotActing as stop:
+            raise RpcError("deposed", self._hint()) from stop
+
+    async def _control(self, params: tuple[str, Any]) -> Any:
         name, request = params
         if name not in (ENSURE_LEDGER, FILTERED_EXPORT) and name not in OPERATIONS and name not in STREAM_ANSWERS:
             raise RpcError("api-error", ("UnknownOperationException", ""))
-        if self.state.catalog is None:
-            raise RpcError("not-leader", self._hint())
         try:
             return await (self._global or self._tables).serve(name, request)
-        except NotActing as stop:
-            raise RpcError("deposed", self._hint()) from stop
         except ApiError as error:
             raise RpcError("api-error", (error.kind, error.message)) from error
 
-    async def _activate(self, sender: str, params: Any) -> dict[str, Any]:
-        """Raise the cluster's format. Refused as :meth:`_control` refuses, or as ``unready``."""
-        if self.state.catalog is None:
-            raise RpcError("not-leader", self._hint())
-        try:
-            return await self._activation.activate()
-        except NotActing as stop:
-            raise RpcError("deposed", self._hint()) from stop
-
-    async def _failed_node(self, sender: str, after_s: float) -> str | None:
-        if self.state.catalog is None:
-            raise RpcError("not-leader", self._hint())
-        return await self._failed.next(after_s)
-
-    async def _drain(self, sender: str, params: dict[str, Any]) -> dict[str, Any]:
+    async def _drain(self, params: dict[str, Any]) -> dict[str, Any]:
         """Drain ``nodes``, or undrain them if ``undo`` is set. Return the drain progress of the nodes in ``of``."""
-        if self.state.catalog is None:
-            raise RpcError("not-leader", self._hint())
-        try:
-            if params.get("nodes"):
-                await self._drains.change([str(node) for node in params["nodes"]], drained=not params.get("undo"))
-            return self._drains.status([str(node) for node in params.get("of") or params.get("nodes") or ()])
-        except NotActing as stop:
-            raise RpcError("deposed", self._hint()) from stop
+        if params.get("nodes"):
+            await self._drains.change([str(node) for node in params["nodes"]], drained=not params.get("undo"))
+        return self._drains.status([str(node) for node in params.get("of") or params.get("nodes") or ()])
 
-    async def _drop_account(self, sender: str, params: dict[str, str]) -> int:
-        """Remove all tables of an ``account``; how many there were. It may be repeated."""
-        if self.state.catalog is None:
-            raise RpcError("not-leader", self._hint())
-        try:
-            async with self._turn:
-                return await self._tables.drop_account(params["account"])
-        except NotActing as stop:
-            raise RpcError("deposed", self._hint()) from stop
+    async def _drop_account(self, params: dict[str, str]) -> int:
+        """Remove all tables of an ``account``, and return their number. Idempotent."""
+        async with self._turn:
+            return await self._tables.drop_account(params["account"])
 
     async def _recover(
         self, sender: str, params: tuple[list[tuple[bytes, bytes]], dict[str, RestoreSource] | None]

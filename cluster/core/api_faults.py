@@ -11,6 +11,7 @@ rule says so. A client that sends no such id makes a new call with every request
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from hashlib import blake2b
@@ -129,8 +130,8 @@ class ActiveApiFault:
     """They were to be hit."""
     hit: int = 0
     """They were: counted by whoever did it, when it was done."""
-    calls: dict[str, None] = field(default_factory=dict)
-    """Calls that were chosen, where their number is limited."""
+    calls: Counter[str] = field(default_factory=Counter)
+    """Selected attempts by call id, if ``times`` is set. Each one without an id is a call of its own."""
     numbers: dict[str, int] = field(default_factory=dict)
     """The last calls that fitted, numbered from 1, where every n-th is hit."""
 
@@ -154,8 +155,8 @@ class ActiveApiFault:
         fault = self.fault
         if not self.fits(asked) or (fault.attempts and asked.attempt > fault.attempts):
             return False
-        known = asked.call in self.calls
-        if fault.times and len(self.calls) >= fault.times and not known:
+        known = bool(asked.call) and asked.call in self.calls
+        if fault.times and len(self.calls) + max(0, self.calls[""] - 1) >= fault.times and not known:
             return False
         self.matched += 1
         call = asked.call or f"#{self.matched}"
@@ -164,7 +165,7 @@ class ActiveApiFault:
         if not known and drawn(fault.seed, call) >= fault.share:
             return False
         if fault.times:
-            self.calls[call] = None
+            self.calls[asked.call] += 1
         self.chosen += 1
         return True
 
@@ -174,10 +175,11 @@ class ActiveApiFault:
             del self.numbers[next(iter(self.numbers))]
         return number
 
-    def spare(self) -> None:
+    def spare(self, asked: Asked) -> None:
         """Remove a selected request from the counters because the fault turned out not to apply to it."""
         self.matched -= 1
         self.chosen -= 1
+        self.calls -= Counter([asked.call])
 
     def told(self, now: float) -> dict[str, Any]:
         """The fault's status report: id, kind, remaining time and request counts."""

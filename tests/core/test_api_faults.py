@@ -152,3 +152,19 @@ def test_every_kind_can_be() -> None:
 def test_every_third_call_is_hit_in_all_its_attempts() -> None:
     standing = ActiveApiFault(ApiFault("f", "throttled", every=3), 9.0)
     assert [call for call in "abccadeffg" if standing.choose(Asked("PutItem", (("t", "k"),), call))] == list("ccff")
+
+
+@pytest.mark.parametrize("calls", ["abcd", [""] * 4])
+def test_a_request_that_was_spared_does_not_count_towards_times(calls):
+    rule = standing("cut-after", times=2)
+    first, *others = [asked(call=call) for call in calls]
+    assert rule.choose(first)
+    rule.spare(first)
+    assert [rule.choose(other) for other in others] == [True, True, False]
+
+
+def test_a_call_that_was_hit_still_counts_if_its_retry_is_spared():
+    rule = standing("cut-after", times=1)
+    assert all(rule.choose(asked(call="a", attempt=attempt)) for attempt in (1, 2))
+    rule.spare(asked(call="a", attempt=2))
+    assert not rule.choose(asked(call="b"))

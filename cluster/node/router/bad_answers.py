@@ -119,7 +119,7 @@ class BadAnswers:
     async def _spoil(self, sent: AcceptedRequest, fault: ActiveApiFault) -> None:
         exchange, what = sent.exchange, fault.fault.what
         if what in ("error-after", "cut-after", "slow"):
-            self._handler.serve(exchange.request, partial(self._afterwards, exchange, fault))
+            self._handler.serve(exchange.request, partial(self._afterwards, sent, fault))
         elif what == "unprocessed":
             await self._with(sent, fault, Sparing(sent.services))
         elif what == "stale":
@@ -146,10 +146,11 @@ class BadAnswers:
             return unavailable()
         return {"over-limit": failures.over_limit, "expired": failures.expired}.get(what, failures.internal_error)()
 
-    def _afterwards(self, exchange: Exchange, fault: ActiveApiFault, response: bytes) -> None:
+    def _afterwards(self, sent: AcceptedRequest, fault: ActiveApiFault, response: bytes) -> None:
         """Apply a fault to a successful response: delay it, close the connection, or send an error instead."""
+        exchange = sent.exchange
         if not response.startswith(DONE):
-            fault.spare()
+            fault.spare(sent.asked)
             exchange.answer(response)
             return
         fault.hit += 1
@@ -173,7 +174,7 @@ class BadAnswers:
         if services.altered:
             fault.hit += 1
         else:
-            fault.spare()
+            fault.spare(sent.asked)
         self._handler.reply(sent.exchange, 200, body)
 
 

@@ -166,7 +166,7 @@ class Control:
             code, result = connection.call(method, params or {}, deadline)
         except (OSError, FrameError, HandshakeError, msgspec.MsgspecError, UnicodeDecodeError) as error:
             self._close_idle(node)  # if it has lost power, they look open and would each cost a call
-            raise Unreachable(f"{node}: {method}: {error or type(error).__name__}") from error
+            raise Unreachable(f"{node}: {method}: {str(error) or type(error).__name__}") from error
         with self._guard:
             self._idle.setdefault(node, []).append(connection)
         if code:

@@ -47,7 +47,7 @@ class SimTransport(asyncio.Transport):
         self._closing = False
         self._lost = False
         self._reading = True
-        self._held: list[bytes] = []
+        self._held: list[bytes | None] = []
         self._outgoing: list[bytes | None] = []
         self._held_up = False
         self._silent_since: float | None = None
@@ -162,7 +162,7 @@ class SimTransport(asyncio.Transport):
         """Handle incoming data, or end of stream (None). Runs in the context of this transport's owner."""
         if self._lost:
             return
-        if not self._reading and data is not None:
+        if not self._reading and (data is not None or self._held):
             self._held.append(data)
         elif data is None:
             if not self._protocol.eof_received():

@@ -377,7 +377,7 @@ def _before_the_body(
 def _canonical_query(query: str) -> str:
     """Sort and encode a query string for SigV4: clients may send ``%7E`` or ``+`` but sign ``~`` or ``%20``."""
     parts = [part.partition("=") for part in query.split("&") if part]
-    return "&".join(sorted(f"{_encoded(name)}={_encoded(value)}" for name, _, value in parts))
+    return "&".join(map("=".join, sorted((_encoded(name), _encoded(value)) for name, _, value in parts)))
 
 
 def _encoded(text: str) -> str:

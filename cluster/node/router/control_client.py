@@ -14,7 +14,7 @@ from cluster.world import World
 CONTROL_DEADLINE_S = 8.0
 CONTROL_TIMEOUT_S = 3.0
 
-READING = ("Describe", "List", ENSURE_LEDGER)
+READING = ("Describe", "Get", "List", ENSURE_LEDGER)
 """How requests to the control plane begin that change nothing, or nothing that a second one would not."""
 
 

@@ -365,3 +365,15 @@ def test_a_deployed_cluster_has_the_small_topologys_nodes() -> None:
     ]
     assert {c.rack for c in made if c.role == "storage"} == {"a1", "a2", "b1", "b2", "c1", "c2"}
     assert all((c.identity is not None) == (c.role == "identity") for c in made)
+
+
+def test_the_end_of_a_stream_does_not_overtake_data_that_is_unread():
+    with Simulation(1) as sim:
+        transport, client, _ = streaming(sim)
+        transport.pause_reading()
+        transport.other.write(b"last words")
+        transport.other.close()
+        sim.run_for(0.5)
+        transport.resume_reading()
+        sim.run_for(0.5)
+        assert (client.data, client.lost) == (b"last words", [None])

@@ -301,7 +301,7 @@ def test_what_is_no_duration(text: Any) -> None:
         parse_duration(text)
 
 
-@pytest.mark.parametrize("seconds", [0, 0.25, 1.5, 59, 60, 90, 3600, 86_400])
+@pytest.mark.parametrize("seconds", [0, 0.25, 1.5, 59, 60, 90, 3600, 86_400, 1_000_001, 0.00005])
 def test_durations_read_back(seconds: float) -> None:
     assert parse_duration(format_duration(seconds)) == seconds
 

@@ -40,7 +40,7 @@ def verify(headers: dict[str, str], now: float, body: bytes = BODY, target: str 
     return sigv4.verify("POST", target, headers, body, secret_of, now, region=REGION)
 
 
-@pytest.mark.parametrize("path", ["/", "/?b=2&a=1", "/?a"])
+@pytest.mark.parametrize("path", ["/", "/?b=2&a=1", "/?a", "/?a=1&a-b=2"])
 @pytest.mark.parametrize("spaced", ["DynamoDB_20120810.PutItem", "two  spaces   inside"])
 def test_what_botocore_signs_is_accepted(path: str, spaced: str) -> None:
     headers, now = botocore_headers(path, BODY, {"X-Amz-Target": spaced, "Content-Type": "application/x-amz-json-1.0"})

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import secrets
-import time
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -12,6 +11,7 @@ import typer
 
 from blackstart.errors import InputError, PlatformError
 from chaos.commands import ownership
+from chaos.commands.cluster.leader import call_leader
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption
 from chaos.commands.terminal import console
 from cluster.core.access.conditions import like
@@ -21,11 +21,8 @@ from cluster.documents import source
 from cluster.documents.problems import DocumentError, nearest
 from cluster.runtime import attach
 from cluster.runtime.base import Cluster
-from cluster.runtime.control import Control, ControlError, RemoteError
+from cluster.runtime.control import Control, RemoteError
 
-CALL_TIMEOUT_S = 8.0
-ACTING_TIMEOUT_S = 20.0
-RETRY_S = 0.5
 RESULTS = {
     "create-access-key": "has a new access key",
     "delete-access-key": "no longer has {name}",
@@ -50,22 +47,14 @@ def ask(cluster: Cluster, region: str | None, request: dict[str, str]) -> dict[s
     if home is None:
         raise InputError(f"cluster {cluster.id} has no region {region}", hint=f"It has {', '.join(regions)}.")
     admins = [node.name for node in cluster.nodes.values() if node.role == "autoadmin" and node.az in home]
-    deadline = time.monotonic() + ACTING_TIMEOUT_S
     with Control(cluster.peers, cluster.key, cluster.id) as control:
-        while time.monotonic() < deadline:
-            for node in admins:
-                try:
-                    return dict(control.call(node, "access", request, CALL_TIMEOUT_S))
-                except RemoteError as error:
-                    if error.code == "no-method":
-                        raise InputError(f"{node} runs a release without users and keys", hint="Upgrade it.") from error
-                    if error.code == "api-error":
-                        kind, message = error.detail
-                        raise (InputError if kind == "ValidationException" else PlatformError)(message) from error
-                except ControlError:
-                    continue
-            time.sleep(RETRY_S)
-    raise PlatformError("the control plane has no leader", hint=f"See: blackstart cluster status {cluster.id}")
+        try:
+            return dict(call_leader(control, admins, "access", request, final=("no-method", "api-error")))
+        except RemoteError as error:
+            if error.code == "no-method":
+                raise InputError(f"{error.node} runs a release without users and keys", hint="Upgrade it.") from error
+            kind, message = error.detail
+            raise (InputError if kind == "ValidationException" else PlatformError)(message) from error
 
 
 def change(cluster: str | None, region: str | None, force: bool, as_json: bool, **request: str) -> dict[str, Any]:

@@ -6,14 +6,11 @@ import re
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from rich.console import Console
+from rich.status import Status
 
 from chaos.commands.terminal import console
-
-if TYPE_CHECKING:
-    from rich.status import Status
 
 COUNT_EVERY_S = 10.0
 """Minimum interval between lines that differ only in numbers."""

@@ -7,18 +7,16 @@ import io
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, Any
 
 from blackstart.errors import InputError, PlatformError
+from chaos.commands.backups.client import ApiClient
 from cluster.api.tables import ACCOUNT
 from cluster.runtime.bucket import settings
 from cluster.runtime.control import Control, ControlError, RemoteError
 from cluster.store.objects import Objects
 from cluster.topology import ArchiveSpec
 from cluster.world import ObjectFailed
-
-if TYPE_CHECKING:
-    from chaos.commands.backups.client import ApiClient
 
 BUCKET = "blackstart-commands"
 OBJECT_S = 20.0

@@ -3,22 +3,17 @@
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from blackstart.errors import InputError, PlatformError
+from blackstart.errors import InputError
 from chaos.commands import ownership
 from chaos.commands.cluster.deploy import refuse_while_unfinished
+from chaos.commands.cluster.leader import call_leader
 from chaos.commands.ownership import AsJson, ClusterId
 from chaos.commands.terminal import results
 from cluster.core.formats import NEWEST, OLDEST
-from cluster.runtime.control import Control, RemoteError, Unreachable
-
-ACTIVATE_TIMEOUT_S = 10.0
-"""The control plane waits up to 2 s for each node, in parallel."""
-ACTING_TIMEOUT_S = 30.0
-RETRY_S = 0.5
+from cluster.runtime.control import Control, RemoteError
 
 
 class Activated(NamedTuple):
@@ -51,23 +46,11 @@ def describe_format(cluster_id: str, rows: Sequence[dict[str, Any]]) -> str:
 
 def raise_format(control: Control, admins: Sequence[str]) -> Activated:
     """Ask the control plane's leader to upgrade the format. Raises :class:`InputError` if nodes are not ready."""
-    deadline = time.monotonic() + ACTING_TIMEOUT_S
-    while True:
-        said = []
-        for node in admins:
-            try:
-                return Activated(**control.call(node, "activate", timeout_s=ACTIVATE_TIMEOUT_S))
-            except RemoteError as error:
-                if error.code == "unready":
-                    raise _unready([f"{name} {why}" for name, why in error.detail.items()]) from error
-                if error.code == "no-method":
-                    raise _unready([f"{node} is of the first release"]) from error
-                said.append(str(error))
-            except Unreachable as error:  # it may have happened; asking again does no harm
-                said.append(str(error))
-        if time.monotonic() > deadline:
-            raise PlatformError("\n  ".join(["the control plane has no leader:", *said]))
-        time.sleep(RETRY_S)
+    try:
+        return Activated(**call_leader(control, admins, "activate", final=("unready", "no-method")))
+    except RemoteError as error:
+        nodes = error.detail if error.code == "unready" else {error.node: "is of the first release"}
+        raise _unready([f"{name} {why}" for name, why in nodes.items()]) from error
 
 
 def _unready(reasons: list[str]) -> InputError:

@@ -23,13 +23,14 @@ from rich.table import Table
 from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands import ownership
+from chaos.commands.cluster.leader import call_leader
 from chaos.commands.cluster.up import wait_serving
 from chaos.commands.progress import working
 from chaos.commands.terminal import results
 from cluster.core.archive import of_generation
 from cluster.core.shape import is_index_table
 from cluster.runtime import ON_MACHINES, Cluster, RuntimeFailed, attach
-from cluster.runtime.control import Control, ControlError, RemoteError, Unreachable
+from cluster.runtime.control import Control, ControlError, RemoteError
 from cluster.runtime.host import HostError
 from cluster.world import ObjectFailed
 
@@ -42,7 +43,6 @@ GAPS = (REFUSE, STOP, SKIP)
 """What to do about positions that are missing in the archive."""
 
 MAJORITY = 2
-BEGIN_TIMEOUT_S = 30.0
 ASK_TIMEOUT_S = 5.0
 STALLED_S = 60.0
 """A restore without progress for this long has failed."""
@@ -300,27 +300,16 @@ def is_under_way(made: Cluster, control: Control) -> bool:
 
 def ask(control: Control, admins: Sequence[str], method: str, params: Any = None) -> Any:
     """Call a method on the control plane's leader, with retries. Raises :class:`PlatformError` on a timeout."""
-    deadline = time.monotonic() + BEGIN_TIMEOUT_S
-    while True:
-        said = []
-        for node in admins:
-            try:
-                return control.call(node, method, params, timeout_s=ASK_TIMEOUT_S)
-            except RemoteError as error:
-                if error.code == "has-catalog":  # the answer to an earlier request was lost
-                    return None
-                if error.code == "unknown-groups":
-                    raise PlatformError(
-                        f"storage has partitions that the archived catalog does not know: {', '.join(error.detail)}",
-                        hint="The control plane waits, and nothing on the storage nodes was touched. Run the command "
-                        "again with --despite-living to go back to what is archived.",
-                    ) from error
-                said.append(str(error))
-            except Unreachable as error:
-                said.append(str(error))
-        if time.monotonic() > deadline:
-            raise PlatformError("\n  ".join(["the new control plane does not take over:", *said]))
-        time.sleep(POLL_S)
+    try:
+        return call_leader(control, admins, method, params, final=("has-catalog", "unknown-groups"))
+    except RemoteError as error:
+        if error.code == "has-catalog":  # the answer to an earlier request was lost
+            return None
+        raise PlatformError(
+            f"storage has partitions that the archived catalog does not know: {', '.join(error.detail)}",
+            hint="The control plane waits, and nothing on the storage nodes was touched. Run the command "
+            "again with --despite-living to go back to what is archived.",
+        ) from error
 
 
 def follow(control: Control, admins: Sequence[str], tell: Tell) -> None:

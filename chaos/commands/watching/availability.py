@@ -3,22 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from rich.table import Column, Table
 
+from canaries.alarm_board import AlarmBoard
 from canaries.alarms import ZONE
 from canaries.availability import Window
 from canaries.phases import PHASES, RECENT
 from canaries.plan import ALL_OPERATIONS
+from canaries.rules.budget import ErrorBudget
 from canaries.sources.counts import REFUSALS, SourceReading
 from loadgen.profiles import OpName
 from reports.metrics import percentile
 from reports.phrases import latency, percent
 
-if TYPE_CHECKING:
-    from canaries.alarm_board import AlarmBoard
-    from canaries.rules.budget import ErrorBudget
 LONG_S = 60.0
 """Longer windows are shown while they fill, because the last complete one would be stale."""
 READS_ONLY = "reads only"

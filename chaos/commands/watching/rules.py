@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Annotated, NamedTuple
+from typing import Annotated, NamedTuple
 
 import typer
 
@@ -12,12 +12,11 @@ from canaries.alarms import Rule
 from canaries.rules.applied import applied, unknown_zones
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.rules.file import RulesFile, load
+from chaos.playbook.model import CanarySpec
 from cluster.documents.problems import DocumentError
 from cluster.documents.tree import Document
 from loadgen.profiles import OpName
 
-if TYPE_CHECKING:
-    from chaos.playbook.model import CanarySpec
 USUAL_ZONES = ("a", "b", "c")
 RulesOption = Annotated[
     str | None,

@@ -12,7 +12,6 @@ import pytest
 import cluster.runtime.control
 from chaos.cli import run
 from chaos.commands import ownership
-from chaos.commands.cluster import formats
 from chaos.commands.cluster.formats import describe_format, format_of
 from cluster.core.formats import NEWEST, OLDEST
 from cluster.runtime.control import RemoteError, Unreachable
@@ -83,8 +82,8 @@ def activate(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
         )
         monkeypatch.setattr(ownership, "attach_to_change", lambda asked, force: made)
         monkeypatch.setattr(cluster.runtime.control, "Control", lambda *args: Nodes(**said))
-        monkeypatch.setattr(formats, "RETRY_S", 0.0)
-        monkeypatch.setattr(formats, "ACTING_TIMEOUT_S", 0.05)
+        monkeypatch.setattr("chaos.commands.cluster.leader.RETRY_S", 0.0)
+        monkeypatch.setattr("chaos.commands.cluster.leader.ELECTION_TIMEOUT_S", 0.05)
         return run(["cluster", "activate", *flags])
 
     return play

@@ -44,11 +44,6 @@ class LoadCurve:
         """A load curve that goes from ``start`` to ``end`` operations per second over ``seconds``, then stays flat."""
         return cls(((0.0, start), (seconds, end)))
 
-    @classmethod
-    def spike(cls, base: float, peak: float, at: float, seconds: float) -> LoadCurve:
-        """A load curve at the rate ``base`` that jumps to ``peak`` during ``[at, at + seconds)``."""
-        return cls(((0.0, base), (at, base), (at, peak), (at + seconds, peak), (at + seconds, base)))
-
     def scaled(self, factor: float) -> LoadCurve:
         """A copy of the curve with all rates multiplied by ``factor``, for generators that share the load."""
         return LoadCurve(tuple((at, rate * factor) for at, rate in self.points))

@@ -70,7 +70,3 @@ class Endpoints:
         state.out_until = now + state.penalty_s
         state.probing_until = 0.0
         state.errors = 0
-
-    def healthy(self) -> list[bool]:
-        """Per endpoint, whether it is in use; for statistics."""
-        return [not state.penalty_s for state in self._states]

@@ -57,10 +57,6 @@ class Second:
     prompt: int = 0
     """Good, and not slow."""
 
-    def percentile(self, share: float) -> float | None:
-        """Latency in ms below which ``share`` of the answered operations lie; None if there were none."""
-        return percentile(self.latencies_ms, share)
-
 
 def percentile(values: Sequence[float], share: float) -> float | None:
     """The nearest-rank percentile of ``values``; None if there are none. Sorts a copy."""

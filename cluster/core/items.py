@@ -325,7 +325,7 @@ def _duplicates(texts: list[str], order: Callable[[list[str]], list[str]], comma
 def check_base64(text: Any) -> str:
     """Require canonical base64, so that equal binaries have equal text. Raises ``SerializationException``."""
     if type(text) is not str:
-        raise _serialization(_cannot_convert(text, "Blob", "a"))
+        raise _serialization(_cannot_convert(text, "Blob"))
     if len(text) % 4:
         raise _serialization(
             f"'{text}' can not be converted to a Blob: Base64 encoded length is expected a multiple of 4 bytes but "
@@ -356,7 +356,7 @@ def _not_a_string(content: Any) -> ApiError:
     return _serialization(_cannot_convert(content, "String"))
 
 
-def _cannot_convert(content: Any, target: str, article: str = "an") -> str:
+def _cannot_convert(content: Any, target: str) -> str:
     """AWS's verbatim error message for a JSON value of the wrong type."""
     if content is None:
         return "Unexpected null"

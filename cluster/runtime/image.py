@@ -25,7 +25,6 @@ from cluster.runtime.requirements import requirements
 
 BASE = "python:3.11-slim-bookworm"
 """With a Debian release: the helper's nft writes rules that the host's nft must be able to read."""
-TARGETS = ("node", "load", "helper")
 KEEP = 4
 """How many older images of a target stay, for other clones of the project on this machine."""
 
@@ -39,7 +38,6 @@ CONTROLLER_ONLY = (
     "cluster/specs",
     "cluster/topology.py",
     "cluster/documents",
-    "cluster/runtime/control.py",
 )
 """Not in a node's image: a change there rebuilds nothing."""
 

@@ -14,8 +14,7 @@ class TrueTime(Protocol):
 class SimClock:
     """Maps true time to what one node believes. Rates are relative to true time; 1.0 is exact.
 
-    The boot clock never goes back and never steps back; it may leap ahead, as it does over a suspended machine. It
-    starts anew with the machine, so that a time read from it means nothing after a power cycle.
+    The boot clock never goes back, but it restarts with the machine: its readings mean nothing after a power cycle.
     """
 
     __slots__ = ("_base_boot", "_base_true", "_rate", "_true", "_wall_offset")
@@ -47,12 +46,6 @@ class SimClock:
             raise ValueError(f"a clock's rate must be positive, not {rate}")
         self._rebase(self.boot())
         self._rate = rate
-
-    def leap_boot(self, seconds: float) -> None:
-        """Move the boot clock ahead, the wall clock with it."""
-        if seconds < 0:
-            raise ValueError("a boot clock never goes back")
-        self._rebase(self.boot() + seconds)
 
     def jump_wall(self, seconds: float) -> None:
         """Step the wall clock, either way."""

@@ -433,11 +433,6 @@ class Wal:
             return [(len(data), f"the file ends {size - len(data)} bytes early"), *examine(name, data, self._store)]
         return examine(name, data, self._store) or [(sound, "what was read first was not sound, what was read then is")]
 
-    @property
-    def retained_bytes(self) -> int:
-        """Size of all segments together; the host bounds it by checkpoints and :meth:`trim`."""
-        return sum(segment.bytes for segment in self._segments)
-
     def segments(self) -> list[SegmentFile]:
         """Return the retained log segments, oldest first and the active one last. They show what prevents trimming."""
         return list(self._segments)

@@ -7,7 +7,7 @@ cut, so that a one-way cut is a pair listed once.
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from itertools import combinations, product
 from typing import Literal
 
@@ -110,9 +110,3 @@ def cut(
         "majorities-ring": majorities_ring,
     }
     return shapes[kind](targets, rng)
-
-
-def connected(pairs: Iterable[Pair], left: str, right: str) -> bool:
-    """Whether two nodes can talk in both directions."""
-    dropped = set(pairs)
-    return (left, right) not in dropped and (right, left) not in dropped

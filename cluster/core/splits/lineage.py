@@ -124,12 +124,3 @@ def ancestry(splits: Sequence[Split], group: str) -> list[Split]:
         found.append(born[group])
         group = born[group].parent.group
     return found[::-1]
-
-
-def as_of(groups: Iterable[Range], splits: Sequence[Split], wall_ms: int) -> list[Range]:
-    """The groups that held a table's keys at a moment, in key order, given those of today."""
-    found: dict[str, Range] = {}
-    for group in groups:
-        then = next((split.parent for split in ancestry(splits, group.group) if split.wall_ms > wall_ms), group)
-        found[then.group] = then
-    return sorted(found.values(), key=lambda group: group.start)

@@ -76,8 +76,6 @@ def test_rows_go_with_their_items() -> None:
 def test_lineage_tells_who_held_the_keys_at_any_moment() -> None:
     first = Split(ALL, KEYS[500], *lineage.names_of_children(ALL.group, 5), 5, wall_ms=1000)
     second = Split(first.children[0], KEYS[9], *lineage.names_of_children(first.left, 8), 8, wall_ms=2000)
-    today = [*second.children, first.children[1]]
     assert lineage.ancestry([first, second], "t-000_8b") == [first, second]
-    assert [lineage.as_of(today, [first, second], ms) for ms in (999, 1000, 2000)] == [[ALL], [*first.children], today]
     assert lineage.is_child(second.left)
     assert not lineage.is_child(of_generation(second.left, 2))

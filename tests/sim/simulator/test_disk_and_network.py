@@ -328,7 +328,7 @@ async def _all(work: list[Coroutine[Any, Any, None]]) -> None:
     await asyncio.gather(*work)
 
 
-def test_clocks_start_anew_with_the_machine_and_leap_but_never_go_back() -> None:
+def test_the_wall_clock_survives_a_crash_and_can_jump() -> None:
     async def main(world: SimWorld) -> None:
         await world.sleep(0)
 
@@ -338,13 +338,8 @@ def test_clocks_start_anew_with_the_machine_and_leap_but_never_go_back() -> None
         wall = clock.wall()
         sim.crash("a")
         assert clock.wall() == pytest.approx(wall)
-        before = clock.boot()
-        clock.leap_boot(100)
-        assert clock.boot() == pytest.approx(before + 100)
-        with pytest.raises(ValueError, match="never goes back"):
-            clock.leap_boot(-1)
         clock.jump_wall(-7200)
-        assert clock.wall() == pytest.approx(wall + 100 - 7200)
+        assert clock.wall() == pytest.approx(wall - 7200)
         clock.set_rate(2.0)
         before = clock.boot()
         sim.run_for(10)

@@ -18,7 +18,7 @@ seeds = st.integers(0, 1000).map(random.Random)
 
 def reach(nodes: list[NodeRef], pairs: frozenset[cuts.Pair], name: str) -> set[str]:
     """Who ``name`` can talk to in both directions, itself included."""
-    return {n.name for n in nodes if n.name == name or cuts.connected(pairs, name, n.name)}
+    return {n.name for n in nodes if n.name == name or {(name, n.name), (n.name, name)}.isdisjoint(pairs)}
 
 
 def test_isolation_cuts_both_ways_and_leaves_the_inside_alone() -> None:

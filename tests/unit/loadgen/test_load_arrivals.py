@@ -45,7 +45,6 @@ def test_a_spike_is_only_where_it_should_be_and_a_shape_may_pause_and_end() -> N
     times = list(arrival_times(shape, "x", poisson=False))
     assert len(times) == 20
     assert 5 < times[0] <= times[-1] <= 7
-    assert LoadCurve.spike(10, 50, at=3, seconds=2).rate_at(4) == 50
 
 
 @pytest.mark.parametrize(

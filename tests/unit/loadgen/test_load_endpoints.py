@@ -67,7 +67,6 @@ def test_a_run_of_server_errors_takes_an_endpoint_out_but_single_ones_do_not() -
     for _ in range(ERRORS_MAX):
         endpoints.errored(0, 1.0)
     assert endpoints.pick(1.0) == 1
-    assert endpoints.healthy() == [False, True, True]
 
 
 def test_no_endpoint_at_all_is_refused() -> None:

@@ -14,12 +14,12 @@ from chaos.commands import ownership
 from chaos.commands.cluster.leader import call_leader
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption
 from chaos.commands.terminal import console
+from cluster import runtime
 from cluster.core.access.conditions import like
 from cluster.core.access.directory import USER_KEY_PREFIX
 from cluster.core.access.policy import read_policy
 from cluster.documents import source
 from cluster.documents.problems import DocumentError, nearest
-from cluster.runtime import attach
 from cluster.runtime.base import Cluster
 from cluster.runtime.control import Control, RemoteError
 
@@ -80,7 +80,7 @@ def change(cluster: str | None, region: str | None, force: bool, as_json: bool, 
 @app.command()
 def show(cluster: ClusterOption = None, region: Region = None, as_json: AsJson = False) -> None:
     """List users and customer keys; --json has the policies, too."""
-    made = attach(ownership.chosen(cluster).id)
+    made = runtime.attach(ownership.chosen(cluster).id)
     found = ask(made, region, {"action": "show"})
     if as_json:
         print(json.dumps({"schema": 1, "cluster": made.id, **found}))
@@ -147,7 +147,7 @@ def put_policy(
     name = name or file.stem
     change(cluster, region, force, as_json, action="put-policy", user=user, name=name, policy=text)
     warn_of_unknown_actions(text)
-    warn_of_other_regions(text, region or attach(ownership.chosen(cluster).id).region)
+    warn_of_other_regions(text, region or runtime.attach(ownership.chosen(cluster).id).region)
 
 
 def warn_of_unknown_actions(policy: str) -> None:

@@ -14,9 +14,10 @@ import typer
 
 from blackstart.errors import InputError
 from chaos.keeper.process import keeper_of
-from cluster.runtime import KINDS, RuntimeFailed, attach, claims, list_clusters, runtime_of_kind, state
+from cluster import runtime
+from cluster.runtime import claims, state
 from cluster.runtime.base import Cluster
-from cluster.runtime.claims import BY_HAND, GAME_DAY, SERVED, Claim, Use, current_user
+from cluster.runtime.claims import BY_HAND, GAME_DAY, SERVED, Claim, Use
 from cluster.runtime.processes import command_line
 
 ClusterOption = Annotated[
@@ -47,14 +48,14 @@ class ClusterFacts(NamedTuple):
 
     def by_hand(self) -> bool:
         """Whether the current user started the cluster manually."""
-        return self.owner is not None and self.owner.what in (BY_HAND, SERVED) and self.owner.user == current_user()
+        return bool(self.owner and self.owner.what in (BY_HAND, SERVED) and self.owner.user == claims.current_user())
 
     def objections(self, *, alone: bool, stays: bool = False) -> list[str]:
         """List the owner and users because of whom changing a cluster needs confirmation. With ``alone``, this user's
         own programs count too. This user's ``serve`` does not count if the cluster ``stays``."""
         if self.owner is None:
             return [self.owned()]
-        me = current_user()
+        me = claims.current_user()
         busy = self.owner.active()  # as a game day is, or a cluster that is not up yet
         taken = self.owner.user != me or (busy and not (stays and self.owner.what == SERVED))
         owner = [f"it belongs to {self.owner}"] if taken else []
@@ -102,14 +103,14 @@ def standing(cluster_id: str, kind: str) -> ClusterFacts:
 def trace_of(cluster_id: str, kind: str) -> str:
     """Describe a cluster that has no record; empty if nothing is known."""
     try:
-        return str(runtime_of_kind(kind).trace_of(cluster_id)) if kind in KINDS else ""
-    except RuntimeFailed:
+        return str(runtime.runtime_of_kind(kind).trace_of(cluster_id)) if kind in runtime.KINDS else ""
+    except runtime.RuntimeFailed:
         return ""
 
 
 def all_standing() -> list[ClusterFacts]:
     """The owner and users of every cluster found on this machine."""
-    return [standing(cluster_id, kind) for cluster_id, kind in list_clusters().items()]
+    return [standing(cluster_id, kind) for cluster_id, kind in runtime.list_clusters().items()]
 
 
 def chosen(named: str | None) -> ClusterFacts:
@@ -126,7 +127,7 @@ def one_name(argument: str | None, option: str | None) -> str | None:
 
 def existing(named: str) -> ClusterFacts:
     """The cluster of that id. Raises :class:`InputError` if there is none."""
-    known = list_clusters()
+    known = runtime.list_clusters()
     if named not in known:
         raise InputError(f"there is no cluster {named} here", hint=f"There are: {', '.join(known) or 'none'}.")
     return standing(named, known[named])
@@ -173,7 +174,7 @@ def attach_to_change(named: str | None, *, force: bool) -> Cluster:
     """Attach to the cluster that a command is about to change. Raises :class:`InputError` if not allowed."""
     asked = chosen(named)
     allow(asked, force=force, stays=True)
-    return attach(asked.id)
+    return runtime.attach(asked.id)
 
 
 def refuse_engines(cluster: Cluster, what: str) -> None:

@@ -14,7 +14,7 @@ import typer
 from blackstart.errors import InputError, PlatformError
 from chaos.commands.ownership import ClusterOption, chosen
 from chaos.systems.dynamo.evidence.stream import calls_to
-from cluster.runtime import attach
+from cluster import runtime
 from loadgen.streams.consumer import Call, CallRefused, Consumer, Json, ask
 
 app = typer.Typer(add_completion=False, no_args_is_help=True)
@@ -40,7 +40,7 @@ def tail(
     as_json: Annotated[bool, typer.Option("--json", help="Print one record per line, in GetRecords format.")] = False,
 ) -> None:
     """Print a table's changes, those of each item in order, until Ctrl-C or the end of the stream."""
-    it = attach(chosen(cluster).id)
+    it = runtime.attach(chosen(cluster).id)
     if region is not None and region not in it.topology.zones_by_region:
         raise InputError(
             f"cluster {it.id} has no region {region}", hint=f"It has {', '.join(it.topology.zones_by_region)}."

@@ -27,9 +27,9 @@ from chaos.commands.cluster.leader import call_leader
 from chaos.commands.cluster.up import wait_serving
 from chaos.commands.progress import working
 from chaos.commands.terminal import results
+from cluster import runtime
 from cluster.core.archive import of_generation
 from cluster.core.shape import is_index_table
-from cluster.runtime import ON_MACHINES, Cluster, RuntimeFailed, attach
 from cluster.runtime.control import Control, ControlError, RemoteError
 from cluster.runtime.host import HostError
 from cluster.world import ObjectFailed
@@ -214,7 +214,7 @@ def show(out: Console, found: Inventory, standing: Survivors, lost: list[str], *
 # --- inspection ---
 
 
-def start_all(made: Cluster, tell: Tell) -> list[str]:
+def start_all(made: runtime.Cluster, tell: Tell) -> list[str]:
     """Start every stopped node; return those that fail, whose disks count as lost."""
     off = [name for name in made.nodes if made.process(name) is None]
     if not off:
@@ -223,19 +223,19 @@ def start_all(made: Cluster, tell: Tell) -> list[str]:
     try:
         made.boot(off)
         return []
-    except (RuntimeFailed, HostError):
+    except (runtime.RuntimeFailed, HostError):
         made.kill(off)  # one failure may have aborted other nodes, which may still be exiting
     lost = []
     for at, name in enumerate(off):
         tell("starting one by one", at, len(off))
         try:
             made.boot([name])
-        except (RuntimeFailed, HostError):
+        except (runtime.RuntimeFailed, HostError):
             lost.append(name)
     return lost
 
 
-def statuses(made: Cluster, control: Control) -> tuple[Answers, dict[str, str]]:
+def statuses(made: runtime.Cluster, control: Control) -> tuple[Answers, dict[str, str]]:
     """Query the running storage and control plane nodes; return their statuses, and the unresponsive ones' roles."""
     found, silent = {}, {}
     for node in made.nodes.values():
@@ -247,7 +247,7 @@ def statuses(made: Cluster, control: Control) -> tuple[Answers, dict[str, str]]:
     return found, silent
 
 
-def look(made: Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
+def look(made: runtime.Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
     """List what can be recovered from the archive. Raises :class:`InputError` (no catalog), :class:`PlatformError`."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.node.inventory import NothingArchived, take_inventory
@@ -269,7 +269,7 @@ def look(made: Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
 # --- recovery ---
 
 
-def carry_out(made: Cluster, standing: Survivors, found: Inventory, *, past_gaps: bool, tell: Tell) -> None:
+def carry_out(made: runtime.Cluster, standing: Survivors, found: Inventory, *, past_gaps: bool, tell: Tell) -> None:
     """Replace the disks and restore until every table serves. Raises :class:`PlatformError`."""
     from cluster.node.control.catalog import Catalog
 
@@ -287,11 +287,11 @@ def carry_out(made: Cluster, standing: Survivors, found: Inventory, *, past_gaps
         raise Interrupted("interrupted before all tables were back", hint=hint) from interrupt
 
 
-def admins_of(made: Cluster) -> list[str]:
+def admins_of(made: runtime.Cluster) -> list[str]:
     return [node.name for node in made.nodes.values() if node.role == CONTROL]
 
 
-def is_under_way(made: Cluster, control: Control) -> bool:
+def is_under_way(made: runtime.Cluster, control: Control) -> bool:
     """Whether the control plane is still restoring tables, since an earlier command was interrupted or gave up."""
     from cluster.node.control.catalog import RESTORING
 
@@ -357,10 +357,10 @@ def recover(
     named = ownership.one_name(cluster, option)
     if named is None:
         raise InputError("which cluster? Name the one that lost its disks", hint="blackstart cluster list has them.")
-    made = attach(ownership.existing(named).id) if dry_run else ownership.attach_to_change(named, force=force)
+    made = runtime.attach(ownership.existing(named).id) if dry_run else ownership.attach_to_change(named, force=force)
     ownership.refuse_regions(made, "recover")
     ownership.refuse_engines(made, "recover")
-    if made.kind not in ON_MACHINES:
+    if made.kind not in runtime.ON_MACHINES:
         raise InputError(
             f"cluster {made.id} is {made.kind}: it lives and ends with its one process, not with its disks"
         )

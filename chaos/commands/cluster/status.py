@@ -21,8 +21,8 @@ from chaos.commands.cluster.up import show_observers
 from chaos.commands.ownership import AsJson, ClusterId
 from chaos.commands.terminal import NO_EDGE, results
 from chaos.systems.dynamo.watch import placement
+from cluster import runtime
 from cluster.core.keys import HASH_BYTES
-from cluster.runtime import Cluster, RuntimeFailed, attach
 from cluster.runtime.control import Control, ControlError
 from cluster.runtime.host import HostError
 from cluster.world import ObjectFailed
@@ -56,7 +56,7 @@ LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage")
 def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as_json: AsJson = False) -> None:
     """Show zones, racks, nodes and leaders. Exit code 1 if a node is down or its disk is failing."""
     asked = ownership.chosen(ownership.one_name(cluster, option))
-    made = attach(asked.id)
+    made = runtime.attach(asked.id)
     with Control(made.peers, made.key, made.id) as control:
         rows = list(node_rows(made, control))
         parts = partition_rows(placement(control, {row["name"]: row["role"] for row in rows if row.get("acting")}))
@@ -91,7 +91,7 @@ def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as
         raise typer.Exit(1)
 
 
-def node_rows(made: Cluster, control: Control) -> Iterator[dict[str, Any]]:
+def node_rows(made: runtime.Cluster, control: Control) -> Iterator[dict[str, Any]]:
     """Query each node and yield its status row, in zone and rack order; an unresponsive node's row has the reason."""
     pids: dict[str, int | None] = {}
 
@@ -104,7 +104,7 @@ def node_rows(made: Cluster, control: Control) -> Iterator[dict[str, Any]]:
                 return ask_archive(made, name)
             answer: dict[str, Any] = control.call(name, "status", {}, timeout_s=CALL_TIMEOUT_S)
             return answer
-        except (ControlError, HostError, RuntimeFailed) as error:  # the last two: its engine is unreachable
+        except (ControlError, HostError, runtime.RuntimeFailed) as error:  # the last two: its engine is unreachable
             return str(error)
 
     with ThreadPoolExecutor(WORKERS) as pool:
@@ -121,7 +121,7 @@ def node_rows(made: Cluster, control: Control) -> Iterator[dict[str, Any]]:
         yield {**row, "pid": pids.get(node.name), "answers": True, **figures, "replicas": replicas, "leads": leads}
 
 
-def ask_archive(made: Cluster, name: str) -> dict[str, Any] | str:
+def ask_archive(made: runtime.Cluster, name: str) -> dict[str, Any] | str:
     """Probe the archive node, which has no status call, with a listing; return its resource usage or an error."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
 
@@ -136,7 +136,9 @@ def ask_archive(made: Cluster, name: str) -> dict[str, Any] | str:
         return str(error)
 
 
-def show_status(out: Console, made: Cluster, rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()) -> None:
+def show_status(
+    out: Console, made: runtime.Cluster, rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()
+) -> None:
     """Print the node table, with as many columns as there is room for."""
     absent = [] if any(row.get("usage") is not None for row in rows) else ["usage"]
     absent += ["address", "memory"] if made.kind == "embedded" else []  # its nodes have none of their own

@@ -207,7 +207,7 @@ class Liveness:
         return Heartbeat(self.incarnation, epoch, now, given.epoch, given.request_sent_at, granted_s)
 
     def _take_request(self, peer: str, message: Heartbeat, now: float, out: LivenessEffects) -> bool:
-        """Grant a heartbeat's lease request if allowed. True if the reply should not wait for the next heartbeat."""
+        """Grant a peer node's lease request if allowed. True if the reply should not wait for the next heartbeat."""
         given = self._given.setdefault(peer, _Given())
         if message.epoch < max(given.epoch, 1):
             # An old request, or one from an earlier life; or from a later one that counts lower, and has to be told.

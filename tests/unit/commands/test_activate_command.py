@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 
-import cluster.runtime.control
 from chaos.cli import run
 from chaos.commands import ownership
 from chaos.commands.cluster.formats import describe_format, format_of
@@ -55,7 +54,7 @@ class Nodes:
     def __exit__(self, *_: object) -> None:
         pass
 
-    def call(self, name: str, method: str, timeout_s: float) -> Any:
+    def call(self, name: str, method: str, params: Any, timeout_s: float) -> Any:
         assert method == "activate"
         answers = self.said[name]
         answer = answers.pop(0) if len(answers) > 1 else answers[0]
@@ -81,7 +80,7 @@ def activate(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
             nodes={n: SimpleNamespace(name=n, role="autoadmin") for n in ADMINS},
         )
         monkeypatch.setattr(ownership, "attach_to_change", lambda asked, force: made)
-        monkeypatch.setattr(cluster.runtime.control, "Control", lambda *args: Nodes(**said))
+        monkeypatch.setattr("chaos.commands.cluster.formats.Control", lambda *args: Nodes(**said))
         monkeypatch.setattr("chaos.commands.cluster.leader.RETRY_S", 0.0)
         monkeypatch.setattr("chaos.commands.cluster.leader.ELECTION_TIMEOUT_S", 0.05)
         return run(["cluster", "activate", *flags])

@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-import chaos.systems.dynamo.evidence.scrub
 from chaos.cli import run
 from chaos.commands.scrub import damage_since_last, judge, show
 from reports.rundir import Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubReplica
@@ -101,8 +100,8 @@ def stand_in(monkeypatch: pytest.MonkeyPatch, done: Scrub, directory: Path, *nod
         topology=SimpleNamespace(regions={}), id="bs000001", nodes=there, peers={}, key=b"k" * 32, state_dir=directory
     )
     monkeypatch.setattr("chaos.commands.scrub.attach_to_change", lambda asked, force: cluster)
-    monkeypatch.setattr(chaos.systems.dynamo.evidence.scrub, "reader_of", lambda asked: None)
-    monkeypatch.setattr(chaos.systems.dynamo.evidence.scrub, "scrub", lambda *args, **options: done)
+    monkeypatch.setattr("chaos.systems.dynamo.evidence.scrub.reader_of", lambda asked: None)
+    monkeypatch.setattr("chaos.commands.scrub.run_scrub", lambda *args, **options: done)
 
 
 CASES = {

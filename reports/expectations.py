@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Any
 
 from reports.metrics import ANSWERS_ONLY
@@ -162,10 +163,12 @@ def _steady_state(plan: Plan, measured: Measurements) -> Iterator[Expectation]:
 
 
 def _probe(name: str, events: Sequence[Event], measured: Measurements) -> Expectation:
-    """Grade a steady-state probe by its last reading, or by all if it is continuous. A bad start or a reading without
-    data proves nothing. Only changes are recorded while a probe is watched, so a reading holds until the next."""
+    """Grade a steady-state probe by its last reading: of each fault in mode ``during``, by all if it is continuous. A
+    bad start or a reading without data proves nothing. Only changes are recorded, so each holds until the next."""
     last = events[-1]
-    counted = events if last.get("mode") == "continuous" else [last]
+    ends = [e["t"] for e in measured.events if e.get("state") == "healing" and last.get("mode") == "during"]
+    at_ends = [event for event, later in pairwise(events) if any(event["t"] <= t < later["t"] for t in ends)]
+    counted = events if last.get("mode") == "continuous" else [*at_ends, last]
     bad = [event for event in counted if not event.get("ok")]
     failures = [event for event in bad if not event.get("no_data") and event.get("when") != "before"]
     shown = (failures or bad or [last])[0]

@@ -95,9 +95,11 @@ def gather(run: RunDir) -> Evidence:
     events, problems = read_events(run.events)
     events = [event for event in events if isinstance(event.get("t"), int | float)]
     history = History.read(run.history, round(run.start_boot_s * 1e9)) if run.history.is_dir() else History([])
-    sent, skipped = metrics.read_load_statistics(run.load, run.start_boot_s)
-    if sent > len(history.operations) and not history.problems:
-        what = f"the load's statistics count {sent} operations, the history has only {len(history.operations)}"
+    sent, ok, skipped = metrics.read_load_statistics(run.load, run.start_boot_s)
+    load = metrics.load_operations(history.operations)
+    missing = max(sent - len(load), ok - sum(operation.outcome == "ok" for operation in load))
+    if missing > 0 and not history.problems:
+        what = f"it lacks the request or the answer of {missing} of the {sent} operations in the load's statistics"
         history.problems = [Problem("history", 0, what)]
     probes, unreadable = read_probes(run.canaries)
     return Evidence(
@@ -106,7 +108,7 @@ def gather(run: RunDir) -> Evidence:
         events,
         problems + unreadable,
         history,
-        metrics.load_operations(history.operations),
+        load,
         skipped,
         probes,
         read_node_events(

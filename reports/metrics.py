@@ -119,13 +119,13 @@ def _at(seconds: list[Second], number: int) -> Second:
     return seconds[number]
 
 
-def read_load_statistics(directory: Path, start_boot_s: float) -> tuple[int, dict[int, int]]:
-    """Read ``load/*.jsonl``; return the number of operations sent, and the number skipped in each second of the run.
+def read_load_statistics(directory: Path, start_boot_s: float) -> tuple[int, int, dict[int, int]]:
+    """Read ``load/*.jsonl``; return how many operations were sent, succeeded, and were skipped in each second.
 
     A line's ``boot`` places it; ``second`` counts from the beginning of the load. Lines without ``second`` are no
     windows (the totals at the end, which would count everything twice).
     """
-    sent = 0
+    sent = ok = 0
     skipped: dict[int, int] = {}
     for file in sorted(directory.glob("*.jsonl")) if directory.is_dir() else []:
         for line in file.read_bytes().splitlines():
@@ -133,17 +133,18 @@ def read_load_statistics(directory: Path, start_boot_s: float) -> tuple[int, dic
                 entry = msgspec.json.decode(line, type=_LoadLine)
             except msgspec.DecodeError:
                 continue  # totals, or a torn last line
-            sent += entry.sent
+            sent, ok = sent + entry.sent, ok + entry.ok
             if entry.skipped:
                 second = int(entry.boot - start_boot_s)
                 skipped[second] = skipped.get(second, 0) + entry.skipped
-    return sent, skipped
+    return sent, ok, skipped
 
 
 class _LoadLine(msgspec.Struct):
     second: float
     boot: float
     sent: int = 0
+    ok: int = 0
     skipped: int = 0
 
 

@@ -53,7 +53,7 @@ def truncated(name: str, tmp_path: Path) -> str:
         path.write_text('{"schema": 1, "gro')
     good = [operation("put", 1, 0, 1, value="x"), operation("final", 2, 2, 3, observed="x")]
     write_history(run.history, [*good, operation("eget", 3, 4, 5)])
-    (run.load / "a.jsonl").write_text('{"second": 0, "boot": 0, "sent": 4}\n')
+    (run.load / "a.jsonl").write_text('{"second": 0, "boot": 0, "sent": 3}\n')
     return result_of(name, run)
 
 

@@ -22,11 +22,13 @@ from reports.rundir import (
     CheckResult,
     Expectation,
     FaultRecord,
+    HistoryWriter,
     LoadPlan,
     LoadSummary,
     NodeInfo,
     Plan,
     Recovery,
+    RunDir,
     Verdict,
 )
 from tests.helpers.report_runs import FAULT, HEAL, S, Shape, make_run
@@ -364,3 +366,25 @@ def test_what_must_hold_continuously_is_broken_by_a_moment(mode: str, result: st
     ]
     (promise,) = expectations.grade(Plan(playbook="p"), Measurements(events=words))
     assert promise.result == result
+
+
+@pytest.mark.parametrize(("reverted_s", "result"), [(3, "failed"), (6, "ok")])
+def test_a_probe_under_fault_must_hold_at_the_end_of_each_fault(reverted_s, result):
+    probe = {"event": "probe", "name": "served", "when": "during", "mode": "during"}
+    events = [probe | {"t": t, "ok": ok} for t, ok in ((1, True), (2, False), (5, True))]
+    events += [{"event": "fault", "state": "healing", "t": t} for t in (reverted_s, 9)]
+    assert expectations.grade(Plan(playbook="p"), Measurements(events=events))[0].result == result
+
+
+def test_no_cut_of_a_history_goes_unnoticed(tmp_path):
+    run = RunDir.create(tmp_path, "p", 1)
+    run.write_plan(Plan(playbook="p"))
+    (run.load / "a.jsonl").write_text('{"second": 0, "boot": 0, "sent": 2, "ok": 2}')
+    for writer, op in (("sweep", "final"), ("load", "get")):
+        with HistoryWriter(path := run.history / f"{writer}.log", writer) as history:
+            for key in "ab":
+                history.complete(history.invoke(op, "load", key, None, az="a"), "ok")
+            whole = path.read_bytes()
+    for size in range(len(whole) + 1):
+        path.write_bytes(whole[:size])
+        assert gather(run).history.complete == (size == len(whole)), size

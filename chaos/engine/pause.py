@@ -8,11 +8,9 @@ from __future__ import annotations
 import threading
 from collections.abc import Generator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from chaos.engine.system import Clock
-    from reports.rundir.events import Emit
+from chaos.engine.system import Clock
+from reports.rundir.events import Emit
 
 PAUSED = "paused"
 """A run is paused while its directory has this file."""

@@ -11,22 +11,20 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import msgspec
 
 from blackstart.errors import BlackstartError, InputError
 from canaries.config import Endpoint
+from canaries.fleet import CanaryFleet
 from canaries.plan import Key, Round
+from chaos.monitoring.canary_run import CanaryRun
 from loadgen.aws_credentials import KeyChain, NoCredentials
 from loadgen.profiles import OpName
 from loadgen.table import Admin, TableFailed, ensure_table
 from loadgen.translate import API, body_of
-
-if TYPE_CHECKING:
-    from canaries.fleet import CanaryFleet
-    from chaos.monitoring.canary_run import CanaryRun
-    from reports.rundir import Probe
+from reports.rundir import Probe
 
 TAG: Final = "blackstart:made-by"
 TABLE_LIMIT_S: Final = 60.0

@@ -14,6 +14,7 @@ from blackstart.capabilities import Damage
 from blackstart.errors import InputError
 from blackstart.nodes import ALL, Disturbance, GroupView, Hurt, NodeRef
 from chaos.playbook.model import Budget
+from reports.phrases import counted
 
 
 class Impact(NamedTuple):
@@ -75,7 +76,8 @@ def over_budget(impact: Impact, budget: Budget) -> list[str]:
         limit = 0 if allowed == "none" else len(lost) if allowed == "any" else int(allowed)
         if len(lost) > limit:
             shown = ", ".join(lost[:4]) + (f" and {len(lost) - 4} more" if len(lost) > 4 else "")
-            reasons.append(f"{len(lost)} groups would lose {what} ({shown}); safety.budget.{field} is {allowed}")
+            groups = counted(len(lost), "group")
+            reasons.append(f"{groups} would lose {what} ({shown}); safety.budget.{field} is {allowed}")
     if impact.hurt_twice:
         shown = ", ".join(impact.hurt_twice[:4])
         reasons.append(f"two replicas of one group would be damaged at once ({shown}); there is no budget for that")

@@ -21,6 +21,7 @@ from chaos.planning.targets import in_regions
 from chaos.planning.unmet import unmet
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook, load
+from chaos.playbook.probes import outcomes
 from cluster import serving
 from cluster import topology as topologies
 from cluster.core.placement import REPLICAS
@@ -178,7 +179,11 @@ def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> 
     """
     by_name = {node.name: node for node in nodes}
     budget, unsafe = playbook.safety.budget, playbook.safety.unsafe
-    warnings: list[str] = []
+    warnings = [
+        f"the probe '{probe.name}' can never fail: {probe.query} is always '{probe.wants()}'"
+        for probe in playbook.steady_state_hypothesis.probes
+        if probe.query and False not in outcomes(probe.query, probe.wants(), playbook.safety.max_duration)
+    ]
     for action, total in to_guard(plan, playbook, nodes):
         if total == NOTHING:
             continue

@@ -54,9 +54,10 @@ def _longest_s(playbook: Playbook, plan: RunPlan) -> float:
 
 
 def _stop_conditions(playbook: Playbook, duration_s: float) -> Iterator[str]:
+    limit_s = playbook.safety.max_duration
     for condition in playbook.safety.stop_conditions:
         begin = f"the stop condition '{condition.name}' can never fire"
-        if condition.query and condition.when and True not in outcomes(condition.query, condition.when):
+        if condition.query and condition.when and True not in outcomes(condition.query, condition.when, limit_s):
             yield f"{begin}: {condition.query} is never '{condition.when}'"
         elif condition.for_ >= duration_s:
             yield f"{begin}: its 'for' must be shorter than the run ({format_duration(duration_s)})"

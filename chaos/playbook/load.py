@@ -38,7 +38,7 @@ KIND = DocumentKind(
         "mode": "is not understood: write all, one, count(2), percent(50), random(2), leader-of(load) or "
         "leader-of(system)",
         "tolerance": "is not understood: write a comparison like '>= 0.999', or 'p99 <= 200ms'",
-        "when": "is not understood: write a comparison like '< 0.5'",
+        "when": "is not understood: write a comparison like '< 0.5', or 'p99 > 2s' (in s or ms)",
         "alarm": ALARM,
         "alarms": ALARM,
         "alarms.name": ALARM,

@@ -52,14 +52,14 @@ def holds(value: float | None, tolerance: str) -> bool:
     return value is not None and wanted.compare(value, wanted.limit)
 
 
-def outcomes(query: str, comparison: str) -> set[bool]:
+def outcomes(query: str, comparison: str, run_s: float = math.inf) -> set[bool]:
     """The truth values that a probe's comparison can take over its metric's range. Raises ValueError if malformed."""
     wanted = Tolerance.of(comparison)
     if query == "latency" and not (wanted.quantile and wanted.unit):
         raise ValueError("latency is compared like 'p99 <= 200ms'")
     if query != "latency" and (wanted.quantile or wanted.unit):
         raise ValueError(f"'{comparison}' is for 'query: latency'; {query} is a plain number")
-    highest = 1.0 if query in ("availability", "redundancy") else math.inf
+    highest = {"availability": 1.0, "redundancy": 1.0, "latency": run_s * 1000}.get(query, math.inf)
     lowest = -math.inf if query == "promql" else 0.0
     return {wanted.compare(value, wanted.limit) for value in (lowest, min(wanted.limit, highest), highest)}
 

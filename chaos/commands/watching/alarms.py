@@ -85,7 +85,8 @@ def played(file: str, watch: WatchRequest | None = None) -> tuple[list[CaseOutco
     if watch is not None:
         refuse_never_firing(LocatedRules(rules, document), watch)
     if not rules.tests and (watch is None or not rules.rules):
-        raise InputError(f"{name}: has no tests", hint="'blackstart schema rules --example' prints some.")
+        hint = "'blackstart schema rules --example' prints some; --watch FILE finds rules that can never fire."
+        raise InputError(f"{name}: has no tests", hint=hint)
     outcomes = tried(rules, document)
     for text in caveats(LocatedRules(rules, document), watch):
         print(text, file=sys.stderr)

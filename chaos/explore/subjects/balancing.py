@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 from random import Random
-from typing import TYPE_CHECKING
 
+from chaos.explore.cluster import ExploredCluster
+from chaos.explore.faults import ExploredFaults
 from chaos.explore.scenario import ZONES, Action, Skipped
 from cluster.core.formats import CAPACITY
 from cluster.growth import plan_growth
 from cluster.node.config import Peer
 from cluster.node.control.node import ControlPlaneNode
 from cluster.sim import deploy
-
-if TYPE_CHECKING:
-    from chaos.explore.cluster import ExploredCluster
-    from chaos.explore.faults import ExploredFaults
 
 ACTIONS_MAX = 3
 

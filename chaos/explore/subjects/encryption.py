@@ -5,18 +5,16 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from chaos.explore.cluster import ExploredCluster
 from chaos.explore.companions.secrecy import Secrecy
 from chaos.explore.database import TABLE
+from chaos.explore.faults import ExploredFaults
 from chaos.explore.scenario import IDENTITY, Action, Skipped
 from cluster.api import OPERATIONS
 from cluster.node.rpc import RpcError
 from loadgen.schema import CUSTOMER_KEY
-
-if TYPE_CHECKING:
-    from chaos.explore.cluster import ExploredCluster
-    from chaos.explore.faults import ExploredFaults
 
 ASK_S: Final = 3.0
 LOOK_S: Final = 0.25

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
 
+from chaos.explore.cluster import ExploredCluster
+from chaos.explore.faults import ExploredFaults
 from chaos.explore.scenario import ARCHIVE, Action, Scenario, Skipped
 from cluster.sim.releases.older import UNREADABLE
 from cluster.sim.releases.pins import RELEASES
-
-if TYPE_CHECKING:
-    from chaos.explore.cluster import ExploredCluster
-    from chaos.explore.faults import ExploredFaults
 
 PROPERTY: Final = "readers-first"
 MIXED: Final = 0.7

@@ -5,14 +5,12 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from chaos.explore.cluster import ExploredCluster
+from chaos.explore.faults import ExploredFaults, Undo
 from chaos.explore.scenario import Action, Skipped
 from cluster.node.rpc import RpcError
-
-if TYPE_CHECKING:
-    from chaos.explore.cluster import ExploredCluster
-    from chaos.explore.faults import ExploredFaults, Undo
 
 ACTIONS_MAX: Final = 6
 ASK_S: Final = 3.0

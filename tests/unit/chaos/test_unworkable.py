@@ -21,6 +21,7 @@ def prepared(tmp_path, text):
 @pytest.mark.parametrize(
     ("text", "said"),
     [
+        (METHOD + "safety: {stop-conditions: [{name: s, query: latency, when: 'p99 > 3600s'}]}", "'s' can never fire"),
         (f"{METHOD}safety: {NEVER_FIRES}", "'s' can never fire: availability is never '< 0'"),
         (METHOD + "safety: {stop-conditions: [{name: s, query: redundancy, when: '> 50'}]}", "'s' can never fire"),
         (METHOD + "safety: {stop-conditions: [{name: s, alarm: cfa-zone-a, for: 5m}]}", "'s' can never fire"),
@@ -61,3 +62,8 @@ def test_the_game_day_is_invalid_and_touches_nothing(tmp_path):
     assert (verdict.verdict, verdict.exit_code) == ("invalid", 3)
     assert "'s' can never fire" in verdict.why[0]
     assert not hasattr(system, "store")
+
+
+def test_a_probe_that_cannot_fail_is_named_in_a_warning(tmp_path):
+    probes = "steady-state-hypothesis: {probes: [{name: p, query: redundancy, tolerance: '>= 0'}]}"
+    assert "the probe 'p' can never fail: redundancy is always '>= 0'" in prepared(tmp_path, METHOD + probes).warnings

@@ -77,8 +77,7 @@ def test_beyond_the_budget_the_advice_is_for_the_hand() -> None:
         enforce("'power-off 1'", impact, Budget(), unsafe=False)
     said = by_hand(refused.value.message)
     assert (
-        "disturbs 2 zones (a, b); the limit is 1; 1 groups would lose their write quorum (g1); the limit is none"
-        in said
+        "disturbs 2 zones (a, b); the limit is 1; 1 group would lose their write quorum (g1); the limit is none" in said
     )
     assert "playbook" not in said
 

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 from math import sqrt
-from typing import TYPE_CHECKING
 
 from blackstart.change import Effect
-
-if TYPE_CHECKING:
-    from chaos.engine.system import Load
-    from loadgen.surges import Surge
+from chaos.engine.system import Load
+from loadgen.surges import Surge
 
 KIND = "surge"
 SENT_SHARE_MIN = 0.8

@@ -65,7 +65,7 @@ def _headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
         return f"This run proves nothing either way: {reasons[0] if reasons else 'the evidence does not suffice'}."
     ended = "A person interrupted the run"
     if verdict.verdict == "aborted":
-        ended = reasons[0].partition("\n")[0].replace("the run", "The run", 1) if reasons else "The run was aborted"
+        ended = reasons[0].rstrip(".").replace("the run", "The run", 1) if reasons else "The run was aborted"
     if _passed(verdict).keys() & _OF_DATA:
         return f"{ended}; until then no lost or wrong data was found."
     return f"{ended}. No data was checked."

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from reports.metrics import percentile
+from reports.pressure import HostPressure, Period
 from reports.rundir import (
     AlarmRecord,
     Availability,
@@ -105,6 +107,7 @@ def grade(
     probes: Sequence[Probe],
     ended: str,
     events: Sequence[Event] = (),
+    pressure: HostPressure | None = None,
 ) -> list[Expectation]:
     """Grade ``expect.alarms`` and ``expect.quiet``. A quiet alarm counts only if canaries were running, which
     ``events`` show best."""
@@ -121,7 +124,8 @@ def grade(
             results.append(_cleared(name, promise["clears_within"], own, heal, ended, blind))
     for name in map(str, promised.get("quiet") or []):
         own = [alarm for alarm in alarms if alarm.name == name]
-        results.append(_quiet(name, own, _blind(name, probes, alarms, events)))
+        quiet = _quiet(name, own, _blind(name, probes, alarms, events))
+        results.append(pressure.qualify(quiet, [*_bad_windows(name, events)], excusable=True) if pressure else quiet)
     return results
 
 
@@ -140,7 +144,7 @@ def _blind(name: str, probes: Sequence[Probe], alarms: Sequence[AlarmRecord], ev
         return "the alarms were never started"
     # Without a watchdog, the run is older, and the absence of window records proves nothing.
     if begin is not None and (windows or "watchdog_alarms" in begin):
-        shares = [window["region"] if name == REGIONAL else window["zones"].get(zone) for window in windows]
+        shares = [_share(name, window) for window in windows]
         if (judged := sum(share is not None for share in shares)) < WINDOWS_NEEDED:
             return (
                 f"it needs {WINDOWS_NEEDED} windows with probes to fire, and had {judged}: "
@@ -149,98 +153,63 @@ def _blind(name: str, probes: Sequence[Probe], alarms: Sequence[AlarmRecord], ev
     return ""
 
 
+def _share(name: str, window: Event) -> float | None:
+    """The availability that an alarm watches, from a ``window`` event."""
+    share: float | None = window["region"] if name == REGIONAL else window["zones"].get(name.removeprefix(ZONAL))
+    return share
+
+
+def _bad_windows(name: str, events: Sequence[Event]) -> Iterator[Period]:
+    """Yield the periods in which the availability that an alarm watches was below its threshold."""
+    begin = next((e for e in events if e.get("event") == "canaries" and e.get("state") == "begin"), {})
+    for window in (event for event in events if event.get("event") == "window"):
+        if (share := _share(name, window)) is not None and share < begin.get("threshold", 0):
+            end_s = window["t"] - window["boot"] + window["end_boot"]
+            yield end_s - begin["window_s"], end_s
+
+
 def _fired(
     name: str, within: float | None, own: Sequence[AlarmRecord], injected: float | None, ended: str, blind: str
 ) -> Expectation:
-    title = f"alarm {name} fires"
     limit = 60.0 if within is None else float(within)
-    expected = f"within {limit:g} s of the first fault"
+    graded = partial(Expectation, name=f"alarm {name} fires", expected=f"within {limit:g} s of the first fault")
     if injected is None:
-        return Expectation(name=title, expected=expected, measured="", result="unknown", why="no fault was injected")
-    early = next((alarm for alarm in own if alarm.fired_s < injected), None)
-    if early is not None:
-        return Expectation(
-            name=title,
-            expected=expected,
-            measured=f"{injected - early.fired_s:.1f} s before it",
-            result="failed",
-            why="it fired before the first fault",
-        )
-    if not own:
-        if blind or ended != "completed":
-            return Expectation(
-                name=title,
-                expected=expected,
-                measured="never",
-                result="unknown",
-                why=blind or f"the run was {ended} before it could be known",
-            )
-        return Expectation(name=title, expected=expected, measured="never", result="failed", why="it never fired")
-    after = own[0].fired_s - injected
-    kept = after <= limit
-    return Expectation(
-        name=title,
-        expected=expected,
-        measured=f"after {after:.1f} s",
-        result="ok" if kept else "failed",
-        why="" if kept else f"it fired after {after:.1f} s, expected at most {limit:g} s",
-    )
+        return graded(measured="", result="unknown", why="no fault was injected")
+    if early := next((alarm for alarm in own if alarm.fired_s < injected), None):
+        measured = f"{injected - early.fired_s:.1f} s before it"
+        return graded(measured=measured, result="failed", why="it fired before the first fault")
+    if own:
+        return _in_time(graded, "fired", own[0].fired_s - injected, limit)
+    if blind or ended != "completed":
+        return graded(measured="never", result="unknown", why=blind or f"the run was {ended} before it could be known")
+    return graded(measured="never", result="failed", why="it never fired")
 
 
 def _cleared(
     name: str, within: float, own: Sequence[AlarmRecord], heal: float | None, ended: str, blind: str
 ) -> Expectation:
-    title, expected = f"alarm {name} clears", f"within {within:g} s of the last revert"
+    graded = partial(Expectation, name=f"alarm {name} clears", expected=f"within {within:g} s of the last revert")
     if not own:
-        return Expectation(
-            name=title,
-            expected=expected,
-            measured="never fired",
-            result="unknown" if blind else "skipped",
-            why=blind or "an alarm that never fired has nothing to clear",
-        )
+        why = blind or "an alarm that never fired has nothing to clear"
+        return graded(measured="never fired", result="unknown" if blind else "skipped", why=why)
     if heal is None:
-        return Expectation(
-            name=title,
-            expected=expected,
-            measured="",
-            result="unknown",
-            why="a fault was not reverted, or there was none",
-        )
-    cleared = own[-1].cleared_s
-    if cleared is None:
-        result = "failed" if ended == "completed" and not blind else "unknown"
-        return Expectation(
-            name=title,
-            expected=expected,
-            measured="never",
-            result=result,  # type: ignore[arg-type]
-            why=blind or "it was still firing when the canaries ended",
-        )
-    after = max(0.0, cleared - heal)
-    kept = after <= within
-    return Expectation(
-        name=title,
-        expected=expected,
-        measured=f"after {after:.1f} s",
-        result="ok" if kept else "failed",
-        why="" if kept else f"it cleared after {after:.1f} s, expected at most {within:g} s",
-    )
+        return graded(measured="", result="unknown", why="a fault was not reverted, or there was none")
+    if (cleared := own[-1].cleared_s) is None:
+        why = blind or "it was still firing when the canaries ended"
+        return graded(measured="never", result="failed" if ended == "completed" and not blind else "unknown", why=why)
+    return _in_time(graded, "cleared", max(0.0, cleared - heal), within)
+
+
+def _in_time(graded: partial[Expectation], verb: str, after_s: float, limit_s: float) -> Expectation:
+    why = "" if after_s <= limit_s else f"it {verb} after {after_s:.1f} s, expected at most {limit_s:g} s"
+    return graded(measured=f"after {after_s:.1f} s", result="failed" if why else "ok", why=why)
 
 
 def _quiet(name: str, own: Sequence[AlarmRecord], blind: str) -> Expectation:
-    title = f"alarm {name} stays quiet"
+    graded = partial(Expectation, name=f"alarm {name} stays quiet", expected="never fires")
     if own:
         times = ", ".join(f"{alarm.fired_s:.1f} s" for alarm in own)
-        return Expectation(
-            name=title,
-            expected="never fires",
-            measured=f"fired at {times}",
-            result="failed",
-            why=f"it fired at {times}",
-        )
+        return graded(measured=f"fired at {times}", result="failed", why=f"it fired at {times}")
     if blind:
-        return Expectation(
-            name=title, expected="never fires", measured="nothing was watching", result="unknown", why=blind
-        )
-    return Expectation(name=title, expected="never fires", measured="never fired", result="ok")
+        return graded(measured="nothing was watching", result="unknown", why=blind)
+    return graded(measured="never fired", result="ok")

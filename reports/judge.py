@@ -142,7 +142,7 @@ def judge(
     gaps = metrics.write_gaps(steady, evidence.start_ns, slices) if busy else []
     measured = expectations.Measurements(checks, faults, recovery, load, events, pressure, ended, gaps)
     expect = expectations.grade(plan, measured)
-    expect += canaries.grade(plan.expect, alarms, faults, evidence.probes, ended, events)
+    expect += canaries.grade(plan.expect, alarms, faults, evidence.probes, ended, events, pressure)
     expect += throttling.grade(plan.expect, evidence.load, events, evidence.start_ns, ended)
     if ended != "completed":
         expect = [_cut_short(promise, ended) for promise in expect]

@@ -3,11 +3,12 @@
 import msgspec
 import pytest
 
+from reports import canaries
 from reports.expectations import Measurements, grade
 from reports.judge import gather, judge
 from reports.pressure import HostPressure
 from reports.render.page import render
-from reports.rundir import FaultRecord, Plan, Recovery
+from reports.rundir import AlarmRecord, FaultRecord, Plan, Recovery
 from reports.rundir.host import HostSample
 from tests.helpers.report_runs import Shape, make_run
 
@@ -67,3 +68,12 @@ def test_lost_data_is_a_failure_whatever_the_host_did_and_the_report_draws_the_h
     verdict = judge(evidence)
     assert (verdict.verdict, "up to 80 % of this machine's CPU" in verdict.why[-1]) == ("failed", True)
     assert "CPU of the host" in render(evidence, verdict)
+
+
+@pytest.mark.parametrize(("busy", "result"), [((10, 30), "unknown"), ((20, 40), "failed"), ((0, 0), "failed")])
+def test_an_alarm_that_should_stay_quiet_is_excused_only_if_the_host_was_busy_in_all_bad_windows(busy, result):
+    events = [{"event": "canaries", "state": "begin", "threshold": 0.9, "window_s": 10}]
+    for t, share in ((10, 1.0), (20, 0.5), (30, 0.5), (40, None)):
+        events.append({"event": "window", "t": t + 2, "boot": t + 102, "end_boot": t + 100, "zones": {"a": share}})
+    alarms, pressure = [AlarmRecord(name="cfa-zone-a", fired_s=32)], HostPressure(samples(*busy, other=0.6))
+    assert canaries.grade({"quiet": ["cfa-zone-a"]}, alarms, [], [], "completed", events, pressure)[0].result == result

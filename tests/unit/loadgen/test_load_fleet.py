@@ -75,7 +75,7 @@ def test_what_was_skipped_is_counted_once_by_the_report(tmp_path: Path) -> None:
         finished = fleet.wait(60)
     skipped = sum(line["totals"]["skipped"] for line in finished.values())
     assert skipped > 50
-    assert sum(read_load_statistics(tmp_path / "load", start)[1].values()) == skipped
+    assert sum(read_load_statistics(tmp_path / "load", start)[2].values()) == skipped
 
 
 def test_a_driver_that_ends_at_once_is_reported_with_its_words(tmp_path: Path) -> None:

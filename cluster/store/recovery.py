@@ -128,6 +128,11 @@ class RecoveredLog:
         """
         return self.verdict.quarantined(group)
 
+    @property
+    def lost_votes(self) -> bool:
+        """True where any synced batch could not be read."""
+        return any(damage.kind is DamageKind.LOST for damage in self.damage)
+
     def by_group(self) -> dict[str, list[Record]]:
         """Records by group, in order; groups in order of their first record."""
         groups: dict[str, list[Record]] = {}

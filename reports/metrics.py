@@ -120,7 +120,7 @@ def _at(seconds: list[Second], number: int) -> Second:
 
 
 def read_load_statistics(directory: Path, start_boot_s: float) -> tuple[int, int, dict[int, int]]:
-    """Read ``load/*.jsonl``; return how many operations were sent, succeeded, and were skipped in each second.
+    """Read ``load/*.jsonl``; return the totals of sent and successful operations, and the skipped ones by second.
 
     A line's ``boot`` places it; ``second`` counts from the beginning of the load. Lines without ``second`` are no
     windows (the totals at the end, which would count everything twice).

@@ -173,7 +173,7 @@ def topology_nodes(topology: Topology) -> list[NodeRef]:
 
 
 def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> list[str]:
-    """Check a plan against the limit on disrupted zones; return warnings. Groups are checked on the live cluster.
+    """Warn of probes that cannot fail, and check the limit on disrupted zones. Groups are checked at run time.
 
     Raises :class:`blackstart.errors.InputError` when the plan is beyond the playbook's budget of zones.
     """

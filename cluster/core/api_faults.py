@@ -131,7 +131,7 @@ class ActiveApiFault:
     hit: int = 0
     """They were: counted by whoever did it, when it was done."""
     calls: Counter[str] = field(default_factory=Counter)
-    """Selected attempts by call id, if ``times`` is set. Each one without an id is a call of its own."""
+    """Selected attempts by call id, if ``times`` is set."""
     numbers: dict[str, int] = field(default_factory=dict)
     """The last calls that fitted, numbered from 1, where every n-th is hit."""
 
@@ -156,7 +156,7 @@ class ActiveApiFault:
         if not self.fits(asked) or (fault.attempts and asked.attempt > fault.attempts):
             return False
         known = bool(asked.call) and asked.call in self.calls
-        if fault.times and len(self.calls) + max(0, self.calls[""] - 1) >= fault.times and not known:
+        if fault.times and self._selected_calls() >= fault.times and not known:
             return False
         self.matched += 1
         call = asked.call or f"#{self.matched}"
@@ -168,6 +168,10 @@ class ActiveApiFault:
             self.calls[asked.call] += 1
         self.chosen += 1
         return True
+
+    def _selected_calls(self) -> int:
+        """How many calls count towards ``times``. Each attempt without a call id is a call of its own."""
+        return len(self.calls) - ("" in self.calls) + self.calls[""]
 
     def _number(self, call: str) -> int:
         number = self.numbers.setdefault(call, next(reversed(self.numbers.values()), 0) + 1)

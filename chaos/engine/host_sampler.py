@@ -77,7 +77,7 @@ class CpuAccounting:
             if key not in self._owners:
                 parent = processes.get(process.parent)
                 inherited = parent is not None and parent.started <= process.started and owner_of(parent) == "own"
-                self._owners[key] = known.get(key) or ("own" if inherited else self._classify(process))
+                self._owners[key] = known.get(key) or ("own" if inherited else self._classify(process, processes))
             return self._owners[key]
 
         self._parents_of_own.update(process.parent for process in processes.values() if owner_of(process) == "own")
@@ -115,7 +115,7 @@ class CpuAccounting:
                 name, ticks = head.partition("(")[2], [int(field) for field in fields[11:15]]
                 yield ProcessTimes(pid, name, int(fields[1]), kernel, int(fields[19]), sum(ticks[:2]), sum(ticks[2:]))
 
-    def _classify(self, process: ProcessTimes) -> Owner:
+    def _classify(self, process: ProcessTimes, processes: dict[int, ProcessTimes]) -> Owner:
         if process.pid == self._controller:
             return "own"
         # The first process inherits orphans, and with them the time of the run's detached processes.
@@ -128,6 +128,8 @@ class CpuAccounting:
             return "own"
         if self._unmarked == "anywhere" or (contained and self._unmarked == "containers"):
             return "unattributed"
+        if not contained and _started_by_engine(process, processes):
+            return "unattributed"
         # A container that is still being set up has not got its mounts yet.
         return "unattributed" if contained and not mounts else "other"
 
@@ -136,6 +138,14 @@ class CpuAccounting:
             return (self._proc / str(pid) / name).read_bytes()
         except OSError:
             return b""  # it has ended
+
+
+def _started_by_engine(process: ProcessTimes, processes: dict[int, ProcessTimes]) -> bool:
+    """Whether a process descends from the container engine, as the helpers that set up a container's network do."""
+    parent = processes.get(process.parent)
+    if parent is None or parent.started > process.started:  # the parent's id was reused
+        return False
+    return parent.name.startswith(ENGINE) or _started_by_engine(parent, processes)
 
 
 def sample_between(before: Ticks, after: Ticks, begin_s: float, end_s: float) -> HostSample:

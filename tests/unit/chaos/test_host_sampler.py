@@ -22,6 +22,8 @@ PROCESSES = {
     "node": (14, 3, CONTAINER, "", "/state/bs123456/node.json"),
     "compiler": (20, 1, "", "", "/state/bs123456/disk"),
     "stranger": (21, 3, CONTAINER, "", "/"),
+    "exe": (22, 3, "", "set-ipv6", ""),
+    "iptables": (23, 22, "", "", ""),
 }
 
 

@@ -45,6 +45,7 @@ from reports.rundir import (
     read_node_events,
     read_probes,
 )
+from reports.rundir.history import truncations
 from reports.rundir.host import HostSample, read_host_samples
 from reports.rundir.verdict import Judgement
 
@@ -101,6 +102,8 @@ def gather(run: RunDir) -> Evidence:
     if missing > 0 and not history.problems:
         what = f"it lacks the request or the answer of {missing} of the {sent} operations in the load's statistics"
         history.problems = [Problem("history", 0, what)]
+    sizes = next((event["history_bytes"] for event in reversed(events) if "history_bytes" in event), {})
+    history.problems = history.problems or truncations(run.history, sizes)
     probes, unreadable = read_probes(run.canaries)
     return Evidence(
         run,

@@ -7,13 +7,14 @@ from collections.abc import Sequence
 import msgspec
 
 from reports.phrases import seconds, whole_percent
-from reports.rundir import Expectation
+from reports.rundir import Expectation, Operation
 from reports.rundir.host import HostSample
 
 SHARE_MAX = 0.25
 """Above this share of the CPU time for other processes and steal time together, timing says little about the system."""
 LINGERS_S = 6.0
 """How long pressure shows in a probe: its window of four whole seconds, and the time until that is read."""
+TIMED_OUT = "requests timed out, but only while the host was busy; run it again on a quiet machine"
 
 Period = tuple[float, float]
 
@@ -45,6 +46,11 @@ class HostPressure:
             if sample.end_s + LINGERS_S >= end_s:
                 return True
         return False
+
+    def explains(self, operation: Operation, start_ns: int) -> bool:
+        """Whether a request timed out under CPU contention. A refusal is the system's own decision."""
+        at = (operation.invoked_ns - start_ns) / 1e9
+        return operation.outcome == "unknown" and self.covers((at, at))
 
     def qualify(self, result: Expectation, periods: Sequence[Period], *, excusable: bool) -> Expectation:
         """Add the CPU pressure during ``periods`` to a failed result's reason. An ``excusable`` result that failed only

@@ -37,6 +37,7 @@ from chaos.planning.playable import ONE_PROCESS
 from chaos.planning.prepare import Prepared
 from reports.conclude import conclude
 from reports.rundir import RunDir, Verdict, played
+from reports.rundir.history import file_sizes
 
 QUIESCE_S = 90.0
 SWEEP_S = 60.0
@@ -107,7 +108,8 @@ class GameDay:
             self.stop.request("error", str(error) if known else f"{type(error).__name__}: {error}")
         if not self.prepared.unworkable:
             self._backward()
-        self.emit("run", state="end", ended=self.stop.ended, reason=self.stop.reason)
+        sizes = file_sizes(self.run.history)
+        self.emit("run", state="end", ended=self.stop.ended, reason=self.stop.reason, history_bytes=sizes)
         try:
             return self._conclude()
         except OSError as error:

@@ -39,7 +39,7 @@ from __future__ import annotations
 import os
 import struct
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from operator import attrgetter
 from pathlib import Path
 
@@ -335,6 +335,22 @@ def read_history(path: str | os.PathLike[str]) -> tuple[list[Operation], list[Pr
         operations.extend(_read_file(file, problems))
     operations.sort(key=attrgetter("invoked_ns"))
     return operations, problems
+
+
+def file_sizes(directory: Path) -> dict[str, int]:
+    """The size of each history file by name. A run records them at its end: a missing end record proves nothing,
+    because clients may be killed."""
+    return {file.name: file.stat().st_size for file in sorted(directory.glob("*.log"))}
+
+
+def truncations(directory: Path, recorded: Mapping[str, int]) -> list[Problem]:
+    """The history files that are missing, or shorter than :func:`file_sizes` recorded."""
+    sizes = file_sizes(directory)
+    return [
+        Problem(name, sizes.get(name, 0), f"truncated or removed; it had {size} bytes at the end of the run")
+        for name, size in recorded.items()
+        if sizes.get(name, 0) < size
+    ]
 
 
 def _read_file(file: Path, problems: list[Problem]) -> list[Operation]:

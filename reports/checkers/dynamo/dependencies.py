@@ -18,7 +18,9 @@ from typing import NamedTuple
 from reports.checkers.evidence import History, conclude, describe, faults_with_evidence, finding
 from reports.metrics import fault_records, is_good, load_operations
 from reports.phrases import counted
+from reports.pressure import TIMED_OUT, HostPressure
 from reports.rundir import CheckResult, Event, Finding, Operation, Plan, RunDir, read_events, read_probes
+from reports.rundir.host import read_host_samples
 from reports.rundir.nodes import read_node_events
 
 NAME = "dependencies"
@@ -60,13 +62,16 @@ def check(run: RunDir, history: History) -> CheckResult:
     probes = Counter(int((probe.boot - run.start_boot_s) // WINDOW_S) for probe in read_probes(run.canaries)[0])
     lookups = _lookups(read_node_events(run.nodes, ("lookups",), run.start_boot_s))
     ratios, findings = _constant_work(calm, probes, lookups, outages) if lookups else ([], [])
-    served, failed = _static_stability(calm, outages, history.start_ns)
+    served, suspected = _static_stability(calm, outages, history.start_ns, HostPressure())
+    _, failed = _static_stability(calm, outages, history.start_ns, HostPressure(read_host_samples(run.host)))
     said = [f"MemDS did {min(ratios):.2f} to {max(ratios):.2f} look-ups a request"] if ratios else []
     said += [f"warm routers served {counted(served, 'request')} during faults of services"] if served else []
     doubts = [f"the timeline cannot be read ({problem})" for problem in unreadable[:1]]
     recorded = {event.get("name") for event in events if event.get("event") == "fault"}
     unrecorded = [fault.name for fault in faults_with_evidence(run) if fault.name not in recorded]
     doubts += [f"the timeline has no event for '{name}'" for name in unrecorded]
+    if len(suspected) > len(failed):
+        doubts.append(TIMED_OUT)
     if not lookups:
         doubts.append("MemDS left no record of its look-ups")
     if not said:
@@ -139,7 +144,7 @@ def _constant_work(
 
 
 def _static_stability(
-    windows: dict[int, list[Operation]], outages: Sequence[Outage], start_ns: int
+    windows: dict[int, list[Operation]], outages: Sequence[Outage], start_ns: int, pressure: HostPressure
 ) -> tuple[int, list[Finding]]:
     """Check that warm routers kept serving while a dependency was down; return the served count and the findings."""
     served, findings = 0, []
@@ -152,6 +157,7 @@ def _static_stability(
         warm = [operation for operation in sent if operation.az not in cold]
         bad = [operation for operation in warm if not is_good(operation)]
         served += len(warm) - len(bad)
+        bad = [operation for operation in bad if not pressure.explains(operation, start_ns)]
         if len(warm) >= REQUESTS_MIN and len(bad) > (1 - SERVED_MIN) * len(warm):
             roles = " and ".join(sorted({outage.role for outage in away}))
             what = (

@@ -14,7 +14,9 @@ from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.dynamo.deployments import Story, stories
 from reports.metrics import fault_records, load_operations
 from reports.phrases import counted, shortened
+from reports.pressure import TIMED_OUT, HostPressure
 from reports.rundir import CheckResult, Event, Plan, PlannedFault, RunDir, read_events, read_node_events
+from reports.rundir.host import read_host_samples
 
 NAME = "deployments"
 KIND = "deploy"
@@ -33,9 +35,11 @@ def check(run: RunDir, history: History) -> CheckResult:
     over = [story for story in told if story.last["state"] not in ("rolling", "paused", "rolling-back")]
     wrong = [(story, text) for story in told for text in (*_stale(story, told), *_deaf(story, events))]
     elected = read_node_events(run.nodes, ["leader-elected"], run.start_boot_s)
+    pressure = HostPressure(read_host_samples(run.host))
     for story in over:
         action = planned[story.name]
-        wrong += [(story, text) for text in (*_ending(story, action, plan), *_felt(story, action, events, elected))]
+        harm = _felt(story, action, events, elected, pressure)
+        wrong += [(story, text) for text in (*_ending(story, action, plan), *harm)]
     findings = [{"what": f"'{story.name}' {text}", "fault": story.name} for story, text in wrong]
     if findings:
         why, found = findings[0]["what"], len(findings)
@@ -47,6 +51,8 @@ def check(run: RunDir, history: History) -> CheckResult:
     doubts += [history.damage()] if history.problems else []
     doubts += [] if any(run.nodes.glob("*.jsonl")) else ["the nodes left no record of their elections"]
     doubts += [f"'{story.name}' {text}" for story in over for text in _gaps(story, planned[story.name])]
+    if any(any(_felt(story, planned[story.name], events, elected, HostPressure())) for story in over):
+        doubts.append(TIMED_OUT)
     if doubts:
         return CheckResult(name=NAME, result="unknown", looked_at=len(told), why="; ".join(doubts))
     return CheckResult(name=NAME, result="ok", looked_at=len(told), why="; ".join(map(_summary, told)))
@@ -88,7 +94,9 @@ def _ending(story: Story, action: PlannedFault, plan: Plan) -> Iterator[str]:
             yield f"brought a bad release to the zones {shortened(zones)}"
 
 
-def _felt(story: Story, action: PlannedFault, events: Sequence[Event], elected: Sequence[Event]) -> Iterator[str]:
+def _felt(
+    story: Story, action: PlannedFault, events: Sequence[Event], elected: Sequence[Event], pressure: HostPressure
+) -> Iterator[str]:
     """Harm done by a completed deployment: failed requests, or a lease wait because a leader did not step down."""
     if story.last["state"] != "done":
         return
@@ -103,7 +111,8 @@ def _felt(story: Story, action: PlannedFault, events: Sequence[Event], elected: 
         lost = [node for node in event.get("nodes", ()) if node in stopped and event["why"] == causes.SILENT]
         if lost and not any(begin <= at <= end for begin, end in others):
             yield f"stopped {lost[0]} while it led {event['group']}, which had to wait for its lease"
-    times = [(operation.invoked_ns - story.start_ns) / 1e9 for operation in story.failed]
+    failed = [operation for operation in story.failed if not pressure.explains(operation, story.start_ns)]
+    times = [(operation.invoked_ns - story.start_ns) / 1e9 for operation in failed]
     own = [at for at in times if not any(begin <= at <= end for begin, end in others)]
     if len(own) > action.options["client-errors"]:
         yield f"made {counted(len(own), 'request')} fail, the first at {min(own):.1f} s"

@@ -154,6 +154,11 @@ def at(path: str, act: Callable[[Any, Any], object]) -> Mutation:
     return lambda evidence: act(*place(evidence, path))
 
 
+def busy(until_s: float, mutate: Mutation) -> Mutation:
+    sample = {"begin_s": 0, "end_s": until_s, "own": 0.1, "other": 0.8, "steal": 0, "unattributed": 0}
+    return lambda evidence: (evidence.update(host=[sample]), mutate(evidence))
+
+
 def drop(path: str) -> Mutation:
     return at(path, lambda container, key: container.pop(key))
 
@@ -324,6 +329,9 @@ TABLE: dict[Any, tuple[Callable[[], Evidence], list[tuple[str, Mutation, str]]]]
         ("duplicate a count", duplicate("nodes.2"), "failed"),
         ("alter a count", alter("nodes.2.seconds.0.1", 90), "failed"),
         ("nothing is answered during the fault", requests(slice(400, 440), **UNANSWERED), "failed"),
+        ("the same on a busy host", busy(30, requests(slice(400, 440), **UNANSWERED)), "unknown"),
+        ("the same long after a busy host", busy(5, requests(slice(400, 440), **UNANSWERED)), "failed"),
+        ("refusals on a busy host", busy(30, requests(slice(400, 440), outcome="fail", status=503)), "failed"),
         ("harmless: counts bear their times", swap("nodes.2"), "ok"),
     ]),
     deployments.check: (deployed, [
@@ -337,6 +345,8 @@ TABLE: dict[Any, tuple[Callable[[], Evidence], list[tuple[str, Mutation, str]]]]
         ("alter a node's release", alter("events.2.runs.s1", "v1"), "failed"),
         ("alter the cause of an election", alter("nodes.0.why", "silent"), "failed"),
         ("a request is not answered", requests(slice(30, 31), **UNANSWERED), "failed"),
+        ("the same on a busy host", busy(5, requests(slice(30, 31), **UNANSWERED)), "unknown"),
+        ("a stopped leader on a busy host", busy(5, alter("nodes.0.why", "silent")), "failed"),
         ("a rollback that lacks a node", rolled_back({"s1": "v1"}), "unknown"),
         ("harmless: a rollback that was planned", rolled_back({"s1": "v1", "s2": "v1"}), "ok"),
         ("harmless: a step that is told twice", duplicate("events.1"), "ok"),
@@ -348,7 +358,7 @@ TABLE: dict[Any, tuple[Callable[[], Evidence], list[tuple[str, Mutation, str]]]]
 def stored(evidence: Evidence, directory: Path) -> tuple[RunDir, History]:
     run = RunDir(directory, 0.0)
     run.nodes.mkdir()
-    logs = {"events": run.events, "corruption": run.ledger, "nodes": run.nodes / "all.jsonl"}
+    logs = {"events": run.events, "corruption": run.ledger, "host": run.host, "nodes": run.nodes / "all.jsonl"}
     history = History(sorted(evidence.pop("history", []), key=lambda one: one.invoked_ns))
     for name, content in evidence.items():
         if name in logs:

@@ -281,6 +281,11 @@ class World(Protocol):
         """Append to the node's event record (outside its data volume): elections, recoveries, what a report shows."""
         ...
 
+    def probe(self, name: str, subject: object = None) -> None:
+        """Mark a protocol step, at which the simulator may inject a fault or check an invariant of ``subject``
+        (:mod:`cluster.sim.probes`). Real nodes do nothing."""
+        ...
+
     def exit(self, reason: str) -> None:
         """End the node at once, without cleaning up: what it had not synced is as after a crash."""
         ...

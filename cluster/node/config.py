@@ -89,7 +89,7 @@ class SlownessConfig(msgspec.Struct, frozen=True):
 
 
 class Limits(msgspec.Struct, frozen=True):
-    """Size and time thresholds for log rotation, checkpoints and snapshots. Simulated nodes may have lower limits, so
+    """Size and time thresholds of a node's background work. Simulated nodes may have lower limits, so
     that seconds of light load reach what takes a real node minutes."""
 
     log_segment_bytes: int = 64 << 20
@@ -108,6 +108,35 @@ class Limits(msgspec.Struct, frozen=True):
     """How often the archive is searched for partitions with at least so much log behind their last snapshot."""
     parent_linger_s: float = 8.0
     """How long a group that was split passes requests on: longer than MemDS takes to ask for a map that it missed."""
+    cache_bytes: int = 8 << 20
+    """Each replica's row cache."""
+    flush_bytes: int = 4 << 20
+    flush_after_s: float = 3.0
+    """Applied rows are written to the B-tree in batches of this size, or after this time. Larger batches write fewer
+    pages per row, and page writes are what the event loop and the disk threads contend over."""
+    message_bytes: int = 256 << 10
+    window_bytes: int = 1 << 20
+    """Log entries in one message, and in flight to one follower (:class:`cluster.core.paxos.state.GroupOptions`)."""
+    scan_rows: int = 512
+    """Rows that a range read takes from a B-tree before it yields to other work."""
+    backfill_rows: int = 64
+    """Rows between two durable positions of an index backfill."""
+    index_window_rows: int = 256
+    """Changes in flight to one global index."""
+    expiry_page_rows: int = 200
+    """Rows that the search for expired items reads at once."""
+    stream_page_entries: int = 2048
+    """Log entries read for one page of a stream, which may therefore be empty before the end of its shard."""
+    region_queue_keys: int = 4096
+    region_delivery_items: int = 256
+    """Changed keys that are queued in memory for another region, and items in one message to it."""
+    sort_run_bytes: int = 48 << 20
+    """Rows that a restore or a snapshot sorts in memory."""
+    replace_after_s: float = 300.0
+    """How long a silent node's replicas are waited for. A zone without power returns with its disks; copying all of
+    them to the survivors at once would be the larger outage."""
+    keep_secrets_s: float = 12 * 3600.0
+    """How long credentials and data keys are used while they cannot be refreshed."""
 
 
 class NodeConfig(msgspec.Struct, frozen=True):

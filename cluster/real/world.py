@@ -226,6 +226,9 @@ class RealWorld:
     def event(self, event: str, **fields: Any) -> None:
         self._events.append(self.now(), self.wall(), event, fields)
 
+    def probe(self, name: str, subject: object = None) -> None:
+        """Do nothing: only the simulator observes probes."""
+
     def guarded(self, callback: Callable[[], None]) -> None:
         """Run a driver's callback; an exception that escapes it is a bug and ends the node."""
         try:

@@ -34,6 +34,7 @@ from cluster.sim.clock import SimClock
 from cluster.sim.disk import SimDisk
 from cluster.sim.loop import Life, NodeEnded, SimHandle, SimLoop
 from cluster.sim.network import SimEndpoint, SimNetwork
+from cluster.sim.probes import Probes
 from cluster.sim.streams import StreamHub
 from cluster.sim.world import SimWorld
 from cluster.store.memory import Copies
@@ -93,6 +94,8 @@ class Simulation:
         self.network = SimNetwork(self.loop, self.rng("network"))
         self.streams = StreamHub(self.loop, self.network)
         self.nodes: dict[str, SimNode] = {}
+        self.probes: Probes | None = None
+        """Set it before nodes start. Simulations without it do not pay for probes."""
         self.core_wait_s = 0.0
         """What nodes are told of their waits for a core. They act on it, though computing takes no time here."""
         self.events: list[dict[str, Any]] = []

@@ -13,6 +13,7 @@ from cluster.sim.disk import SimDisk
 from cluster.sim.loop import Life, Nap, NodeEnded, SimHandle, SimLoop
 from cluster.sim.network import SimEndpoint, SimNetwork
 from cluster.sim.objects import ROLE, SimObjects
+from cluster.sim.probes import LOST
 from cluster.sim.streams import StreamHub
 from cluster.world import (
     DiskFailed,
@@ -46,6 +47,7 @@ class SimWorld:
         self.loop: SimLoop = simulation.loop
         self._network: SimNetwork = simulation.network
         self._streams: StreamHub = simulation.streams
+        self._probes = simulation.probes
         self._disk = disk
         self._memory = disk.memory
         self.rng: Rng = Random(seed)
@@ -121,7 +123,10 @@ class SimWorld:
     def send(self, peer: str, payload: bytes) -> None:
         if self.life.over:
             self.check_alive()
-        self._network.send(self.name, peer, payload)
+        if self._probes is None or not (delay_s := self._probes.message(self.name, payload)):
+            self._network.send(self.name, peer, payload)
+        elif delay_s != LOST:
+            self.loop.call_later(delay_s, self._network.send, self.name, peer, payload, context=self.loop.harness)
 
     def add_peer(self, peer: str, address: str) -> None:
         """Do nothing: the simulated network routes by node name and needs no peer addresses."""
@@ -138,16 +143,22 @@ class SimWorld:
         """Run a blocking function at one instant within its simulated duration; a crash can precede or follow it."""
         self.check_alive()
         disk = self._disk
+        delay_s = self._probes.disk_work(self.name, function) if self._probes is not None else 0.0
         # On true time: what hardware does knows nothing of a node's clocks.
-        await self.loop.after(self._offload_rng.random() * disk.profile.call_s)
+        await self.loop.after(self._offload_rng.random() * disk.profile.call_s + delay_s / 2)
         before = self._memory.syncs
         result = function(*args)
-        await self.loop.after(disk.charge(self._memory.syncs - before))
+        await self.loop.after(disk.charge(self._memory.syncs - before) + delay_s / 2)
         return result
 
     def event(self, event: str, **fields: Any) -> None:
         self.check_alive()
         self._simulation.record(self.name, self.now(), self.wall(), event, fields)
+        self.probe("event:" + event)
+
+    def probe(self, name: str, subject: object = None) -> None:
+        if self._probes is not None:
+            self._probes.hit(self.name, name, subject)
 
     def exit(self, reason: str) -> NoReturn:
         self.check_alive()

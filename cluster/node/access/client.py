@@ -8,8 +8,6 @@ from cluster.node.config import NodeConfig
 from cluster.node.rpc import Rpc, RpcError
 
 REFRESH_AFTER_S = 10.0
-KEEP_FOR_S = 12 * 3600.0
-"""How long an answer is used while no other can be had."""
 CALL_TIMEOUT_S = 0.4
 
 

@@ -23,10 +23,6 @@ from cluster.node.control.catalog import FILLING, IN_TRANSITION, SYSTEM_GROUP, C
 from cluster.node.control.state import ControlState
 from cluster.node.rpc import RpcError
 
-REPLACE_AFTER_S = 300.0
-"""How long a silent node's replicas are waited for. A zone without power returns with its disks; copying all of them to
-the survivors at once would be the larger outage."""
-
 GIVEN_UP_AFTER_S = 5.0
 CHANGE_TIMEOUT_S = 5.0
 CREATE_TIMEOUT_S = 2.0
@@ -38,6 +34,7 @@ class Repair:
 
     def __init__(self, state: ControlState) -> None:
         self._state = state
+        self._replace_after_s = state.config.limits.replace_after_s
         self._missing: dict[tuple[str, int], float] = {}  # since when a node reports without a replica it should hold
         self.replaced_at: dict[str, float] = {}
         """By zone: when a replica last came in there."""
@@ -105,8 +102,9 @@ class Repair:
             report = fleet.report(member.node)
             if report is not None and report.disk != member.disk:
                 return member, "its disk is another one"
-            if report is None and fleet.silent_s(member.node) > REPLACE_AFTER_S:
-                return member, f"its node has been silent for {REPLACE_AFTER_S:g} s"
+            if report is None and fleet.silent_s(member.node) > self._replace_after_s:
+                self._state.world.probe("node-silent-too-long")
+                return member, f"its node has been silent for {self._replace_after_s:g} s"
             if report is not None and self._given_up(group, member):
                 return msgspec.structs.replace(member, disk=""), "its node has lost it"
         return None, ""
@@ -282,7 +280,7 @@ class Repair:
         fleet = self._state.fleet
         report = fleet.report(swap.add.node)
         if report is None or report.disk != swap.add.disk:
-            if report is not None or fleet.silent_s(swap.add.node) > REPLACE_AFTER_S:
+            if report is not None or fleet.silent_s(swap.add.node) > self._replace_after_s:
                 await self._abandon(group, swap)  # the successor is gone too: choose another, under another id
             return
         if swap.created and self._stays_away(group, swap.add):

@@ -122,11 +122,13 @@ class ControlState:
     async def _commit(self, change: dict[str, Any]) -> None:
         catalog = self.acting()
         rows = catalog.writes(**change)
+        self.world.probe("catalog-proposed")
         code = await self.host.replicas[SYSTEM_GROUP].write(rows)
         if code:
             self.catalog = None
             raise NotActing(code)
         catalog.take(rows)
+        self.world.probe("catalog-committed")
         self._changed_at.update((record.name, self.world.now()) for record in change.get("tables", ()))
         for name in change.get("drop_tables", ()):
             self._changed_at.pop(name, None)

@@ -270,7 +270,10 @@ class ReplicaHost:
         """Scale election timeouts to the heartbeat interval, so that no leader is suspected between heartbeats."""
         defaults, renewal_s = GroupOptions(), self.config.timing.renewal_s
         return GroupOptions(
-            settle_s=max(defaults.settle_s, 1.5 * renewal_s), step_down_s=max(defaults.step_down_s, 3 * renewal_s)
+            settle_s=max(defaults.settle_s, 1.5 * renewal_s),
+            step_down_s=max(defaults.step_down_s, 3 * renewal_s),
+            message_bytes=self.config.limits.message_bytes,
+            window_bytes=self.config.limits.window_bytes,
         )
 
     async def create(self, spec: ReplicaSpec) -> None:
@@ -315,6 +318,7 @@ class ReplicaHost:
         self.wal.begin(spec.group)
         replica = self._add(spec, hard, tree, 0)
         self.wal.append(spec.group, HARD_STATE, codec.encode_statement(spec, replica.group.hard_state()))
+        self.world.probe("replica-creating")
         await self.wal.sync()
         self.world.event("replica-created", group=spec.group, replica=spec.replica, learner=spec.initial is None)
         self.greet()
@@ -329,6 +333,7 @@ class ReplicaHost:
         replica.close()
         self.wal.begin(group)
         self.wal.append(group, HARD_STATE, codec.TOMBSTONE)
+        self.world.probe("replica-destroying")
         await self.wal.sync()
         async with replica.tree_lock:
             await self.world.offload(replica.tree.destroy)

@@ -42,12 +42,6 @@ if TYPE_CHECKING:
     from cluster.store.btree import Tree
     from cluster.store.digest import Digest
 
-CACHE_BYTES = 8 * 1024 * 1024
-SEAL_BYTES = 4 * 1024 * 1024
-SEAL_AFTER_S = 3.0
-"""Applied rows are written to the B-tree in batches: at the latest after this time, or when entries of this size have
-gathered. The larger the batch, the fewer pages are written for each row, and page writes are what the event loop and
-the disk threads contend over; what is not there yet is in memory and in the log."""
 
 DIGESTS_KEPT = 4
 
@@ -89,7 +83,7 @@ class Replica(GroupDriver):
         self.tree = tree
         self.tree_lock = asyncio.Lock()
         """B-tree work of one replica is done one piece at a time."""
-        self.rows = Rows(CACHE_BYTES)
+        self.rows = Rows(host.config.limits.cache_bytes)
         self.rows.advance(applied)
         self.time = GroupTime(host.world, host.clocks, group)
         self.proposer = Proposer(self.rows, CODEC, lambda: self.serving, self._load, self.time.wall)
@@ -181,6 +175,7 @@ class Replica(GroupDriver):
     def relinquish(self, to: int | None = None, why: str = causes.ASKED) -> None:
         """Stop leading at once; ``to`` is a member that was found ready (:mod:`cluster.node.replicas.hand_over`)."""
         self.group.relinquish(self.host.world.now(), to, why)
+        self.host.world.probe("leadership-relinquished")
         self.host.touch(self)
 
     def take_again(self) -> None:
@@ -363,11 +358,11 @@ class Replica(GroupDriver):
                     self._apply_special(slot, body)
             self._note_bytes(slot, len(entry.payload))
         self.caught_up = True
-        if self._unsealed_bytes >= SEAL_BYTES:
+        if self._unsealed_bytes >= self._limits.flush_bytes:
             self.seal()
         elif rows.newest_rows and self._seal_timer is None:
             world = self.host.world
-            self._seal_timer = world.call_at(world.now() + SEAL_AFTER_S, self.seal)
+            self._seal_timer = world.call_at(world.now() + self._limits.flush_after_s, self.seal)
 
     def _apply_special(self, slot: int, body: payload.Payload) -> None:
         if body.kind == payload.BARRIER:
@@ -375,6 +370,7 @@ class Replica(GroupDriver):
             self.host.needs_flush(self)
         elif body.kind == payload.SHAPE:
             self.reshaped(slot, body.writes[0][1])
+            self.host.world.probe("schema-applied")
             self.host.changed(self)
         elif body.kind == payload.TRANSACTIONS:
             for key, row in body.writes:
@@ -385,6 +381,7 @@ class Replica(GroupDriver):
             if body.kind == payload.BIRTH:
                 self._birth_slot = slot
                 self.host.on_birth(self, slot, body)
+                self.host.world.probe("split-child-started")
             self.seal()
             self.host.changed(self)
 
@@ -458,6 +455,7 @@ class Replica(GroupDriver):
             target = marks.popleft()
         if target:
             self.group.trim(target)
+            self.host.world.probe("log-trimmed")
             self.host.touch(self)
         return target
 

@@ -281,6 +281,7 @@ class Transfer:
             if not rows:
                 return not parent.damaged
             await self._put(tree, 0, inherited(birth.child(child), rows))
+            self._world.probe("split-child-rebuilding")
             after = rows[-1][0]
         return False
 
@@ -293,6 +294,7 @@ class Transfer:
             return
         async with self._beside(group) as tree:
             count = await self._fill(tree, source, session)
+            self._world.probe("snapshot-copied")
             # What the state was replaced with stands beside it: a restart may come before the log has recorded that.
             await self._world.offload(tree.apply, slot, [], {SNAPSHOT: codec.encode(snapshot)})
             await self._world.offload(tree.checkpoint)
@@ -302,6 +304,7 @@ class Transfer:
                 if not self._wanted(replica, slot):
                     return
                 replica.tree = await self._world.offload(tree.replace, replica.tree)
+                self._world.probe("snapshot-swapped-in")
                 await self._until_ready(replica, slot)
                 if not self._here(replica):
                     return

@@ -15,7 +15,7 @@ from cluster.api.accounts import account_of
 from cluster.api.tables import ACCOUNT
 from cluster.core.access.directory import USER_KEY, User
 from cluster.core.access.policy import Principal, read_policy
-from cluster.node.access.client import CALL_TIMEOUT_S, KEEP_FOR_S, REFRESH_AFTER_S, IdentityClient, IdentityUnavailable
+from cluster.node.access.client import CALL_TIMEOUT_S, REFRESH_AFTER_S, IdentityClient, IdentityUnavailable
 from cluster.node.config import NodeConfig
 from cluster.node.rpc import Rpc, RpcError
 from cluster.wire.sigv4 import Trust
@@ -51,6 +51,7 @@ class CredentialCache:
         self._world = world
         self._rpc = rpc
         self._identity = IdentityClient(config, rpc)
+        self._keep_s = config.limits.keep_secrets_s
         self._anybody = config.any_credentials
         self._entries: dict[str, _Entry] = {}
 
@@ -63,7 +64,7 @@ class CredentialCache:
         if entry.secret is Trust.ANY_SIGNATURE:
             return Trust.ANY_SIGNATURE  # for good: the cluster's own key never changes
         age_s = self._world.now() - entry.fetched
-        if age_s > KEEP_FOR_S or (entry.secret is None and age_s >= UNKNOWN_FOR_S):
+        if age_s > self._keep_s or (entry.secret is None and age_s >= UNKNOWN_FOR_S):
             raise NotAtHand(access_key)
         if entry.secret is not None and age_s > REFRESH_AFTER_S and not entry.refreshing:
             entry.refreshing = True

@@ -255,12 +255,14 @@ class TransactionCoordinator:
         self, row: LedgerRow, groups: list[_Group], actions: Sequence[ItemAction], votes: list[Vote]
     ) -> WriteResult:
         units, stamp = _read_units(actions, votes), row.entry.stamp
+        self._world.probe("transaction-prepared")
         try:
             row, mine = await self._ledger.put(row.entry._replace(state=COMMITTING, units=units), row)
         except ApiError as error:
             raise may_have_happened() from error
         if not mine and not _committed(row.entry, stamp):
             raise unavailable()  # taken for dead, and cancelled
+        self._world.probe("transaction-committing")
         if not await self._finish("txn-commit", row.entry, groups, actions):
             raise may_have_happened()  # it will happen; who takes over sees to it
         if row.entry.state != COMPLETED:
@@ -276,6 +278,7 @@ class TransactionCoordinator:
         except ApiError as error:
             raise may_have_happened() from error
         # Whoever else moved the row took this coordinator for dead: then it was cancelled as well.
+        self._world.probe("transaction-cancelling")
         letting_go = self._let_go(row, groups, actions)
         if any(vote is None for vote in votes):
             self._world.spawn(letting_go, "txn-cancel")  # somebody is away: the caller need not wait for that one

@@ -25,7 +25,6 @@ if TYPE_CHECKING:
 
 RETRY_S = 0.1
 SETTLE_S = 1.0
-ROWS_PER_STEP = 64
 HELD_BYTES = HELD_BYTES_MAX // 4
 """While more than this waits to be sent, writes go before back-fills."""
 
@@ -134,12 +133,13 @@ class Backfills:
             await self._world.sleep(RETRY_S)
             return cursor
         rows, rest = page
-        if len(rows) > ROWS_PER_STEP:
-            rows, rest = rows[:ROWS_PER_STEP], rows[ROWS_PER_STEP][0]
+        if len(rows) > (most := self._host.config.limits.backfill_rows):
+            rows, rest = rows[:most], rows[most][0]
         for key, _ in rows:
             if local_number(key) < 0 and not await self.bring(work, key):
                 return cursor  # not the leader any more
         last = rows[-1][0] if rows else cursor
+        self._world.probe("backfill-step")
         if await replica.write([(work.row, GOING + last)]):
             await self._world.sleep(RETRY_S)
             return cursor

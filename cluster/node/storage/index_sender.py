@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from cluster.node.replicas.host import ReplicaHost
     from cluster.node.replicas.replica import Replica
 
-WINDOW_ROWS = 256
 WINDOW_BYTES = 256 * 1024
 SEND_TIMEOUT_S = 1.0
 RETRY_S = 0.1
@@ -118,7 +117,7 @@ class GroupSender:
         tokens, counted_at = 0.0, self._world.now()
         while self.alive() and target in outbox.lanes:
             signal.clear()
-            window = outbox.window(target, WINDOW_ROWS, WINDOW_BYTES)
+            window = outbox.window(target, self._host.config.limits.index_window_rows, WINDOW_BYTES)
             if not window:
                 await signal.wait()
                 continue

@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from cluster.core.access.directory import Envelope
-from cluster.node.access.client import KEEP_FOR_S, REFRESH_AFTER_S, IdentityClient, IdentityUnavailable
+from cluster.node.access.client import REFRESH_AFTER_S, IdentityClient, IdentityUnavailable
 from cluster.node.replicas.hand_over import HandOvers
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
@@ -85,7 +85,10 @@ class Keyring:
         try:
             data_key = await self._service.ask("unwrap", envelope, refreshing=cipher.refusal != NO_KEY)
         except IdentityUnavailable:
-            if cipher.refusal is None and self._world.now() - held.confirmed_at > KEEP_FOR_S:
+            if (
+                cipher.refusal is None
+                and self._world.now() - held.confirmed_at > self._host.config.limits.keep_secrets_s
+            ):
                 self._world.event("data-key-expired", key=envelope.key)
                 cipher.lock()
             return False

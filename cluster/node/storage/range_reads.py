@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from cluster.node.storage.capacity.admission import Admission
 
 PIECE_BYTES = 128 * 1024
-PIECE_ROWS = 512
 PIECE_ROWS_MIN = 8
 """How much of a page is done at once; between two pieces others have their turn."""
 
@@ -96,7 +95,9 @@ async def read_range(host: ReplicaHost, replica: Replica, read: RangeRead) -> Ra
     start, end = part.start, part.end
     done = bool(end) and start >= end
     while not done:
-        rows_max = min(PIECE_ROWS, max(PIECE_ROWS_MIN, part.limit - gathering.scanned)) if part.limit else PIECE_ROWS
+        rows_max = host.config.limits.scan_rows
+        if part.limit:
+            rows_max = min(rows_max, max(PIECE_ROWS_MIN, part.limit - gathering.scanned))
         piece = await host.trees.read_range(replica, start, end, part.reverse, rows_max, PIECE_BYTES)
         if piece is None:
             raise RpcError("not-serving", "")
@@ -135,7 +136,7 @@ async def read_rows(
 ) -> tuple[list[tuple[bytes, bytes]], bytes | None] | None:
     """Read a page of rows as stored, ignoring the partition's key bounds (system keys lie outside them). Return the
     rows and the next key (None at the end), or None if the B-tree cannot be read."""
-    piece = await host.trees.read_range(replica, start, end, False, PIECE_ROWS, PIECE_BYTES)
+    piece = await host.trees.read_range(replica, start, end, False, host.config.limits.scan_rows, PIECE_BYTES)
     if piece is None:
         return None
     rows, done = piece

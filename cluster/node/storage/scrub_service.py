@@ -124,7 +124,9 @@ class ScrubService:
         while True:
             for name, replica in sorted(self._host.replicas.items()):
                 if self._host.replicas.get(name) is replica and self._due(replica):
+                    world.probe("scrub-began", replica)
                     await self._compare(replica)
+                    world.probe("scrub-ended", replica)
             await world.sleep(min(REST_S, self._config.every_s))
 
     def _due(self, replica: Replica) -> bool:

@@ -27,7 +27,6 @@ from cluster.wire.json import CODEC, encode
 ROWS_PER_S = 2_000
 """Rows a node looks at: some 10 ms of CPU a second, and a million rows in ten minutes; AWS promises two days [DG]."""
 
-PAGE_ROWS = 200
 PAGE_BYTES = 256 * 1024
 IDLE_S = 1.0
 """The least time between two sweeps of a group."""
@@ -73,7 +72,7 @@ class Expirer:
             shape = replica.shape
             if not replica.serving or shape is None or not shape.ttl:
                 break
-            read = RangeRead(start, limit=PAGE_ROWS, bytes_max=PAGE_BYTES, raw=True)
+            read = RangeRead(start, limit=self._host.config.limits.expiry_page_rows, bytes_max=PAGE_BYTES, raw=True)
             try:
                 page = await read_range(self._host, replica, read)
                 rows = tuple(decrypted(replica, page.rows))

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.formats import NEWEST
-from cluster.node.config import NodeConfig
+from cluster.node.config import Limits, NodeConfig
 from cluster.node.process import Node
 from cluster.node.rpc import RpcError
 from cluster.sim.client import SimClient
@@ -38,9 +38,17 @@ def policy(*statements: Body) -> str:
 class Guarded(Scene):
     """With an archive. ``install`` plants a bug."""
 
-    def __init__(self, install: Callable[[Node], None] = lambda node: None, format: int = NEWEST) -> None:
+    def __init__(
+        self, install: Callable[[Node], None] = lambda node: None, format: int = NEWEST, **limits: Any
+    ) -> None:
         self.sim, self.nodes, self._clients, self._install = Simulation(11), {}, {}, install
-        deploy(self.sim, self._run, peers(storage_per_zone=1, clients=False, archive=True), format=format)
+        deploy(
+            self.sim,
+            self._run,
+            peers(storage_per_zone=1, clients=False, archive=True),
+            format=format,
+            limits=Limits(**limits),
+        )
         self.sim.run_until(lambda: self.sim.count("control-plane-acting") > 0, 20)
 
     async def _run(self, world: SimWorld, config: NodeConfig) -> None:

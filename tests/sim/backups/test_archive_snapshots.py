@@ -33,10 +33,9 @@ def scrubbed(scene: ArchivedScene) -> list[Reference]:
 
 
 def test_restore_and_scrub_begin_at_the_closest_snapshot(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sorting, "RUN_BYTES", 1500)
     monkeypatch.setattr(sorting, "PART_BYTES", 500)
     monkeypatch.setattr(archived_log, "PART_BYTES", 500)
-    scene = ArchivedScene(limits=EAGER).make(1)
+    scene = ArchivedScene(limits=msgspec.structs.replace(EAGER, sort_run_bytes=1500)).make(1)
     moments = []
     for turn in range(3):
         scene.put(str(turn), range(10 * turn, 10 * turn + 30))

@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from cluster.core.formats import SORTED_RUNS
+from cluster.node.config import Limits
 from cluster.node.storage.backups import pacing, sorting
 from cluster.sim.objects import SimObjects
 from tests.helpers.backups import ArchivedScene
@@ -15,9 +16,8 @@ from tests.helpers.backups import ArchivedScene
 
 @pytest.mark.parametrize("format", [SORTED_RUNS - 1, SORTED_RUNS])
 def test_a_log_that_outgrows_memory_is_read_once(format: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sorting, "RUN_BYTES", 3000)
     monkeypatch.setattr(sorting, "PART_BYTES", 700)
-    scene, rng = ArchivedScene(format=format).make(1), Random(1)
+    scene, rng = ArchivedScene(format=format, limits=Limits(sort_run_bytes=3000)).make(1), Random(1)
     for turn in range(25):
         first = rng.randrange(40)
         scene.put(str(turn), range(first, first + 3))

@@ -15,9 +15,9 @@ from cluster.core.capacity import scaling
 from cluster.core.items import pack_image
 from cluster.core.keys import encode_hash
 from cluster.core.regions.versions import DELETED, TOMBSTONE_GRACE_S, VERSION
-from cluster.node.config import Region
+from cluster.node.config import Limits, Region
 from cluster.node.process import Node
-from cluster.node.storage.regions import sender, sweep
+from cluster.node.storage.regions import sweep
 from cluster.sim import deploy
 from cluster.sim.client import ErrorAnswer, NoAnswer, SimClient
 from cluster.sim.simulation import Simulation
@@ -35,14 +35,16 @@ ZONES = {"east": "abc", "west": "def", "south": "ghi"}
 class Regions:
     """Regions of three storage nodes and one of each other role. ``east`` has the table ``things``."""
 
-    def __init__(self, count: int = 2, **table: Any) -> None:
+    def __init__(self, count: int = 2, limits: Limits | None = None, **table: Any) -> None:
         self.sim, self.nodes = Simulation(1), dict[str, Node]()
         self.names = list(ZONES)[:count]
         regions = tuple(Region(name, tuple(ZONES[name]), dict.fromkeys(self.names, 0.03)) for name in self.names)
         peers = deploy.peers("".join(ZONES[name] for name in self.names), storage_per_zone=1)
         peers = [peer for peer in peers if peer.role == "storage" or (peer.az in "adg" and peer.role != "gac")]
         deploy.start(
-            self.sim, self._run, [msgspec.structs.replace(c, regions=regions) for c in deploy.configs(1, peers)]
+            self.sim,
+            self._run,
+            [msgspec.structs.replace(c, regions=regions) for c in deploy.configs(1, peers, limits=limits)],
         )
         self._clients = {
             name: SimClient(self.sim, f"client-{zones[0]}", f"router-{zones[0]}") for name, zones in ZONES.items()
@@ -143,9 +145,8 @@ def test_a_replica_is_added_to_a_table_with_data_removed_and_added_again(key: di
     it.until(lambda: not it.status("east") and it.status("west") == "ACTIVE")
 
 
-def test_a_cut_drains_both_ways_through_a_split_and_a_loss_of_power(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sender, "QUEUE_KEYS", 4)
-    it, many = Regions().everywhere(), {f"k{n}": "x" for n in range(30)}
+def test_a_cut_drains_both_ways_through_a_split_and_a_loss_of_power() -> None:
+    it, many = Regions(limits=Limits(region_queue_keys=4)).everywhere(), {f"k{n}": "x" for n in range(30)}
     it.write("east", revived="0", deleted="0")
     it.meet(revived="0", deleted="0")
     heal = it.cut("east", "west")

@@ -12,7 +12,7 @@ from cluster.core.side import END, is_side
 from cluster.node.access.client import REFRESH_AFTER_S
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
-from cluster.node.storage import keyring, late_encryption, range_reads
+from cluster.node.storage import late_encryption
 from cluster.node.storage.range_reads import read_rows
 from tests.helpers.accounts import Body
 from tests.helpers.services.access import IDENTITY, ROOT, Guarded
@@ -41,8 +41,8 @@ READS: list[tuple[str, Body]] = [
 ]
 
 
-def filled(encryption: Body, format: int = NEWEST) -> Guarded:
-    scene = Guarded(format=format)
+def filled(encryption: Body, format: int = NEWEST, **limits: float) -> Guarded:
+    scene = Guarded(format=format, **limits)
     no_stream = {"StreamSpecification": {"StreamEnabled": False}} if format < STREAMS else {}
     scene.make(ROOT, vault(SSESpecification=encryption) | no_stream)
     for operation, body in WRITES:
@@ -105,7 +105,7 @@ def plain_rows(scene: Guarded) -> int:
 
 @pytest.mark.parametrize(("format", "created_with_it"), [(3, True), (3, False), (4, False), (NEWEST, False)])
 def test_a_key_that_comes_late_is_called_enabled_once_all_rows_have_it(format: int, created_with_it: bool) -> None:
-    scene = filled(sse("mine") if created_with_it else {}, format)
+    scene = filled(sse("mine") if created_with_it else {}, format, scan_rows=3)
     before = read_all(scene)
     if not created_with_it:
         scene.call(ROOT, "UpdateTable", **T, SSESpecification=sse("mine"))
@@ -114,11 +114,9 @@ def test_a_key_that_comes_late_is_called_enabled_once_all_rows_have_it(format: i
         assert (sse_status(scene), plain_rows(scene)) == ("UPDATING", 3 * 9)
         acting = next(it["node"] for it in reversed(scene.sim.events) if it["event"] == "control-plane-acting")
         scene.sim.call(acting, "activate", None, 5)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(range_reads, "PIECE_ROWS", 3)
-        while sse_status(scene) != "ENABLED":
-            assert scene.sim.now < 60
-            scene.sim.run_for(0.01)
+    while sse_status(scene) != "ENABLED":
+        assert scene.sim.now < 60
+        scene.sim.run_for(0.01)
     assert plain_rows(scene) == 0
     assert read_all(scene) == before
     scene.access("disable-key", name="mine")
@@ -149,17 +147,14 @@ def test_items_expire() -> None:
     scene.sim.run_until(lambda: scene.sim.count("ttl-expired", items=1) == 1, 10)
 
 
-def test_without_the_key_service_those_who_have_the_key_lead_until_their_time_is_up(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    scene = filled(sse("mine"))
+def test_without_the_key_service_those_who_have_the_key_lead_until_their_time_is_up() -> None:
+    scene = filled(sse("mine"), keep_secrets_s=3 * REFRESH_AFTER_S)
     before = read_all(scene)
     for name in IDENTITY:
         scene.sim.crash(name)
     scene.reboot("storage-a1", "storage-b1")
     scene.sim.run_for(2 * REFRESH_AFTER_S)
     assert read_all(scene) == before
-    monkeypatch.setattr(keyring, "KEEP_FOR_S", REFRESH_AFTER_S)
     scene.sim.run_until(lambda: scene.sim.count("data-key-expired") == 1, 2 * REFRESH_AFTER_S)
     assert scene.refused(ROOT, "Scan", **T).status == 503
     scene.sim.restart("identity-c")

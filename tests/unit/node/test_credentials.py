@@ -7,9 +7,8 @@ from typing import Any
 
 import pytest
 
-from cluster.node.config import NodeConfig, Peer
+from cluster.node.config import Limits, NodeConfig, Peer
 from cluster.node.router.credentials import (
-    KEEP_FOR_S,
     REFRESH_AFTER_S,
     UNKNOWN_FOR_S,
     CredentialCache,
@@ -69,7 +68,7 @@ def test_a_secret_is_at_hand_once_it_was_fetched_and_for_hours() -> None:
     it.world.time_s += REFRESH_AFTER_S + 1
     assert [it.credentials.at_hand("known") for _ in range(2)] == ["secret", "secret"]
     assert it.world.spawned == ["credentials-refresh"]
-    it.world.time_s += KEEP_FOR_S
+    it.world.time_s += Limits().keep_secrets_s
     assert it.must_ask("known")
 
 

@@ -18,7 +18,6 @@ from cluster.node.replicas.payload import Write
 from cluster.node.storage.backups.archived_log import Page
 from cluster.node.storage.backups.workbench import Workbench
 
-RUN_BYTES = 48 << 20
 PART_BYTES = 512 << 10
 ROW_OVERHEAD_BYTES = 150
 
@@ -43,7 +42,7 @@ class WriteSorter:
         for key, image in writes:
             self._bytes += _weight(key, image) - (_weight(key, latest[key]) if key in latest else 0)
             latest[key] = image
-        if self._bytes > RUN_BYTES and self._bench.host.format >= SORTED_RUNS:
+        if self._bytes > self._bench.host.config.limits.sort_run_bytes and self._bench.host.format >= SORTED_RUNS:
             self._stored.append(dict([await self._store(part) async for part in self._from_memory()]))
 
     def runs(self) -> list[Run]:

@@ -21,10 +21,8 @@ from cluster.node.storage.regions.term import RETRY_S, Found, Over, Term, propos
 
 WINDOW_ITEMS = 16
 """Items are read together, and even so many of the largest fit into a replica's cache."""
-DELIVERY_ITEMS = 256
 DELIVERY_BYTES = 512 * 1024
 DELIVERIES_AT_ONCE = 8
-QUEUE_KEYS = 4096
 ANSWER_S = 2.0
 RETRY_MAX_S = 1.0
 
@@ -39,6 +37,7 @@ class RegionSender:
     def __init__(self, term: Term, link: RegionLink) -> None:
         config = term.host.config
         self._term = term
+        self._limits = config.limits
         self._link = link
         self._family = owed(link.number)
         self._routers = deque(config.abroad(link.region, "router"))
@@ -60,7 +59,7 @@ class RegionSender:
 
     def owe(self, key: bytes) -> None:
         """Queue the key of an item that was marked as pending for the other region."""
-        if len(self._queue) < QUEUE_KEYS:
+        if len(self._queue) < self._limits.region_queue_keys:
             self._queue[key] = None
         else:
             self._overflowed = True
@@ -73,10 +72,10 @@ class RegionSender:
             self.wake.clear()
             if self._under_way >= (1 if self._pause_s else DELIVERIES_AT_ONCE):
                 await self.wake.wait()
-            elif len(self._queue) < DELIVERY_ITEMS and (self._unread or self._overflowed):
+            elif len(self._queue) < self._limits.region_delivery_items and (self._unread or self._overflowed):
                 await self._read_marks()
             elif self._queue:
-                keys = list(islice(self._queue, DELIVERY_ITEMS))
+                keys = list(islice(self._queue, self._limits.region_delivery_items))
                 for key in keys:
                     del self._queue[key]
                 self._under_way += 1

@@ -13,7 +13,7 @@ from cluster.core.side import META, TXN
 from cluster.core.splits.lineage import Split, inherited
 from cluster.node.replicas.payload import Write
 from cluster.node.replicas.transfer import FILLED_BYTES_MAX
-from cluster.node.storage.range_reads import PIECE_ROWS, read_rows
+from cluster.node.storage.range_reads import read_rows
 from cluster.store.btree import Tree
 from cluster.store.page_vfs import ImageDamaged
 
@@ -114,7 +114,7 @@ class SplitCopy:
                     if not self.serves(child):
                         self._trees.pop(child, None)
                     elif rows is None:
-                        await offload(_empty, tree)
+                        await offload(_empty, tree, self._host.config.limits.scan_rows)
                     elif share := self.share(child, rows):
                         await offload(_put, tree, share)
                 except ImageDamaged as error:
@@ -128,6 +128,6 @@ def _put(tree: Tree, rows: list[Write]) -> None:
         tree.checkpoint()
 
 
-def _empty(tree: Tree) -> None:
-    while rows := tree.scan(limit=PIECE_ROWS):
+def _empty(tree: Tree, rows_max: int) -> None:
+    while rows := tree.scan(limit=rows_max):
         _put(tree, [(key, None) for key, _ in rows])

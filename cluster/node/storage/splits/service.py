@@ -133,6 +133,7 @@ class SplitService:
             raise RpcError(NOT_READY, f"{plan.parent.group} has a transaction from before the activation to finish")
         began = self._world.now()
         parent.dormant = parent.yielding = True
+        self._world.probe("split-holding-writes")
         timer = self._world.call_at(began + SETTLED_WITHIN_S + HELD_S, parent.take_again)
         try:
             split = await self.decide(parent, plan)
@@ -161,6 +162,7 @@ class SplitService:
             parent.propose_kin(payload.SPLIT, [(SPLIT, payload.encode(split))], split.wall_ms)
         except (NotLeader, Busy) as error:
             raise not_leader(parent) from error
+        self._world.probe("split-proposed")
         while parent.split is None:
             if deposed():
                 raise not_leader(parent)
@@ -211,6 +213,7 @@ class SplitService:
                 with suppress(NotLeader, Busy):
                     child.propose_kin(payload.BIRTH, writes, split.wall_ms)
                     self._proposed[name] = ballot
+                    self._world.probe("split-child-proposed")
 
     def _born(self, child: Replica, slot: int, body: payload.Payload) -> None:
         """Give a split's child the rows inherited from its parent, when it applies its first log entry."""
@@ -219,6 +222,7 @@ class SplitService:
         copy = self._copies.get(payload.split_of(body).parent.group)
         if not self._inherit(copy, child, slot, body):
             child.damaged = INHERITING
+            self._world.probe("split-child-without-copy")
             self._world.spawn(self._inherit_later(copy, child, slot, body), "split-inherit")
 
     def _inherit(self, copy: SplitCopy | None, child: Replica, slot: int, body: payload.Payload) -> bool:

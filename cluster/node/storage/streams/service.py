@@ -25,9 +25,6 @@ from cluster.node.storage.keyring import Keyring
 from cluster.node.storage.streams.archived_log import MissingPosition, SegmentReader
 from cluster.world import ObjectFailed
 
-ENTRIES_PER_PAGE = 2048
-"""Bounds the work for a page, which may therefore be empty before the end of its shard."""
-
 HOLD_BYTES = 32 << 20
 """Without an archive: the log that a node keeps beyond the usual, shared by the groups that have or had a stream."""
 
@@ -45,6 +42,7 @@ class StreamService:
         self._spool = spool
         self._keyring = keyring
         self._host = host
+        self._page_entries = host.config.limits.stream_page_entries
         store = host.world.objects if host.config.archive is not None else None
         self._archive = SegmentReader(host.world, store) if store is not None else None
         host.rpc.register_async("stream-read", lambda sender, read: self.read(read), Read)
@@ -102,7 +100,7 @@ class StreamService:
         if self._archive is None:
             return _beyond_reach(read, position, TRIMMED, replica.group.first_slot if replica is not None else None)
         if self._spool is not None and (entries := await self._spool.read(read.group, position.slot)):
-            return self.page(read, position, entries[:ENTRIES_PER_PAGE])
+            return self.page(read, position, entries[: self._page_entries])
         try:
             return await self._from_archive(self._archive, read, position)
         except (ObjectFailed, Damaged) as error:
@@ -110,7 +108,7 @@ class StreamService:
             return Page([], position, gap=ELSEWHERE)
 
     def _from_log(self, replica: Replica, read: Read, position: Position) -> Page:
-        last = min(replica.applied, replica.group.commit, position.slot + ENTRIES_PER_PAGE - 1)
+        last = min(replica.applied, replica.group.commit, position.slot + self._page_entries - 1)
         return self.page(read, position, replica.group.decided(position.slot, last) if position.slot <= last else [])
 
     async def _from_archive(self, log: SegmentReader, read: Read, position: Position) -> Page:
@@ -121,7 +119,7 @@ class StreamService:
             return Page([], position)
         found = await log.entries(place, position.slot)
         if not isinstance(found, MissingPosition):
-            return self.page(read, position, found[:ENTRIES_PER_PAGE])
+            return self.page(read, position, found[: self._page_entries])
         replica = self._host.replicas.get(read.group)
         if replica is not None and position.slot >= replica.group.first_slot:
             return self._from_log(replica, read, position)

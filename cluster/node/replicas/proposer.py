@@ -262,13 +262,12 @@ class Proposer:
         """Return item images including uncommitted writes, decrypted unless the table is :attr:`locked`. If some must
         first be read from disk, return None and call ``again`` once they are loaded."""
         found = [self._look(key) for key in keys]
-        missing = [key for key, image in zip(keys, found, strict=True) if image is MISS]
-        if not missing:
+        if MISS not in found:
             images: list[bytes | None] = found  # type: ignore[assignment]
             if self.cipher is None or self.locked:
                 return images
             return [one if is_side(key) else self.cipher.decrypt(one) for key, one in zip(keys, images, strict=True)]
-        left = len(missing)
+        left = len(keys)
 
         def loaded() -> None:
             nonlocal left
@@ -276,7 +275,7 @@ class Proposer:
             if not left:
                 again()
 
-        for key in missing:
+        for key in keys:  # cached ones too, which may be evicted meanwhile
             self._load(key, loaded)
         return None
 

@@ -528,6 +528,7 @@ class Replica(GroupDriver):
             for callbacks in wanted:
                 for then in callbacks:
                     then()
+            self.rows.evict()  # only now: the items of one transaction may exceed the cache
             if self.proposer.batch_due:
                 self.host.touch(self)
         self._loading = False

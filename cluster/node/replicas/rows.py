@@ -117,6 +117,7 @@ class Rows:
             if key in self._loading:
                 self._loading[key] = False
             self._remember(key, image)
+        self.evict()
 
     def will_load(self, key: bytes) -> bool:
         """Note that ``key`` is about to be read; False if that is already under way."""
@@ -126,7 +127,8 @@ class Rows:
         return True
 
     def load(self, key: bytes, image: bytes | None) -> None:
-        """Take a row read from the B-tree, unless a newer one was written to it while the read was under way."""
+        """Take a row read from the B-tree, unless a newer one was written to it while the read was under way. It
+        stays cached until the next :meth:`evict`."""
         if self._loading.pop(key) and key not in self._cache:
             self._remember(key, image)
 
@@ -158,6 +160,10 @@ class Rows:
             self._cache_bytes -= _weight(key, cache.pop(key))
         cache[key] = image  # newest last; the first is the next to go
         self._cache_bytes += _weight(key, image)
+
+    def evict(self) -> None:
+        """Shrink the cache to its limit."""
+        cache = self._cache
         while self._cache_bytes > self.cache_bytes_max and len(cache) > 1:
             self._cache_bytes -= _weight(*cache.popitem(last=False))
 

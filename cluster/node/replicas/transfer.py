@@ -119,7 +119,6 @@ class Transfer:
         replica = self._replicas.get(group)
         if replica is None or not replica.readable:
             raise RpcError("not-serving", group)
-        self._close_idle()
         if len(self._sessions) >= SESSIONS_MAX:
             raise RpcError("busy", f"{SESSIONS_MAX} snapshots are being read here")
         replica.seal()
@@ -132,6 +131,7 @@ class Transfer:
         snapshot = Snapshot(*replica.group.snapshot_point(view.position), replica.group.ballot)
         number = self._rpc.new_id()  # a read that outlives a restart must not get the rows of another session
         self._sessions[number] = _Session(replica, view, self._world.now())
+        self._close_when_idle(number)
         self._hold_log(self._sessions[number], sender)
         return number, snapshot
 
@@ -162,9 +162,12 @@ class Transfer:
             self._close(number)
         return rows
 
-    def _close_idle(self) -> None:
-        now = self._world.now()
-        for number in [n for n, s in self._sessions.items() if now - s.used_at > SESSION_IDLE_S]:
+    def _close_when_idle(self, number: int) -> None:
+        """Close a session that its receiver has abandoned: its view keeps a copy of every row that changes."""
+        session = self._sessions.get(number)
+        if session is not None and self._world.now() < (due := session.used_at + SESSION_IDLE_S):
+            self._world.call_at(due, lambda: self._close_when_idle(number))
+        else:
             self._close(number)
 
     def _close(self, number: int) -> None:

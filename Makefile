@@ -15,7 +15,6 @@ OF_THE_SYSTEM = $(shell [ "$$(uname)" = Linux ] && /usr/bin/python3 -c 'import e
 PYTHON ?= $(shell for p in $(OF_THE_SYSTEM) python3 python3.13 python3.12 python3.11; do \
   $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && { echo $$p; break; }; done)
 SEEDS ?= 5000
-START ?= 0
 # In the order of their folders: those of few, long tests (sim/) would else come last, and one worker wait for the others.
 # Three for two cores: tests of real nodes wait for much of their time.
 PYTEST ?= -n 3 --dist loadfile --no-loadscope-reorder
@@ -61,8 +60,8 @@ bench: system venv $(PEERS)/ministack ## figures, as ratios against peers
 $(PEERS)/ministack: | $(STAMP)
 	-$(BIN)/python -m venv $(dir $(PEERS)) && $(PEERS)/pip install --quiet --disable-pip-version-check ministack
 
-soak: venv ## explore SEEDS simulated game days from START on all cores, under an hour
-	$(BIN)/blackstart explore --start $(START) --seeds $(SEEDS) --keep-going $(ARGS)
+soak: venv ## explore SEEDS simulated game days and their mutants on all cores, from a random seed (or START)
+	$(BIN)/blackstart explore --soak $(if $(START),--start $(START)) --seeds $(SEEDS) $(ARGS)
 
 pin-format: venv ## write down what nodes decode at the newest format, while that is not released
 	$(BIN)/python -m cluster.sim.releases.describe

@@ -1,109 +1,87 @@
 """Core-seconds until the explorer finds each real bug of ``tests/plants/regressions``: the median of three starts.
 
-Bugs are named by the commits that fixed them, so that whoever tunes the explorer learns nothing of the held-out ones.
+All bugs that are still to be found are seeded at once, so one search serves them all. A failing scenario counts for a
+bug only if it also fails with that bug alone, and passes with none; those replays are not timed. Bugs are named by the
+commits that fixed them, so that whoever tunes the explorer learns nothing of the held-out ones.
 """
 
 from __future__ import annotations
 
 import argparse
-import gc
 import json
+import sys
 import time
+from collections.abc import Iterable
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
-from pathlib import Path
 from statistics import geometric_mean, median
+from types import ModuleType
 
-from chaos.explore.generator import generate
-from chaos.explore.play import play
+from chaos.explore.feedback import Corpus
 from chaos.explore.scenario import Scenario
-from chaos.explore.workers import CRASHED, SEEDS_PER_COLLECTION
+from chaos.explore.workers import MUTANTS, Run, play_safely, runs
 from chaos.plants import DIRECTORY, Planted, load_plant
 
 STARTS = (1_000_000, 2_000_000, 3_000_000)
 HELD_OUT = ("8ba964c", "6075927", "0b0fdac")
 
 
-def corpus() -> dict[str, str]:
+def names() -> dict[str, str]:
     """The names of the seeded bugs, by the commits that fixed them."""
     catalogues = [json.loads(path.read_text()) for path in sorted((DIRECTORY / "regressions").glob("*.json"))]
     return {bug["fixed_by"]: bug["name"] for one in catalogues for bug in one["plants"] if bug["benchmark"]}
 
 
-def broken(scenario: Scenario, planted: Planted | None) -> str:
-    """The property that a scenario breaks; empty if it passes."""
-    try:
-        finding = play(scenario, planted).finding
-    except Exception:
-        return CRASHED
-    return finding.prop if finding else ""
+def together(bugs: Iterable[str]) -> Planted:
+    modules, pool = [load_plant(names()[bug], DIRECTORY).module for bug in bugs], ModuleType("pool")
+    vars(pool)["install"] = lambda node: [module.install(node) for module in modules]
+    return Planted("pool", pool)
 
 
-def search(planted: Planted, start: int, limit_s: float, results: Path) -> tuple[float, int, str]:
-    """Explore until the bug shows or time is up. Return the core-seconds, the last seed and the property, if any."""
-    spent_s, seed = 0.0, start - 1
-    while spent_s < limit_s:
-        began, seed = time.process_time(), seed + 1
-        scenario = generate(seed)
-        prop = broken(scenario, planted)
-        if seed % SEEDS_PER_COLLECTION == 0:
-            gc.collect()
-        spent_s += time.process_time() - began  # the run without the bug is the benchmark's cost, not the explorer's
-        if prop:
-            if not (real := broken(scenario, None)):
-                return spent_s, seed, prop
-            append(results, fails_unseeded=seed, property=real)
-    return spent_s, seed, ""
+def culprits(scenario: Scenario, suspects: list[str]) -> list[str]:
+    """The bugs that alone make a scenario fail."""
+    if finding := play_safely(Run(scenario), together([])).finding:
+        print(f"a run from seed {scenario.seed} breaks {finding.prop} without a seeded bug", file=sys.stderr)
+        return []
+    return [bug for bug in suspects if play_safely(Run(scenario), together([bug])).finding]
 
 
-def append(results: Path, **row: object) -> None:
-    with results.open("a") as file:
-        file.write(json.dumps(row) + "\n")
-
-
-def seconds(bug: str, start: int, limit_s: float, results: Path) -> float:
-    """Core-seconds from one start, at most ``limit_s``. A recorded search that settles this is not repeated."""
-    for row in map(json.loads, results.read_text().splitlines()):
-        if (row.get("bug"), row.get("start")) == (bug, start) and (row["found"] or row["cpu_s"] >= limit_s):
-            return min(float(row["cpu_s"]), limit_s)
-    spent_s, seed, prop = search(load_plant(corpus()[bug], DIRECTORY), start, limit_s, results)
-    shown = "" if bug in HELD_OUT else prop
-    append(results, bug=bug, start=start, cpu_s=spent_s, found=bool(prop), seed=seed, property=shown)
-    return min(spent_s, limit_s)
-
-
-def measure(bug: str, starts: list[int], cap_s: float, results: Path) -> float:
-    """The median over the starts. The last of three runs only for as long as it can change that."""
-    times: list[float] = []
-    for start in starts:
-        deciding = len(starts) == 3 and len(times) == 2
-        if not (deciding and min(times) >= cap_s):
-            times.append(seconds(bug, start, max(times) if deciding else cap_s, results))
-    return median(times)
+def search(start: int, bugs: list[str], cap_s: float, mutants: int) -> dict[str, float]:
+    """Core-seconds from one start to each bug, at most ``cap_s``."""
+    times, left, pool = dict.fromkeys(bugs, cap_s), bugs[:], together(bugs)
+    corpus, began = Corpus(start), time.process_time()
+    for run in runs(range(start, sys.maxsize), None, (), corpus, mutants):
+        outcome = play_safely(run, pool)
+        corpus.add(run.scenario, outcome)
+        spent_s = time.process_time() - began
+        if spent_s >= cap_s or not left:
+            break
+        if outcome.finding is not None:
+            for bug in culprits(run.scenario, left):
+                print(f"from {start}: {bug} after {spent_s:.1f} s", file=sys.stderr)
+                times[bug] = spent_s
+                left.remove(bug)
+            pool, began = together(left), time.process_time() - spent_s
+    return times
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("results", type=Path, help="JSON-lines file to append to and resume from; one per explorer")
-    parser.add_argument("--bugs", nargs="+", choices=list(corpus()), default=list(corpus()), help="commits of fixes")
+    parser.add_argument("--bugs", nargs="+", choices=list(names()), default=list(names()), help="commits of fixes")
     parser.add_argument("--starts", nargs="+", type=int, default=list(STARTS), help="first seeds")
-    parser.add_argument("--cap", type=float, default=300.0, help="core-seconds for each bug and start")
-    parser.add_argument("--jobs", type=int, default=1, help="bugs measured at once")
+    parser.add_argument("--cap", type=float, default=300.0, help="core-seconds for each start")
+    parser.add_argument("--mutants", type=int, default=MUTANTS, help="for each seed")
+    parser.add_argument("--jobs", type=int, default=1, help="starts searched at once")
     args = parser.parse_args()
-    args.results.touch()
-    medians: dict[str, float] = {}
-    print("| Fixed by | Core-seconds |\n| --- | --- |", flush=True)
     with ProcessPoolExecutor(args.jobs) as pool:
-        times = pool.map(partial(measure, starts=args.starts, cap_s=args.cap, results=args.results), args.bugs)
-        for bug, took_s in zip(args.bugs, times, strict=True):
-            medians[bug] = took_s
-            print(f"| {bug} | {took_s:.1f}{' (capped)' if took_s >= args.cap else ''} |", flush=True)
+        found = list(pool.map(partial(search, bugs=args.bugs, cap_s=args.cap, mutants=args.mutants), args.starts))
+    medians = {bug: median(times[bug] for times in found) for bug in args.bugs}
+    print("| Fixed by | Core-seconds |\n| --- | --- |")
+    for bug, took_s in medians.items():
+        print(f"| {bug} | {took_s:.0f}{' (capped)' if took_s >= args.cap else ''} |")
     for label, bugs in (("all", medians.keys()), ("held out", medians.keys() & HELD_OUT)):
         if bugs:
-            print(f"| geometric mean, {label} ({len(bugs)}) | {geometric_mean(medians[bug] for bug in bugs):.1f} |")
-    rows = map(json.loads, args.results.read_text().splitlines())
-    for seed, prop in sorted({(row["fails_unseeded"], row["property"]) for row in rows if "fails_unseeded" in row}):
-        print(f"Seed {seed} breaks {prop} without a seeded bug.")
+            print(f"| geometric mean, {label} | {geometric_mean(medians[bug] for bug in bugs):.0f} |")
 
 
 if __name__ == "__main__":

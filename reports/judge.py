@@ -102,7 +102,7 @@ def gather(run: RunDir) -> Evidence:
     if missing > 0 and not history.problems:
         what = f"it lacks the request or the answer of {missing} of the {sent} operations in the load's statistics"
         history.problems = [Problem("history", 0, what)]
-    sizes = next((event["history_bytes"] for event in reversed(events) if "history_bytes" in event), {})
+    sizes = {name: size for event in events for name, size in event.get("history_bytes", {}).items()}
     history.problems = history.problems or truncations(run.history, sizes)
     probes, unreadable = read_probes(run.canaries)
     return Evidence(

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import json
+import secrets
 import shlex
 import sys
 import time
+import zlib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 import typer
@@ -30,7 +32,7 @@ from chaos.explore.picture import draw
 from chaos.explore.plain_words import in_plain_words
 from chaos.explore.plants import planted, scenario_of
 from chaos.explore.play import ScenarioOutcome, play
-from chaos.explore.scenario import extra_faults, from_yaml, to_yaml
+from chaos.explore.scenario import Scenario, extra_faults, from_yaml, to_yaml
 from chaos.explore.shrink import shrink as reduce
 from chaos.explore.survey import SEEDS as ENOUGH
 from chaos.explore.survey import survey
@@ -38,12 +40,32 @@ from chaos.explore.survey import survey
 app = typer.Typer(add_completion=False)
 SHOWN_MAX = 12
 SEEDS = 300
+FRESH_STARTS = range(10**9, 10**12, 10**6)
+"""A soak starts at a random one of these, so that two soaks hardly ever share a seed."""
+PROBED_RUNS_MIN = 1000
+"""A shorter soak is not expected to reach every probe."""
+
+
+class Search(NamedTuple):
+    """What to explore. Failing mutants are saved in ``out``."""
+
+    seeds: range
+    plant: str | None
+    wanted: list[str]
+    mutants: int
+    out: Path
 
 
 @app.command()
 def explore(
     seeds: Annotated[int | None, typer.Option(min=1, help="How many seeds to play: 300, with --plants 2000.")] = None,
-    start: Annotated[int, typer.Option(min=0, help="The first seed.")] = 0,
+    start: Annotated[int | None, typer.Option(min=0, help="The first seed: 0, with --soak a random one.")] = None,
+    mutants: Annotated[
+        int | None, typer.Option(min=0, help="Mutated runs to play after each seed: 0, with --soak 1.")
+    ] = None,
+    soak: Annotated[
+        bool, typer.Option("--soak", help="Use fresh seeds and mutants, keep going, and fail on an unreached probe.")
+    ] = False,
     plant: Annotated[
         str | None, typer.Option(help="Enable a seeded bug; stop at the first seed that finds it.")
     ] = None,
@@ -52,9 +74,13 @@ def explore(
         typer.Option("--with", metavar="FEATURE", help="Add a feature or fault to every seed; repeatable."),
     ] = None,
     plants: Annotated[bool, typer.Option("--plants", help="Measure how soon each seeded bug is found.")] = False,
-    shrink: Annotated[int | None, typer.Option(min=0, metavar="SEED", help="Reduce this failing seed.")] = None,
-    replay: Annotated[Path | None, typer.Option(help="Play a scenario that --shrink saved.")] = None,
-    out: Annotated[Path, typer.Option(help="Where --shrink puts what it found.")] = Path("runs/explore"),
+    shrink: Annotated[
+        str | None, typer.Option(metavar="SEED", help="Reduce this failing seed or saved scenario.")
+    ] = None,
+    replay: Annotated[Path | None, typer.Option(help="Play a saved scenario.")] = None,
+    out: Annotated[Path, typer.Option(help="Where shrunk scenarios and failing mutants are saved.")] = Path(
+        "runs/explore"
+    ),
     jobs: Annotated[int, typer.Option(min=0, help="Worker processes; 0: one for each core.")] = 0,
     keep_going: Annotated[bool, typer.Option("--keep-going", help="Do not stop at the first failing seed.")] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print the summary as JSON on stdout.")] = False,
@@ -68,46 +94,48 @@ def explore(
         raise InputError(f"there is no feature '{unknown[0]}'", hint=hint)
     if plant is not None:
         for_exploring(plant)  # a misspelt name is reported now, not by every worker
-    people = console()
     if plants:
         raise typer.Exit(_survey(seeds, jobs, as_json=as_json))
     if shrink is not None:
-        raise typer.Exit(_shrink(shrink, plant, wanted, out, as_json=as_json))
+        raise typer.Exit(_shrink(*_to_shrink(shrink, plant, wanted), out, as_json=as_json))
     if replay is not None:
         raise typer.Exit(_replay(replay, as_json=as_json))
-    chosen = range(start, start + (seeds or SEEDS))
-    raise typer.Exit(_swarm(chosen, plant, wanted, jobs, people, keep_going=keep_going, as_json=as_json))
+    if start is None:
+        start = secrets.choice(FRESH_STARTS) if soak else 0
+    if mutants is None:
+        mutants = workers.MUTANTS if soak else 0
+    search = Search(range(start, start + (seeds or SEEDS)), plant, wanted, mutants, out)
+    raise typer.Exit(_swarm(search, jobs or workers.cores(), keep_going=keep_going or soak, soak=soak, as_json=as_json))
 
 
-def _swarm(
-    seeds: range, plant: str | None, wanted: list[str], jobs: int, people: Console, *, keep_going: bool, as_json: bool
-) -> int:
-    jobs = jobs or workers.cores()
+def _swarm(search: Search, jobs: int, *, keep_going: bool, soak: bool, as_json: bool) -> int:
+    (seeds, plant, wanted, mutants, _), people = search, console()
     people.print(f"seeds {seeds.start} to {seeds.stop - 1}, commit {commit() or 'unknown'}, {jobs} processes"
                  + (f", seeded bug {plant}" if plant else "") + (f", with {', '.join(wanted)}" if wanted else ""),
                  highlight=False)  # fmt: skip
     coverage, outcomes, began = Coverage(), [], time.monotonic()
-    failing: list[ScenarioOutcome] = []
-    with _progress(people, len(seeds)) as advance:
+    failures: list[dict[str, Any]] = []
+    played = workers.explore(seeds, plant, jobs, lambda: bool(failures) and not keep_going, wanted, mutants)
+    with _progress(people, len(seeds) * (1 + mutants)) as advance:
         try:
-            for outcome in workers.explore(seeds, plant, jobs, lambda: bool(failing) and not keep_going, wanted):
-                outcomes.append(outcome)
+            for outcome in played:
+                outcomes.append(msgspec.structs.replace(outcome, seen={}, calls=None))
                 coverage.add(outcome.seen, outcome.calls)
                 if outcome.finding is not None:
-                    failing.append(outcome)
-                    _say_failure(outcome, _options(plant, wanted), people)
-                advance(outcome, len(failing))
+                    failures.append(_report_failure(outcome, search, people))
+                advance(outcome, len(failures))
         except KeyboardInterrupt:
             people.print("[yellow]interrupted[/yellow]")
-    failing.sort(key=lambda outcome: outcome.seed)
-    wall = time.monotonic() - began
-    summary = _summary(seeds, plant, wanted, outcomes, failing, coverage, wall)
+    summary = _summary(search, outcomes, failures, coverage, time.monotonic() - began)
     _say_summary(summary, coverage, results(beside_json=as_json))
     if as_json:
         print(json.dumps(summary))
     if plant is not None:
-        return 0 if failing else 1
-    return 1 if failing else (0 if len(outcomes) == len(seeds) else 3)
+        return 0 if failures else 1
+    unreached = coverage.never()["probes"] if soak and len(outcomes) >= PROBED_RUNS_MIN else []
+    if unreached:
+        people.print(f"[bold red]no run reached the probes {', '.join(unreached)}[/bold red]: extend the generator")
+    return 1 if failures or unreached else (0 if summary["played"] == len(seeds) else 3)
 
 
 def _survey(seeds: int | None, jobs: int, *, as_json: bool) -> int:
@@ -151,60 +179,66 @@ def _options(plant: str | None, wanted: list[str]) -> str:
     return (f" --plant {plant}" if plant else "") + "".join(f" --with {name}" for name in wanted)
 
 
-def replay_command(seed: int, options: str) -> str:
-    return f"blackstart explore --start {seed} --seeds 1 --jobs 1{options}"
-
-
-def _say_failure(outcome: ScenarioOutcome, options: str, people: Console) -> None:
-    finding = outcome.finding
+def _report_failure(outcome: ScenarioOutcome, search: Search, people: Console) -> dict[str, Any]:
+    """Print a failure with the commands that repeat and reduce it; return its entry for the summary."""
+    finding, seed, options = outcome.finding, outcome.seed, _options(search.plant, search.wanted)
     assert finding is not None
-    people.print(f"[bold red]seed {outcome.seed}[/bold red] broke [bold]{finding.prop}[/bold] at {finding.at_s:.3f} s",
+    name, again, smaller = f"seed {seed}", f"--start {seed} --seeds 1 --jobs 1{options}", f"--shrink {seed}{options}"
+    if outcome.mutant is not None:
+        text = to_yaml(outcome.mutant)
+        path = search.out / f"mutant-{seed}-{zlib.crc32(text.encode()):08x}.yaml"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        quoted = shlex.quote(str(path))
+        name, again, smaller = f"a mutant of seed {seed}", f"--replay {quoted}", f"--shrink {quoted}"
+    people.print(f"[bold red]{name}[/bold red] broke [bold]{finding.prop}[/bold] at {finding.at_s:.3f} s",
                  highlight=False)  # fmt: skip
-    people.print(f"  {in_plain_words(finding.prop)}", highlight=False, soft_wrap=True)
-    people.print(f"  {escape(finding.text)}", highlight=False, soft_wrap=True)
-    people.print(f"  again:  {replay_command(outcome.seed, options)}", highlight=False, soft_wrap=True)
-    smaller = f"blackstart explore --shrink {outcome.seed}{options}"
-    people.print(f"  reduce: {smaller}", highlight=False, soft_wrap=True)
+    replay = f"blackstart explore {again}"
+    for line in (
+        in_plain_words(finding.prop),
+        finding.text,
+        f"again:  {replay}",
+        f"reduce: blackstart explore {smaller}",
+    ):
+        people.print(f"  {line}", markup=False, highlight=False, soft_wrap=True)
+    return {"seed": seed, **msgspec.to_builtins(finding), "replay": replay, "mutant": outcome.mutant is not None}
 
 
 def _summary(
-    seeds: range,
-    plant: str | None,
-    wanted: list[str],
-    outcomes: list[ScenarioOutcome],
-    failing: list[ScenarioOutcome],
-    coverage: Coverage,
-    wall: float,
+    search: Search, outcomes: list[ScenarioOutcome], failures: list[dict[str, Any]], coverage: Coverage, wall: float
 ) -> dict[str, Any]:
-    options = _options(plant, wanted)
+    seeds, plant, wanted, _, _ = search
+    played = sum(outcome.mutant is None for outcome in outcomes)
     cpu = sum(outcome.cpu_s for outcome in outcomes)
     virtual = sum(outcome.virtual_s for outcome in outcomes)
     return {
-        "schema": 1, "start": seeds.start, "seeds": len(seeds), "played": len(outcomes), "plant": plant,
+        "schema": 1, "start": seeds.start, "seeds": len(seeds), "played": played, "plant": plant,
+        "mutants": len(outcomes) - played,
         "with": wanted, "commit": commit(), "seconds": round(wall, 2), "cpu_s": round(cpu, 2),
         "virtual_s": round(virtual, 1),
-        "seeds_per_minute": round(60 * len(outcomes) / wall, 1) if wall else None,
+        "seeds_per_minute": round(60 * played / wall, 1) if wall else None,
         "virtual_s_per_cpu_s": round(virtual / cpu, 1) if cpu else None,
         "operations": sum(outcome.operations for outcome in outcomes),
         "acknowledged_writes": sum(outcome.acknowledged for outcome in outcomes),
         "fingerprint": f"{sum(outcome.fingerprint for outcome in outcomes) % 2**32:08x}",  # they come in any order
-        "failures": [{"seed": o.seed, **msgspec.to_builtins(o.finding), "replay": replay_command(o.seed, options)}
-                     for o in failing],
+        "failures": sorted(failures, key=lambda failure: failure["seed"]),
         "coverage": coverage.to_json(),
     }  # fmt: skip
 
 
 def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -> None:
     style = "bold green" if bool(summary["failures"]) == (summary["plant"] is not None) else "bold red"
+    played = f"{summary['played']} seeds" + (f" and {summary['mutants']} mutants" if summary["mutants"] else "")
     people.print(
-        f"[{style}]{summary['played']} seeds, {len(summary['failures'])} failed[/{style}]: {summary['virtual_s']:,.0f} "
+        f"[{style}]{played}, {len(summary['failures'])} failed[/{style}]: {summary['virtual_s']:,.0f} "
         f"virtual seconds, {summary['operations']:,} operations, {summary['seeds_per_minute']} seeds a minute, "
         f"{summary['virtual_s_per_cpu_s']} virtual seconds per CPU second; fingerprint {summary['fingerprint']}",
         highlight=False,
     )  # fmt: skip
     for failure in summary["failures"]:
+        name = "a mutant of seed" if failure["mutant"] else "seed"
         people.print(
-            f"seed {failure['seed']} broke {failure['prop']}: {in_plain_words(failure['prop'])}", soft_wrap=True
+            f"{name} {failure['seed']} broke {failure['prop']}: {in_plain_words(failure['prop'])}", soft_wrap=True
         )
     table = Table(box=None, padding=(0, 2, 0, 0))
     for title in ("met", "", "never met"):
@@ -225,12 +259,15 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
     people.print(table)
 
 
-def _replay(path: Path, *, as_json: bool) -> int:
+def _read(path: Path) -> Scenario:
     try:
-        text = path.read_text()
+        return from_yaml(path.read_text(errors="replace"), str(path))
     except OSError as error:
         raise InputError(f"cannot read {path}: {error.strerror}") from error
-    scenario = from_yaml(text, str(path))
+
+
+def _replay(path: Path, *, as_json: bool) -> int:
+    scenario = _read(path)
     outcome = play(scenario, planted(scenario.plant) if scenario.plant else None)
     _say_outcome(outcome, results(beside_json=as_json))
     if as_json:
@@ -248,19 +285,26 @@ def _say_outcome(outcome: ScenarioOutcome, people: Console) -> None:
         people.print(in_plain_words(finding.prop), soft_wrap=True)
 
 
-def _shrink(seed: int, plant: str | None, wanted: list[str], out: Path, *, as_json: bool) -> int:
+def _to_shrink(given: str, plant: str | None, wanted: list[str]) -> tuple[Scenario, str]:
+    """The scenario of a seed or a file, and the name for its reduced form."""
+    if given.isdecimal():
+        return scenario_of(int(given), plant, wanted), f"seed-{int(given)}" + (f"-{plant}" if plant else "")
+    return _read(Path(given)), f"{Path(given).stem}-reduced"
+
+
+def _shrink(failing: Scenario, name: str, out: Path, *, as_json: bool) -> int:
+    seed, plant = failing.seed, failing.plant
     module = planted(plant) if plant is not None else None
     with working("shrinking") as status:
 
         def told(text: str) -> None:
             status.update(f"shrinking: {text}")
 
-        found = reduce(scenario_of(seed, plant, wanted), module, told)
+        found = reduce(failing, module, told)
     if found is None:
         raise InputError(f"seed {seed} does not fail", hint="Give a seed that explore reported, with its --plant.")
     scenario, finding = found.scenario, found.finding
     out.mkdir(parents=True, exist_ok=True)
-    name = f"seed-{seed}" + (f"-{plant}" if plant else "")
     playbook, picture = out / f"{name}.yaml", out / f"{name}.svg"
     replay = f"blackstart explore --replay {shlex.quote(str(playbook))}"
     head = f"{finding.prop}: {finding.text}\nReplay: {replay}"

@@ -51,9 +51,10 @@ def table_of(found: Sequence[Plant | ExploredPlant]) -> Table:
 def only_explored() -> list[ExploredPlant]:
     """The seeded bugs that no playbook detects."""
     from chaos.explore.plants import catalogue as explored
+    from chaos.explore.plants import regressions
 
     known = {plant.name for plant in catalogue()}
-    return [plant for plant in explored() if plant.name not in known]
+    return [plant for plant in (*explored(), *regressions()) if plant.name not in known]
 
 
 def for_game_days(name: str) -> Plant:

@@ -9,7 +9,9 @@ from typing import Any, Final
 import msgspec
 
 from chaos.explore.companions import backups, budgets
+from chaos.explore.companions.api import ApiWorkload
 from chaos.explore.companions.regions import SecondRegion, joined
+from chaos.explore.companions.scrub_rate import ScrubRate
 from chaos.explore.companions.secrecy import Secrecy
 from chaos.explore.companions.streams import Streaming
 from chaos.explore.database import ITEM_BYTES, TABLE, VOTERS, ExploringClient, SimulatedDatabase, is_whole
@@ -21,7 +23,7 @@ from cluster.core.formats import NEWEST
 from cluster.core.paxos.configuration import Configuration
 from cluster.core.paxos.quorum import Quorum
 from cluster.core.transactions import ENSURE_LEDGER, LEDGER
-from cluster.node.config import LeaseTiming, Limits, NodeConfig, Peer, SlownessConfig
+from cluster.node.config import LeaseTiming, Limits, NodeConfig, Peer, ScrubConfig, SlownessConfig
 from cluster.node.control.catalog import Catalog
 from cluster.node.control.node import ControlPlaneNode
 from cluster.node.control.state import ControlState
@@ -34,6 +36,7 @@ from cluster.sim.deploy import ARCHIVE, deploy
 from cluster.sim.disk import DiskProfile
 from cluster.sim.invariants import Invariants
 from cluster.sim.network import LinkProfile
+from cluster.sim.probes import Probes
 from cluster.sim.releases.older import read_only_up_to
 from cluster.sim.simulation import ConditionNotMet
 from cluster.sim.world import SimWorld
@@ -44,6 +47,9 @@ DEPLOY_S: Final = 30.0
 SEGMENT_SPAN_MS: Final = 1500
 """Maximum time span of an archived segment. With the default, a scenario would end before its first segment."""
 IMPATIENT: Final = SlownessConfig(factor=3.0, after_s=1.0)
+SCRUB_EVERY_S: Final = 1.5
+LAG_SLOTS: Final = 16
+"""How far a healthy follower may be behind under load."""
 SMALL_HOLD_BYTES: Final = 20_000
 SPOOL_SHARES: Final = (0.0, 2e-5, 0.5)
 """No spool, one that is full after some kilobytes, and a real node's."""
@@ -51,8 +57,7 @@ SMALL_LIMITS: Final = Limits(
     log_segment_bytes=16 * 1024, checkpoint_s=0.7, checkpoint_log_bytes=3000, tail_step_bytes=1500, tail_steps=2,
     snapshot_rows=3, parent_linger_s=0.5,
 )  # fmt: skip
-"""Limits that seconds of light load reach, so that trimming, snapshots and new log segments are explored too
-(FoundationDB calls it buggification)."""
+"""Limits that seconds of light load reach, so that trimming, snapshots and new log segments are explored too."""
 
 
 class TableRequest(msgspec.Struct):
@@ -77,6 +82,10 @@ class ExploredCluster(SimulatedDatabase):
         super().__init__(scenario.seed, profile, scenario.pairs)
         self.scenario = scenario
         self.planted = planted
+        self.probes = self.sim.probes = Probes()
+        self.scrub_rate = ScrubRate(self.sim)
+        if scenario.scrub_bytes_per_s:
+            self.probes.listeners.append(self.scrub_rate)
         self.older = set(scenario.older if scenario.upgrade else ())
         """Nodes that have the older release."""
         self.watch = Invariants(self.sim)
@@ -88,12 +97,14 @@ class ExploredCluster(SimulatedDatabase):
         """Control-plane requests for tables other than the load's, with outcomes."""
         self.expiring = Expiring(self) if scenario.expiry else None
         self.restores = backups.ExploredRestores(self, self._catalog) if scenario.backups and scenario.archive else None
+        self.api = ApiWorkload(self) if scenario.api else None
         self.secrecy = Secrecy(self) if scenario.born_encrypted else None
         self.streaming = Streaming(self) if scenario.streamed else None
         self.second_region = SecondRegion(self, scenario, self.watched_node) if scenario.regions else None
 
-    def deploy(self) -> None:
-        """Start the cluster, make the table, start the clients. The load stays off."""
+    def deploy(self, meanwhile: Callable[[], None] = lambda: None) -> None:
+        """Start the cluster, make the table, start the clients. The load stays off. ``meanwhile`` is called as the
+        nodes start."""
         scenario, sim = self.scenario, self.sim
         peers = [
             Peer(name, role, az, rack, f"198.18.0.{16 + at}")
@@ -119,16 +130,23 @@ class ExploredCluster(SimulatedDatabase):
             peers,
             timing=timing,
             archive=archive,
-            limits=limits,
+            limits=msgspec.structs.replace(limits, **scenario.knobs),
+            scrub=ScrubConfig(scenario.scrub_bytes_per_s, SCRUB_EVERY_S),
             format=format,
             slow=slow,
             capacity=budgets.capacity_of(scenario),
         )
         self._weather()
+        meanwhile()
         expected = sum(1 for peer in peers if peer.role != "client")
         sim.run_until(lambda: sim.count("ready") >= expected, DEPLOY_S)
         self._create_table()
+        self._start_workloads()
+
+    def _start_workloads(self) -> None:
         self.start_clients()
+        if self.scenario.preloaded:
+            self.preload(DEPLOY_S)
         if self.expiring is not None:
             self.expiring.start()
         if self.streaming is not None:
@@ -141,6 +159,12 @@ class ExploredCluster(SimulatedDatabase):
         if install is not None:
             for client in self.clients:
                 install(client.dispatch)
+        if self.api is not None:
+            self.api.start()
+
+    def set_load(self, factor: float = 1.0) -> None:
+        """Let the clients send this multiple of the scenario's rate."""
+        self.rate = factor * self.scenario.rate / self.scenario.clients
 
     def _weather(self) -> None:
         scenario = self.scenario
@@ -190,7 +214,8 @@ class ExploredCluster(SimulatedDatabase):
             recovery = OPERATIONS["UpdateContinuousBackups"].check(backups.RECOVERY)
             self._until_taken("UpdateContinuousBackups", lambda: self.ask_control("UpdateContinuousBackups", recovery))
             self.restores.start()
-        if self.scenario.transactions:  # else the first transaction makes it, which takes all of a group's nodes
+        if self.scenario.transactions or self.scenario.api:
+            # Else the first transaction makes it, which takes all of a group's nodes
             self._until_taken(ENSURE_LEDGER, lambda: self.ask_control(ENSURE_LEDGER, {}))
             self.sim.run_until(lambda: self.sim.count("table-active", table=LEDGER) >= 1, DEPLOY_S)
 
@@ -221,8 +246,8 @@ class ExploredCluster(SimulatedDatabase):
         """Map each node's name to its role."""
         return {config.name: config.role for config in self.configs}
 
-    def can_spare(self, zone: str) -> bool:
-        """Whether every group has a quorum outside this zone, by the newest configuration seen of it. That includes the
+    def can_spare(self, place: str) -> bool:
+        """Whether every group has a quorum without this zone or node, by its newest configuration. That includes the
         control plane's: it may have half of its voters there while log replicas stand in."""
         newest: dict[tuple[str, str], Configuration] = {}
         for host in self.hosts():
@@ -230,7 +255,9 @@ class ExploredCluster(SimulatedDatabase):
                 name, config = (host.config.later_region, group), replica.group.config
                 if name not in newest or config.number > newest[name].number:
                     newest[name] = config
-        outside = ({m.replica: 1 for m in config.voting() if m.zone != zone} for config in newest.values())
+        outside = (
+            {m.replica: 1 for m in config.members() if place not in (m.zone, m.node)} for config in newest.values()
+        )
         # Of a group without voters only a learner runs, which does not know them yet.
         return all(
             bool(config.voters) and Quorum(config).decided(acked) > 0
@@ -267,13 +294,13 @@ class ExploredCluster(SimulatedDatabase):
                 return host.name
         return None
 
-    def whole(self) -> bool:
+    def whole(self, *, under_load: bool = False) -> bool:
         """Whether every group has one leader and all its voters, caught up."""
         groups, there = self.by_group(), self._catalog()
         if there is None or any(name not in groups for name in self.watch.groups if name in there.groups):
             return False
         return all(
-            is_whole(found, VOTERS if found[0].spec.table else self.scenario.admins)
+            is_whole(found, VOTERS if found[0].spec.table else self.scenario.admins, LAG_SLOTS * under_load)
             and not any(r.group.config.learners for r in found if r.serving)
             for found in groups.values()
         )

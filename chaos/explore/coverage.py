@@ -1,4 +1,4 @@
-"""Exploration coverage: faults, node events, role changes, responses and functions.
+"""Exploration coverage: faults, probes, node events, role changes, responses and functions.
 
 A count of passing seeds means little without it. All events that a node can record and all functions of core, node and
 store are read from the source, so that uncovered ones can be listed.
@@ -24,11 +24,8 @@ PARTS: Final = ("core", "node", "store")
 EVERY: Final = 16
 """One seed in this many records function coverage, which doubles its run time."""
 
-NOT_HERE: Final = (
-    "node/__main__.py", "node/edge.py", "node/identity.py", "node/gac.py", "store/files.py", "core/expressions",
-    "core/numbers.py", "core/admission.py",
-)  # fmt: skip
-"""Parts that no explored cluster runs: sockets, HTTP and its roles. Simulated game days run most of them."""
+NOT_HERE: Final = ("node/__main__.py", "store/files.py")
+"""Parts that only real nodes run."""
 
 
 class CallCoverage:
@@ -63,13 +60,22 @@ def _sources() -> Iterator[tuple[str, ast.Module]]:
                 yield name, ast.parse(path.read_text())
 
 
-@cache
 def known_events() -> tuple[str, ...]:
     """Every event that a node of an explored cluster can record."""
+    return _names_passed_to("event")
+
+
+def known_probes() -> tuple[str, ...]:
+    """Every protocol step that the code marks as a probe."""
+    return _names_passed_to("probe")
+
+
+@cache
+def _names_passed_to(method: str) -> tuple[str, ...]:
     found: dict[str, None] = {}
     for _, tree in _sources():
         for node in ast.walk(tree):
-            if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) and node.func.attr == "event":
+            if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) and node.func.attr == method:
                 first = node.args[0] if node.args else None
                 if isinstance(first, ast.Constant) and isinstance(first.value, str):
                     found[first.value] = None
@@ -116,6 +122,7 @@ class Coverage:
         missing = {
             "faults": [kind for kind in FAULTS if not self.count("faults", kind)],
             "features": [name for name in FEATURES if not self.count("features", name)],
+            "probes": [probe for probe in known_probes() if not self.count("probes", probe)],
             "events": [event for event in known_events() if not self.count("events", event)],
         }
         if self.calls:

@@ -39,6 +39,7 @@ from reports.rundir.history import NEVER_NS, Operation
 TABLE: Final = "load"
 ITEM_BYTES: Final = 120
 VOTERS: Final = 3
+KEYS_PER_SENDER: Final = 17
 BARRIER_S: Final = 5.0
 """How long a group may take to have a leader that sets a barrier."""
 DONE: Final = "is already"
@@ -254,24 +255,35 @@ class SimulatedDatabase:
                 raise refused
             self.sim.run_for(0.1)
 
+    def preload(self, limit_s: float) -> None:
+        """Put every key."""
+        keys = [key_name(index) for index in range(self.profile.keys)]
+        self._each([PlannedOperation("put", TABLE, key, f"preloaded.{key}", None) for key in keys], limit_s)
+
     def sweep(self, limit_s: float) -> None:
         """Read every key strongly, retrying until success, including those of transactions."""
-        client = next(client for client in self.clients if not client.world.life.over)
+        self._each(list(sweep(TABLE, self.profile.keys, workload=self.profile.workload)), limit_s)
 
-        async def read_all() -> None:
-            for planned in sweep(TABLE, self.profile.keys, workload=self.profile.workload):
-                while (await client.attempt(planned)).outcome != "ok":
+    def _each(self, operations: list[PlannedOperation], limit_s: float) -> None:
+        """Send operations from one client, many of them concurrently. Writes are not retried: values are unique."""
+        client = next(client for client in self.clients if not client.world.life.over)
+        left = iter(operations)
+
+        async def send() -> None:
+            for planned in left:
+                while (await client.attempt(planned)).outcome != "ok" and planned.op not in WRITES:
                     await client.world.sleep(0.05)
 
-        reading = client.world.spawn(read_all(), "sweep")
-        self.sim.run_until(reading.done, limit_s)
+        senders = [client.world.spawn(send(), "sweep") for _ in range(1 + self.profile.keys // KEYS_PER_SENDER)]
+        self.sim.run_until(lambda: all(sender.done() for sender in senders), limit_s)
 
 
-def is_whole(replicas: list[Replica], voters: int) -> bool:
-    """Whether a group has one leader and ``voters`` voters, all present, undamaged and caught up."""
+def is_whole(replicas: list[Replica], voters: int, lag: int = 0) -> bool:
+    """Whether a group has one leader and ``voters`` voters, all present, undamaged and at most ``lag`` slots behind."""
     leaders = [r for r in replicas if r.serving or (r.dormant and r.leading)]
     if len(leaders) != 1 or leaders[0].group.config.joint:
         return False
     wanted = [m.replica for m in leaders[0].group.config.voters]
-    ready = [r for r in replicas if r.spec.replica in wanted and r.applied >= leaders[0].applied and not r.damaged]
+    slot = leaders[0].applied - lag
+    ready = [r for r in replicas if r.spec.replica in wanted and r.applied >= slot and not r.damaged]
     return len(wanted) == voters == len(ready)

@@ -18,7 +18,7 @@ SCRUB_LIMIT_S = 5.0
 
 
 def disk_loss(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    if not faults.cluster.whole() or faults.rotten not in ("", targets[0]):
+    if not faults.cluster.whole(under_load=True) or faults.rotten not in ("", targets[0]):
         raise Skipped  # a second lost disk could be the last one with a vote
     faults.crash(targets[0], lose=True)
     faults.sim.nodes[targets[0]].disk.wipe()

@@ -8,15 +8,23 @@ from __future__ import annotations
 import heapq
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final
 
 from blackstart.errors import InputError
 from blackstart.fault import Spec
 from blackstart.nodes import NodeRef
 from chaos.explore.cluster import ExploredCluster
-from chaos.explore.scenario import ANY_FAULT, LEADER, Action, Skipped
+from chaos.explore.companions.triggers import Triggers
+from chaos.explore.scenario import ANY_FAULT, HIT, LEADER, Action, Skipped
 from chaos.machines.simulated import SimulatedMachine
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
+from cluster.sim.simulation import ConditionNotMet
+
+RETRY_S: Final = 0.2
+ON_ANY_NODE: Final = ("power-off", "pause", "partition", "links")
+"""The actions that may target whichever node hit a probe. The others need a storage node."""
 
 Undo = Callable[[], object]
 Injection = Callable[["ExploredFaults", Action, list[str]], Undo | None]
@@ -40,6 +48,8 @@ class ExploredFaults:
         """For each ``midway-off`` target, the number of messages left before it loses power."""
         self._due: list[tuple[float, int, Callable[[], object]]] = []
         self._count = 0
+        self.triggers = Triggers(self.sim)
+        cluster.probes.listeners.append(self.triggers)
         self._lasting: list[PreparedFault] = []
 
     def nodes(self) -> list[NodeRef]:
@@ -73,39 +83,74 @@ class ExploredFaults:
 
         return undo
 
-    def play(self, method: Iterable[Action], until_s: float) -> None:
-        """Inject and revert the scheduled faults, running the simulation until ``until_s`` seconds after the start."""
+    def play(self, method: Iterable[Action], until_s: float, retries: int = 0) -> None:
+        """Inject and revert the scheduled faults, running the simulation for ``until_s`` seconds."""
+        sim, triggers = self.sim, self.triggers
         for number, action in enumerate(method, 1):
-            self.at(self.began_s + action.at, lambda n=number, action=action: self.apply(n, action))  # type: ignore[misc]
-        end = self.began_s + until_s
-        while self._due and self._due[0][0] <= end:
-            when, _, work = heapq.heappop(self._due)
-            self.sim.run_for(max(0.0, when - self.sim.now))
-            work()
-        self.sim.run_for(max(0.0, end - self.sim.now))
+            apply = partial(self.apply, number, action, retries)
+            self.at(sim.now + action.at, partial(triggers.arm, action.when, apply) if action.when else apply)
+        end = sim.now + until_s
+        while True:
+            due = bool(self._due) and self._due[0][0] <= end
+            self._run_to(self._due[0][0] if due else end)
+            if triggers.fired:
+                fire, node = triggers.fired.pop(0)
+                fire(node)
+            elif due:
+                heapq.heappop(self._due)[2]()
+            else:
+                triggers.armed.clear()
+                return
+
+    def _run_to(self, when: float) -> None:
+        """Run until a time, or to the end of the instant in which a trigger fires."""
+        seconds, fired = max(0.0, when - self.sim.now), self.triggers.fired
+        if not (self.triggers.armed or fired):
+            self.sim.run_for(seconds)
+            return
+        with suppress(ConditionNotMet):
+            self.sim.loop.call_later(seconds + 1, lambda: None)  # or a cluster without power would count as deadlocked
+            self.sim.run_until(lambda: bool(fired), seconds)
+
+    def play_aside(self, actions: Sequence[Action], until_s: float) -> None:
+        """Play a schedule other than the scenario's method, and revert what is still active at its end."""
+        done = self.done[:]
+        self.play(actions, until_s)
+        while self._due:
+            heapq.heappop(self._due)[2]()
+        self.done = done
 
     def at(self, when: float, work: Callable[[], object]) -> None:
         """Schedule work at a simulation time, unless the safety phase ends first."""
         self._count += 1
         heapq.heappush(self._due, (when, self._count, work))
 
-    def apply(self, number: int, action: Action) -> None:
-        """Inject one action now, and schedule its undo."""
+    def apply(self, number: int, action: Action, retries: int = 0, hit_by: str = "") -> None:
+        """Inject one action now, and schedule its undo. ``hit_by`` is the node that fired its trigger."""
         kind = action.with_["name"] if action.action == ANY_FAULT else action.action
         try:
-            targets = self.resolve(action)
+            targets = self.resolve(action, hit_by)
             undo = self._injections[action.action](self, action, targets)
         except Skipped:
-            self.skipped[kind] += 1
+            if retries > 0:
+                self.at(self.sim.now + RETRY_S, partial(self.apply, number, action, retries - 1, hit_by))
+            else:
+                self.skipped[kind] += 1
             return
         self.applied[kind] += 1
+        self.triggers.injected(kind, action.for_)
         self.sim.note("fault", kind=kind, targets=targets)
         self.done.append((number, self.sim.now, self.sim.now + action.for_, targets))
         if undo is not None:
             self.at(self.sim.now + action.for_, undo)
 
-    def resolve(self, action: Action) -> list[str]:
+    def resolve(self, action: Action, hit_by: str) -> list[str]:
         """The action's targets. Raises :class:`Skipped` if none exists (no leader, or a smaller cluster)."""
+        if action.targets == [HIT]:
+            role = self.cluster.roles().get(hit_by)
+            if not hit_by or role == "client" or (role != "storage" and action.action not in ON_ANY_NODE):
+                raise Skipped
+            return [hit_by]
         if action.targets != [LEADER]:
             there = [name for name in action.targets if name in self.sim.nodes]
             if action.targets and not there:
@@ -117,14 +162,15 @@ class ExploredFaults:
         return [leader]
 
     def heal(self, dark: str = "") -> None:
-        """Revert all faults. The nodes of zone ``dark`` are powered off instead, if every group has a quorum without
-        them."""
+        """Revert all faults. The zone or node ``dark`` is powered off instead, if every group has a quorum without
+        it."""
         if dark and not self.cluster.can_spare(dark):
             dark = ""
         self._due.clear()
         while self._lasting:
             self._lasting.pop().heal()
         self.messages_left.clear()
+        self.cluster.probes.buggify = None
         sim = self.sim
         sim.heal_network()
         sim.network.default = sim.network.default._replace(loss=0.0, duplicate=0.0, reorder=0.0)
@@ -135,11 +181,12 @@ class ExploredFaults:
             node.disk.memory.works()
             node.disk.profile = self.cluster.calm_disk()
             self.resume(name)
-            if dark and config.az == dark:
+            if dark and dark in (config.az, name):
                 self.crash(name, lose=True)
             else:
                 self.boot(name)
         for name in self.cluster.second_region.nodes if self.cluster.second_region is not None else ():
+            self.resume(name)
             self.boot(name)
 
     # --- primitives for injections ---

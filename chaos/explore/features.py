@@ -1,6 +1,4 @@
-"""Optional scenario features beyond puts and gets on one table: transactions, secondary indexes, an archive,
-transactions on the items of the plain load (*pairs*), table creation and deletion, expiry, frequent disk faults, format
-upgrades, drains, and replacement of slow replicas.
+"""Optional scenario features beyond puts and gets on one table, such as transactions, indexes and splits.
 
 A feature extends a generated scenario using its own random stream. Seeds without it are therefore unaffected, and a
 forced feature (a seeded bug may need one) is the same as if the seed had chosen it. Each feature adds its own load and
@@ -16,13 +14,15 @@ from typing import Any, Final
 import msgspec
 
 from chaos.explore.companions import backups, regions
-from chaos.explore.scenario import ANY_FAULT, ARCHIVE, LEADER, NODES_MAX, Action, Scenario
-from chaos.explore.subjects import balancing, encryption, releases, splits
+from chaos.explore.scenario import ANY_FAULT, ARCHIVE, LEADER, Action, Scenario
+from chaos.explore.subjects import balancing, encryption, interference, releases, splits
 from chaos.faults.registry import faults
 from cluster.core.formats import ACCESS, BACKUPS, STREAMS
 
-WIDE: Final = 0.4
-"""The share of seeds that may have features, each with probability 0.5."""
+COUNTS: Final = {0: 15, 1: 25, 2: 25, 3: 20, 5: 12, 9: 3}
+"""The percentage of seeds that choose each number of features."""
+WEIGHTS: Final = {"splits": 4, "archive": 3, "upgrade": 3, "transactions": 2, "indexes": 2, "backups": 2, "disks": 2}
+"""Features that change what the others do are chosen more often."""
 
 ACTIONS_MAX: Final = 4
 """Actions that one feature adds to the schedule."""
@@ -41,8 +41,8 @@ DISK_ACTIONS_MAX: Final = 8
 def widen(scenario: Scenario, wanted: Collection[str] = ()) -> Scenario:
     """Add optional features to a scenario: those chosen at random by its seed, and all in ``wanted``."""
     rng = Random(f"{scenario.seed}/explore/features")
-    wide = rng.random() < WIDE
-    chosen = {*wanted, *[name for name in FEATURES if rng.random() < 0.5 and wide]}
+    (count,) = rng.choices(list(COUNTS), list(COUNTS.values()))
+    chosen = {*wanted, *rng.sample(list(FEATURES), count, counts=[WEIGHTS.get(name, 1) for name in FEATURES])}
     if "upgrade" in chosen and rng.random() < FROM_ANY_RELEASE:
         chosen -= NEEDS_FORMAT.keys() - {*wanted}
     chosen |= {RESTS_ON[name] for name in chosen & RESTS_ON.keys()}
@@ -64,7 +64,7 @@ NEEDS_FORMAT: Final = {"encryption": ACCESS, "backups": BACKUPS, "streams": STRE
 """Features that need a format from the beginning: an upgrade with them starts no earlier."""
 
 FROM_ANY_RELEASE: Final = 0.5
-"""Probability that an upgrade drops these features. Nearly every seed with features has one."""
+"""Probability that an upgrade drops these features."""
 
 CHECKS: Final = {
     "transactions": "transactions",
@@ -75,17 +75,21 @@ CHECKS: Final = {
 """The check for each feature. Pairs are covered by the checks of the plain load."""
 
 
+FIELDS: Final = {
+    "indexes": "indexed", "disks": "troubled_disks", "drain": "drains", "slow": "impatient", "streams": "streamed",
+    "encryption": "encrypted", "interference": "unrelated",
+}  # fmt: skip
+"""The scenario's field for each feature whose name differs from it."""
+
+
 def of(scenario: Scenario) -> list[str]:
-    there = {
-        "transactions": scenario.transactions, "indexes": scenario.indexed, "archive": scenario.archive,
-        "pairs": scenario.pairs, "tables": scenario.tables, "expiry": scenario.expiry,
-        "disks": scenario.troubled_disks, "upgrade": scenario.upgrade,
-        "drain": scenario.drains, "slow": scenario.impatient, "streams": scenario.streamed,
-        "splits": scenario.splits, "backups": scenario.backups, "regions": scenario.regions,
-        "balancing": scenario.balancing,
-        "encryption": scenario.encrypted,
-    }  # fmt: skip
-    return [name for name in FEATURES if there[name]]
+    return [name for name in FEATURES if getattr(scenario, FIELDS.get(name, name))]
+
+
+def more_actions(scenario: Scenario, rng: Random) -> list[Action]:
+    """Generate further actions of the features that a scenario has."""
+    bare = msgspec.structs.replace(scenario, method=[])
+    return [action for name in of(scenario) for action in FEATURES[name](bare, rng).method]
 
 
 def _transactions(scenario: Scenario, rng: Random) -> Scenario:
@@ -278,11 +282,22 @@ def _balancing(scenario: Scenario, rng: Random) -> Scenario:
 
 def _encryption(scenario: Scenario, rng: Random) -> Scenario:
     """Encrypt a scenario's table, from creation or under load, and add outages of its key or the key service."""
-    storage = min(scenario.storage, NODES_MAX - scenario.admins - 2)  # room for MemDS and the key service
-    widened = msgspec.structs.replace(scenario, encrypted=True, storage=storage)
+    widened = msgspec.structs.replace(scenario, encrypted=True)
     widened = _with_actions(widened, rng, lambda: encryption.draw(rng))
     late = rng.random() < encryption.LATE and not scenario.backups  # a restore is expected to fail if a key is added
     return _with_actions(widened, rng, lambda: Action("give-key", 0), 2) if late else widened
+
+
+def _api(scenario: Scenario, rng: Random) -> Scenario:
+    """Add a client of the whole data API to a scenario, and faults on its routers."""
+    widened = msgspec.structs.replace(scenario, api=True)
+    routers = [name for name, _, _, _ in widened.client_nodes()]
+    return _with_actions(widened, rng, lambda: _on_router(rng, routers))
+
+
+def _interference(scenario: Scenario, rng: Random) -> Scenario:
+    """End a scenario with a test of interference, in place of a disaster, which needs an idle cluster."""
+    return msgspec.structs.replace(scenario, unrelated=interference.draw(scenario, rng), disaster="")
 
 
 def _extra_fault(scenario: Scenario, rng: Random, fault: str) -> Scenario:
@@ -327,5 +342,7 @@ FEATURES: Final[dict[str, Callable[[Scenario, Random], Scenario]]] = {
     "balancing": _balancing,
     "encryption": _encryption,
     "regions": _regions,
+    "api": _api,
+    "interference": _interference,
 }
 """Scenario transforms, by feature name."""

@@ -161,7 +161,7 @@ def _blink(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
 def _move(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
     """Ask the control plane to move one replica to a storage node that has none of its group."""
     admin = faults.cluster.acting()
-    if admin is None or admin.catalog is None or not faults.cluster.whole():
+    if admin is None or admin.catalog is None or not faults.cluster.whole(under_load=True):
         raise Skipped
     groups = faults.cluster.groups()
     record = admin.catalog.groups.get(groups[int(action.with_["of"]) % len(groups)])
@@ -218,6 +218,11 @@ def _spare(admin: ControlState, record: GroupRecord, leaving: Placed) -> Candida
     return replacement(open_, admin.acting().load(), keep, leaving.candidate)
 
 
+def _burst(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
+    faults.cluster.set_load(float(action.with_["factor"]))
+    return faults.cluster.set_load
+
+
 def _restore(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
     if faults.cluster.restores is None:
         raise Skipped
@@ -254,6 +259,7 @@ INJECTIONS: Final[dict[str, Injection]] = {
     "deploy": releases.deploy,
     "roll-back": releases.roll_back,
     "blink": _blink,
+    "burst": _burst,
     "move": _move,
     "restore": _restore,
     "grow": balancing.grow,

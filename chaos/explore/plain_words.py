@@ -48,6 +48,13 @@ PLAIN_WORDS: Final = {
     "stream": "Those who follow a table's changes missed one, got one twice, or got them in the wrong order.",
     "regions": "Two regions ended with different data, or with an older write in place of a later one.",
     "readers-first": "During an upgrade, a machine said something that those with the old program cannot understand.",
+    "api": "A query, scan, batch or statement returned items that the table did not hold, or left some out.",
+    "false-damage": "A machine threw away a good copy of the data: if the others do the same, the data is lost.",
+    "one-copy": "A machine copied the same data again and again: with more data it would never catch up.",
+    "archive-lag": "The faults were over, and still the backup of the log did not catch up.",
+    "scrub-rate": "Background verification read more than it is allowed to, at the cost of requests.",
+    "leaks": "A machine kept memory for work that had ended: in time it would run out.",
+    "interference": "Requests became slow because of something that they do not depend on.",
     "undecided": "The checks could not tell whether everything was right.",
     "explorer-crashed": "Exploring itself failed: this says nothing about the database.",
 }

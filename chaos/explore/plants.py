@@ -54,6 +54,13 @@ def catalogue() -> list[ExploredPlant]:
     return sorted(found)
 
 
+def regressions() -> list[ExploredPlant]:
+    """Real bugs that were fixed and put back as seeded bugs. Scenarios get no hint of what they need."""
+    paths = sorted((plants.DIRECTORY / "regressions").glob("*.json"))
+    entries = [entry for path in paths for entry in json.loads(path.read_text())["plants"]]
+    return [ExploredPlant(entry["name"], entry["breaks"], "any property") for entry in entries]
+
+
 def scenario_of(seed: int, plant: str | None, wanted: Collection[str] = ()) -> Scenario:
     """Generate a seed's scenario with the ``wanted`` features and those needed to expose the seeded bug ``plant``."""
     needs = next((known.needs for known in catalogue() if known.name == plant), ()) if plant is not None else ()
@@ -62,7 +69,7 @@ def scenario_of(seed: int, plant: str | None, wanted: Collection[str] = ()) -> S
 
 def planted(name: str) -> Planted:
     """Load a seeded bug. Raises :class:`InputError`, with suggestions, if it is unknown."""
-    names = [plant.name for plant in catalogue()]
+    names = [plant.name for plant in (*catalogue(), *regressions())]
     if name not in names:
         near = difflib.get_close_matches(name, names, n=1)
         hint = f"Did you mean '{near[0]}'?" if near else f"There are {', '.join(names)}."

@@ -22,9 +22,9 @@ from chaos.explore.coverage import CallCoverage
 from chaos.explore.disaster import unrecovered
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.injections import INJECTIONS
-from chaos.explore.scenario import Scenario
+from chaos.explore.scenario import BOOTSTRAP_S, Scenario
 from chaos.explore.settled import scrubbed, unfinished
-from chaos.explore.subjects import releases
+from chaos.explore.subjects import interference, leaks, releases, repair
 from chaos.plants import Planted
 from chaos.systems.dynamo.evidence.index_dump import Dumper
 from cluster.core.paxos.errors import ProtocolBroken
@@ -32,6 +32,7 @@ from cluster.node.rpc import RpcError
 from cluster.sim.collector import rare_collections
 from cluster.sim.invariants import Violation
 from cluster.sim.loop import Livelock, Stalled
+from cluster.sim.probes import Buggify
 from cluster.sim.simulation import ConditionNotMet, NodeBug
 from reports.checkers import durability, eventual_reads, linearizability, transactions
 from reports.checkers.dynamo import archive_agrees, indexes
@@ -48,6 +49,8 @@ GLANCE_S: Final = 0.05
 """Polling interval for group recovery."""
 LOOK_S: Final = 0.25
 """Polling interval for unfinished work."""
+LEAK_LOOK_S: Final = 1.7
+"""Out of step with periodic work, whose tasks would otherwise seem never to end."""
 
 PROGRESS, RECOVERY, QUIET, BUG, ASSERTION, LIVELOCK, AGREE, TABLES, EXPIRY, RESTORED, UNDECIDED = (
     "progress", "recovery", "quiet", "node-bug", "protocol-assertion", "livelock", "replicas-agree", "tables",
@@ -74,7 +77,14 @@ PROPERTIES: Final[dict[str, str]] = {
     "restores": "a restored table holds exactly what had been acknowledged at its moment",
     "stream": "a stream has every acknowledged change once, those of an item in order",
     "regions": "the regions of a global table end equal, each item with its last write",
+    "api": "every answer to a data operation agrees with a model of the table",
     "secrecy": "no item is proposed in plain text, no nonce is used twice, and a disabled key serves nobody",
+    "false-damage": "a node gives up only data that a fault has damaged",
+    "one-copy": "a replica that has installed a snapshot catches up from the log, also under load",
+    "archive-lag": f"the archive of a recovered cluster catches up, and never stalls for {repair.STALL_S:g} s",
+    "scrub-rate": "the background scrub compares a group no more often than its rate allows",
+    "leaks": f"an idle node releases finished tasks and removed replicas within {SETTLE_S:g} s",
+    "interference": "reads of a healthy table are not slowed by unrelated faults and changes",
     releases.PROPERTY: "no node is sent what its release cannot read",
     UNDECIDED: "the checkers come to an answer",
 }
@@ -107,6 +117,12 @@ class ScenarioOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """Functions of the cluster that were entered, if recorded."""
     callbacks: int = 0
     """Number of event loop callbacks; deterministic for a given Python release."""
+    messages: int = 0
+    """Messages sent: a measure of the run's cost that is the same on every machine."""
+    reached: list[tuple[str, str, float]] = []
+    """Pairs of a probe and an active fault, with their first time in seconds since the load began."""
+    mutant: Scenario | None = None
+    """The scenario, unless the seed alone generates it."""
 
 
 @rare_collections()
@@ -146,6 +162,8 @@ def play(
             seen=_seen(cluster, faults),
             calls=calls.names() if calls is not None else None,
             callbacks=cluster.sim.loop.callbacks,
+            messages=cluster.sim.network.counters.sent,
+            reached=[(*pair, at - faults.began_s) for pair, at in faults.triggers.reached.items()],
         )
 
 
@@ -168,36 +186,78 @@ def _judged(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
 def _play(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
     scenario, sim = cluster.scenario, cluster.sim
     try:
-        cluster.deploy()
+        cluster.deploy(lambda: faults.play_aside(scenario.bootstrap, BOOTSTRAP_S) if scenario.bootstrap else None)
     except ConditionNotMet as late:
         return Finding(PROGRESS, f"the cluster was not deployed: {late}", sim.now)
     faults.began_s = sim.now
-    cluster.rate = scenario.rate / scenario.clients
-    faults.play(scenario.method, scenario.safety_s)
-    faults.heal(scenario.dark)
-    before = Counter(cluster.succeeded)
+    cluster.probes.buggify = Buggify(scenario.seed, scenario.buggify) if scenario.buggify else None
+    cluster.set_load()
+    faults.play(scenario.method, scenario.safety_s, scenario.retries)
+    cluster.set_load()
+    finding = _progress(cluster, faults) or _recovery(cluster, faults) or _judge(cluster) or _costs(cluster, faults)
+    if finding is None and scenario.archive and scenario.disaster and (text := unrecovered(cluster)):
+        return Finding(RESTORED, text, sim.now)
+    return finding
+
+
+def _progress(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
+    """End the faults, except that a minority may be down, and wait for writes to succeed."""
+    sim, before = cluster.sim, Counter(cluster.succeeded)
+    faults.heal(cluster.scenario.dark)
     try:
         sim.run_until(lambda: _serves(cluster) and not _missing(cluster, before), PROGRESS_S, every_s=GLANCE_S)
     except ConditionNotMet:
         return Finding(PROGRESS, f"{PROGRESS_S:g} s after the healing: {_standstill(cluster, before)}", sim.now)
+    return None
+
+
+def _recovery(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
+    """Bring all nodes back, wait until all work is finished, and read every key."""
+    scenario, sim, healed_s = cluster.scenario, cluster.sim, cluster.sim.now
     faults.heal()
     releases.upgrade_the_rest(faults)
-    cluster.rate = 0.0
+    short = ""
     try:
+        if scenario.steady_load:
+            sim.run_until(lambda: cluster.whole(under_load=True), SETTLE_S, every_s=GLANCE_S)
+        cluster.set_load(0)
         sim.run_until(cluster.whole, SETTLE_S, every_s=GLANCE_S)
     except ConditionNotMet:
-        return Finding(RECOVERY, f"{SETTLE_S:g} s after the healing: {_shortfall(cluster)}", sim.now)
+        short = f"{SETTLE_S:g} s after the healing{', under load' if cluster.rate else ''}: {_shortfall(cluster)}"
+    if text := repair.repeated_copies(cluster, healed_s):
+        return Finding("one-copy", text, sim.now)
+    if short:
+        return Finding(RECOVERY, short, sim.now)
+    # Nodes of older formats cannot ask each other for lost log, and wait for it.
+    archived = cluster.promised() if scenario.archive and not scenario.upgrade else []
+    slots = {group: cluster.watch.last_write(group) for group in archived}
     sim.run_for(ANSWER_S)
+    if text := repair.stalled_archive(cluster, slots, sim.now - ANSWER_S):
+        return Finding("archive-lag", text, sim.now)
     if left := _left_unfinished(cluster):
         return Finding(QUIET, f"{SETTLE_S:g} s after the recovery: {left}", sim.now)
     try:
         cluster.sweep(SETTLE_S)
     except ConditionNotMet:
         return Finding(RECOVERY, f"not every key could be read within {SETTLE_S:g} s", sim.now)
-    finding = _judge(cluster)
-    if finding is None and scenario.archive and scenario.disaster and (text := unrecovered(cluster)):
-        return Finding(RESTORED, text, sim.now)
-    return finding
+    return None
+
+
+def _costs(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
+    sim = cluster.sim
+    if text := repair.false_damage(faults):
+        return Finding("false-damage", text, sim.now)
+    if text := cluster.scrub_rate.violation:
+        return Finding("scrub-rate", text, sim.now)
+    deadline, held = sim.now + SETTLE_S, leaks.leaked(cluster) if cluster.scenario.leak_check else set()
+    while held and sim.now < deadline:
+        sim.run_for(LEAK_LOOK_S)
+        held &= leaks.leaked(cluster)
+    if held:
+        return Finding("leaks", f"after {SETTLE_S:g} idle seconds, {min(held)}", sim.now)
+    if cluster.scenario.unrelated and (text := interference.slowed(faults)):
+        return Finding("interference", text, sim.now)
+    return None
 
 
 def _serves(cluster: ExploredCluster) -> bool:
@@ -254,6 +314,8 @@ def _judge(cluster: ExploredCluster) -> Finding | None:
         return Finding("secrecy", text, now)
     if cluster.expiring is not None and (text := cluster.expiring.wrong(SETTLE_S)):
         return Finding(EXPIRY, text, cluster.sim.now)
+    if cluster.api is not None and (text := cluster.api.wrong()):
+        return Finding("api", text, cluster.sim.now)
     history = History(sorted(cluster.history, key=lambda op: op.invoked_ns))
     results: list[CheckResult] = []
     if any(op in WRITES for op in cluster.scenario.ops):
@@ -306,8 +368,10 @@ def _done_s(results: Sequence[CheckResult]) -> float | None:
 def _seen(cluster: ExploredCluster, faults: ExploredFaults) -> dict[str, dict[str, int]]:
     events = Counter(entry["event"] for entry in cluster.sim.events if entry["node"] != "simulation")
     outcomes: Counter[str] = Counter(f"{op.op} {op.outcome}" for op in cluster.history)
+    outcomes.update(cluster.api.answers if cluster.api is not None else {})
     counted: dict[str, Any] = {
         "faults": faults.applied, "skipped": faults.skipped, "events": events, "roles": cluster.watch.transitions,
         "answers": outcomes, "features": Counter(features.of(cluster.scenario)),
+        "probes": {probe: hits for probe, hits in faults.triggers.hits.items() if ":" not in probe},
     }  # fmt: skip
     return {section: dict(sorted(counts.items())) for section, counts in counted.items()}

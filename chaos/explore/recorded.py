@@ -112,7 +112,7 @@ def _plan(scenario: Scenario, name: str, planted: Planted | None) -> Plan:
         ],
         checks=[*CHECKS, *(features.CHECKS[name] for name in features.of(scenario) if name in features.CHECKS)],
         shared=list(SHARED),
-        not_tested=list(NOT_TESTED),
+        not_tested=[] if scenario.api else list(NOT_TESTED),
         plant=planted.name if planted is not None else None,
         extra={"partitions": scenario.partitions},
     )
@@ -169,7 +169,7 @@ def _timeline(cluster: ExploredCluster, faults: ExploredFaults) -> list[tuple[fl
         told = {"event": "fault", "name": title, "fault_kind": kind, "targets": targets}
         if number not in done:
             late = began + at > end
-            detail = "the run ended before it" if late else "it was impossible when it was due"
+            detail = "the run ended before it" if late else "it was impossible when due, or its probe was not hit"
             found.append((min(began + at, end), told | {"state": "skipped", "detail": detail}))
             continue
         since, until, met = done[number]

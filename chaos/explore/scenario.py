@@ -15,15 +15,22 @@ from blackstart.errors import InputError
 from chaos.faults.registry import faults
 from chaos.machines.database import Database
 from chaos.machines.simulated import SimulatedMachine
+from cluster.node.config import Limits
 
 NODES_MAX: Final = 8
+"""Storage nodes, control-plane nodes and MemDS together."""
+BOOTSTRAP_S: Final = 1.5
+"""How long the faults of the bootstrap may go on."""
 ZONES: Final = ("a", "b", "c")
 ARCHIVE: Final = "archive"
 """The role of the archive's node, and its name."""
 
 LEADER: Final = "leader"
 """A target that resolves to the leader of group ``of`` (an index into the table's groups) when the action starts."""
-
+HIT: Final = "hit"
+"""A target that resolves to the node that hit the probe of the action's trigger."""
+ANY_STEP: Final = "any"
+"""In a trigger: any probe that has not been hit lately, which is a step of whatever protocol has just begun."""
 
 IDENTITY: Final = "identity-a"
 
@@ -32,7 +39,7 @@ FAULTS: Final = (
     "slow-disk", "disk-error", "full-disk", "bit-rot", "move", "transfer", "blink", "midway-off", "add-index",
     "drop-index", "make-table", "delete-table", "lost-write", "read-only-disk", "filling-disk",
     "activate", "hand-over", "drain", "split", "disable-key", "give-key", "grow", "restore",
-    "deploy", "roll-back",
+    "deploy", "roll-back", "burst",
 )  # fmt: skip
 """The kinds of action that seeds generate."""
 
@@ -56,6 +63,13 @@ class Skipped(Exception):
 OPS: Final[dict[str, float]] = {"put": 0.2, "cput": 0.14, "update": 0.14, "delete": 0.06, "get": 0.26, "eget": 0.2}
 
 
+class Trigger(msgspec.Struct, frozen=True):
+    """Delays an action until a probe (:mod:`cluster.sim.probes`) is hit for the n-th time since the action was due."""
+
+    probe: str = ANY_STEP
+    hit: int = 1
+
+
 class Action(msgspec.Struct, frozen=True):
     """One fault: its start (seconds from the start of the load), duration, and targets (nodes or a group's leader)."""
 
@@ -64,6 +78,7 @@ class Action(msgspec.Struct, frozen=True):
     for_: float = msgspec.field(default=0.0, name="for")
     targets: list[str] = []
     with_: dict[str, Any] = msgspec.field(default={}, name="with")
+    when: Trigger | None = None
 
 
 class Scenario(msgspec.Struct, frozen=True, kw_only=True):
@@ -119,6 +134,8 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
     """The table is backed up and restored, and snapshots are made after kilobytes of log."""
     encrypted: bool = False
     """The table has a customer's key, and the cluster a node for the key service."""
+    api: bool = False
+    """A client sends every data operation through signed HTTP. Each client then is a router."""
     disaster: Literal["", "disks", "hole"] = ""
     """With an archive: all disks are lost at the end; ``hole`` also deletes a segment during recovery."""
     lease_s: float = 1.5
@@ -134,10 +151,28 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
     """The CPU wait that nodes observe; it makes writes linger."""
     small_limits: bool = False
     """Logs are trimmed, checkpoints taken and segments rolled after kilobytes instead of megabytes."""
+    knobs: dict[str, int | float] = {}
+    """Further limits of the nodes: fields of :class:`cluster.node.config.Limits`."""
+    buggify: float = 0.0
+    """The share of probes at which messages are late or lost, and disk work is slow."""
+    scrub_bytes_per_s: int = 0
+    """The rate of the background scrub; 0 for none."""
+    preloaded: bool = False
+    """Every key is written before the faults begin."""
+    steady_load: bool = False
+    """The load goes on until every group is repaired."""
+    leak_check: bool = False
+    """At the end, nodes must have released what they held for finished work."""
+    bootstrap: list[Action] = []
+    """Faults while the cluster first starts."""
+    unrelated: list[Action] = []
+    """Faults and changes after the recovery, which must not slow the load's table. Each client then is a router."""
     safety_s: float = 8.0
     method: list[Action] = []
+    retries: int = 0
+    """How often an action is tried again if it is impossible, for example because its group has no leader."""
     dark: str = ""
-    """A zone that stays down in the liveness phase; the remaining quorum must make progress."""
+    """A zone or node that is down in the liveness phase; the remaining quorum must make progress."""
 
     @property
     def born_encrypted(self) -> bool:
@@ -145,20 +180,26 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
         return self.encrypted and all(action.action != "give-key" for action in self.method)
 
     def nodes(self) -> list[tuple[str, str, str, str]]:
-        """(name, role, zone, rack) of every node but the clients': at most :data:`NODES_MAX`, and the archive."""
+        """(name, role, zone, rack) of every node but the clients'."""
         found = []
         for index in range(self.storage):
             zone, rack = ZONES[index % 3], index // 3 + 1
             found.append((f"storage-{zone}{rack}", "storage", zone, f"{zone}{rack}"))
         found += [(f"autoadmin-{zone}", "autoadmin", zone, f"{zone}2") for zone in ZONES[: self.admins]]
         found.append(("memds-a", "memds", "a", "a1"))
-        found += [(IDENTITY, "identity", "a", "a1")] if self.encrypted else []
+        found += [(IDENTITY, "identity", "a", "a1")] if self.encrypted or self.api else []
+        found += [("gac-a", "gac", "a", "a1")] if self.api else []
         return [*found, (ARCHIVE, ARCHIVE, "", "")] if self.archive else found
 
     def client_nodes(self) -> list[tuple[str, str, str, str]]:
         """The nodes that send the load: dedicated clients, or routers, which coordinate transactions."""
-        role = "router" if self.transactions or self.streamed or self.regions else "client"
+        routed = self.transactions or self.streamed or self.regions or self.api or self.unrelated
+        role = "router" if routed else "client"
         return [(f"{role}-{zone}", role, zone, f"{zone}1") for zone in ZONES[: self.clients]]
+
+
+SCHEDULES: Final = ("bootstrap", "method", "unrelated")
+"""The fields of a scenario that list actions."""
 
 
 def to_yaml(scenario: Scenario, head: str = "") -> str:
@@ -167,9 +208,12 @@ def to_yaml(scenario: Scenario, head: str = "") -> str:
     value = {key: item for key, item in value.items() if item not in ("", None) and item is not False}
     if not scenario.upgrade:
         del value["format"], value["older"]
-    for name in ("pairs", "core_wait_s"):
+    for name in ("pairs", "core_wait_s", "knobs", "buggify", "scrub_bytes_per_s", "bootstrap", "unrelated", "retries"):
         if not value[name]:
             del value[name]
+    for action in (action for name in SCHEDULES for action in value.get(name, ())):
+        if action["when"] is None:
+            del action["when"]
     comment = "".join(f"# {line}\n" for line in head.splitlines())
     return comment + str(yaml.safe_dump(value, sort_keys=False, allow_unicode=True, width=110))
 
@@ -178,10 +222,15 @@ def from_yaml(text: str, name: str) -> Scenario:
     """Parse a scenario from YAML. Raises :class:`InputError`, naming the source ``name``, if it is invalid."""
     try:
         scenario = msgspec.convert(yaml.safe_load(text), Scenario)
+        msgspec.convert(scenario.knobs, Limits)
     except (yaml.YAMLError, msgspec.ValidationError) as error:
         raise InputError(f"{name} is no scenario of blackstart explore: {error}") from error
-    extra = {str(a.with_.get("name")) for a in scenario.method if a.action == ANY_FAULT}
-    unknown = sorted({a.action for a in scenario.method} - {*FAULTS, ANY_FAULT} | extra - {*extra_faults()})
+    if wrong := [knob for knob, value in scenario.knobs.items() if knob not in Limits.__struct_fields__ or value <= 0]:
+        hint = f"Knobs take positive values. There are {', '.join(Limits.__struct_fields__)}."
+        raise InputError(f"{name}: the knob '{wrong[0]}' is unknown or not positive", hint=hint)
+    actions = [action for schedule in SCHEDULES for action in getattr(scenario, schedule)]
+    extra = {str(a.with_.get("name")) for a in actions if a.action == ANY_FAULT}
+    unknown = sorted({a.action for a in actions} - {*FAULTS, ANY_FAULT} | extra - {*extra_faults()})
     if scenario.explore != 1 or unknown:
         raise InputError(f"{name}: version {scenario.explore}, unknown actions {unknown}; this is version 1")
     return scenario

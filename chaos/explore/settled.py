@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from chaos.explore.cluster import ExploredCluster
 from chaos.explore.database import TABLE
-from chaos.explore.subjects import balancing, splits
+from chaos.explore.subjects import balancing, repair, splits
 from chaos.explore.tables import orphans
 from chaos.systems.dynamo.evidence.scrub import (
     DAMAGE_TOLD,
@@ -41,7 +41,7 @@ def unfinished(cluster: ExploredCluster) -> str:
     if scenario.drains:
         _end_drains(cluster)
     return (
-        (_transaction(cluster) if scenario.transactions else "")
+        (_transaction(cluster) if scenario.transactions or scenario.api else "")
         or (_restores(cluster) if scenario.backups else "")
         or (_table(cluster) if scenario.indexed or scenario.tables or scenario.backups else "")
         or (_index(cluster) if scenario.indexed else "")
@@ -50,6 +50,7 @@ def unfinished(cluster: ExploredCluster) -> str:
         or (_drained(cluster) if scenario.drains else "")
         or (balancing.unfinished(cluster) if scenario.balancing else "")
         or (splits.unfinished(cluster) if scenario.splits else "")
+        or repair.unsupported(cluster)
     )
 
 

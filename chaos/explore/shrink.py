@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from chaos.explore import features
 from chaos.explore.play import Finding, play
 from chaos.explore.scenario import Action, Scenario
 from chaos.plants import Planted
@@ -18,6 +19,8 @@ from chaos.plants import Planted
 TRIES_MAX: Final = 400
 
 CALM: Final[tuple[dict[str, Any], ...]] = (
+    {"bootstrap": []}, {"buggify": 0.0}, {"scrub_bytes_per_s": 0}, {"leak_check": False}, {"steady_load": False},
+    {"preloaded": False},
     {"dark": ""}, {"small_limits": False}, {"loss": 0.0}, {"duplicate": 0.0}, {"reorder": 0.0}, {"stall": 0.0},
     {"partitions": 1}, {"clients": 1}, {"admins": 1}, {"storage": 3}, {"keys": 2}, {"keys": 1},
     {"delay_s": 0.0003, "jitter_s": 0.0005}, {"sync_s": [0.0005, 0.002]}, {"lease_s": 1.5, "renewal_s": 0.3},
@@ -110,31 +113,21 @@ def _fewer_actions(search: _Search) -> bool:
 
 
 def _plainer(search: _Search) -> Iterator[Scenario]:
-    """Yield variants with one feature removed, or with only transactions."""
+    """Yield variants with one feature or knob removed, or with only transactions."""
     if search.best.pairs:
         yield msgspec.structs.replace(search.best, pairs=0.0)
     if search.best.transactions and not search.best.pairs:  # which only routers can send
         yield msgspec.structs.replace(search.best, transactions="", ops={"put": 1.0, "get": 1.0})
     if search.best.disaster:
         yield msgspec.structs.replace(search.best, disaster="")
-    for name in (
-        "regions",
-        "streamed",
-        "indexed",
-        "archive",
-        "tables",
-        "expiry",
-        "troubled_disks",
-        "upgrade",
-        "drains",
-        "impatient",
-        "splits",
-        "encrypted",
-        "balancing",
-        "backups",
-    ):
-        if getattr(search.best, name):
-            yield msgspec.structs.replace(search.best, **{name: False})
+    plain = Scenario(seed=0)
+    for name in reversed(features.of(search.best)):
+        if name not in ("pairs", "transactions"):
+            field = features.FIELDS.get(name, name)
+            yield msgspec.structs.replace(search.best, **{field: getattr(plain, field)})
+    yield msgspec.structs.replace(search.best, knobs={})
+    for knob in list(search.best.knobs):
+        yield msgspec.structs.replace(search.best, knobs={k: v for k, v in search.best.knobs.items() if k != knob})
     for ops in ({"twrite": 1.0, "tread": 1.0}, {"twrite": 1.0}):
         if search.best.transactions and not search.best.pairs and ops.keys() < search.best.ops.keys():
             yield msgspec.structs.replace(search.best, ops=ops)

@@ -13,27 +13,47 @@ import signal
 from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
 from concurrent.futures.process import BrokenProcessPool
-from itertools import islice
-from typing import Final
+from itertools import islice, takewhile
+from typing import Final, NamedTuple
+
+import msgspec
 
 from chaos.explore.coverage import EVERY, CallCoverage
+from chaos.explore.feedback import Corpus
 from chaos.explore.plants import planted, scenario_of
 from chaos.explore.play import Finding, ScenarioOutcome, play
+from chaos.explore.scenario import Scenario
+from chaos.plants import Planted
 
 CRASHED: Final = "explorer-crashed"
 SEEDS_PER_COLLECTION: Final = 20
+MUTANTS: Final = 1
+"""For each seed of a soak."""
+
+
+class Run(NamedTuple):
+    """A scenario to play, and whether it is a mutant, not the one that its seed generates."""
+
+    scenario: Scenario
+    mutant: bool = False
 
 
 def explore_one(seed: int, plant: str | None = None, wanted: Collection[str] = ()) -> ScenarioOutcome:
-    """Play one seed, with the features ``wanted`` in it. An exception of our own becomes a finding, so that the
+    """Play one seed, with the features ``wanted`` in it."""
+    return play_safely(Run(scenario_of(seed, plant, wanted)))
+
+
+def play_safely(run: Run, bug: Planted | None = None) -> ScenarioOutcome:
+    """Play a scenario, with its own seeded bug or else ``bug``. An exception of our own becomes a finding, so that the
     other seeds go on."""
-    calls = CallCoverage() if plant is None and seed % EVERY == 0 else None
+    scenario, plant = run.scenario, run.scenario.plant
+    calls = CallCoverage() if not (plant or bug or run.mutant) and scenario.seed % EVERY == 0 else None
     try:
-        return play(scenario_of(seed, plant, wanted), planted(plant) if plant is not None else None, calls=calls)
+        return play(scenario, planted(plant) if plant is not None else bug, calls=calls)
     except Exception as error:
-        return broken(seed, f"{type(error).__name__}: {error}")
+        return broken(scenario.seed, f"{type(error).__name__}: {error}")
     finally:
-        if seed % SEEDS_PER_COLLECTION == 0:
+        if not run.mutant and scenario.seed % SEEDS_PER_COLLECTION == 0:
             gc.collect()
 
 
@@ -45,36 +65,47 @@ def broken(seed: int, text: str) -> ScenarioOutcome:
     )
 
 
+def runs(seeds: range, plant: str | None, wanted: Collection[str], corpus: Corpus, mutants: int) -> Iterator[Run]:
+    """Yield each seed's scenario, followed by mutants of whatever the corpus holds by then."""
+    for seed in seeds:
+        yield Run(scenario_of(seed, plant, wanted))
+        yield from (Run(corpus.mutant(), mutant=True) for _ in range(mutants) if corpus)
+
+
 def explore(
     seeds: range,
     plant: str | None,
     jobs: int,
     stop: Callable[[], bool] = lambda: False,
     wanted: Collection[str] = (),
+    mutants: int = 0,
 ) -> Iterator[ScenarioOutcome]:
-    """Run seeds and yield outcomes as they finish. No more are started once ``stop`` returns true."""
-    if jobs == 1:
-        for seed in seeds:
-            if stop():
-                return
-            yield explore_one(seed, plant, wanted)
-        return
+    """Run seeds, each followed by so many ``mutants`` of earlier runs, and yield outcomes as they finish. No more are
+    started once ``stop`` returns true."""
+    corpus = Corpus(seeds.start)
+    waiting = takewhile(lambda _: not stop(), runs(seeds, plant, wanted, corpus, mutants))
+    for run, outcome in ((run, play_safely(run)) for run in waiting) if jobs == 1 else _in_parallel(waiting, jobs):
+        if mutants:
+            corpus.add(run.scenario, outcome)
+        yield msgspec.structs.replace(outcome, reached=[], mutant=run.scenario if run.mutant else None)
+
+
+def _in_parallel(waiting: Iterator[Run], jobs: int) -> Iterator[tuple[Run, ScenarioOutcome]]:
     context = multiprocessing.get_context("forkserver")
-    waiting = iter(seeds)
     with ProcessPoolExecutor(jobs, mp_context=context, initializer=_ignore_interrupts) as pool:
-        running: dict[Future[ScenarioOutcome], int] = {}
+        running: dict[Future[ScenarioOutcome], Run] = {}
         while True:
-            for seed in islice(waiting, 0 if stop() else 2 * jobs - len(running)):
-                running[pool.submit(explore_one, seed, plant, wanted)] = seed
+            for run in islice(waiting, 2 * jobs - len(running)):
+                running[pool.submit(play_safely, run)] = run
             if not running:
                 return
             done, _ = wait(running, timeout=0.5, return_when=FIRST_COMPLETED)
-            for future in sorted(done, key=lambda f: running[f]):
-                seed = running.pop(future)
+            for future in [future for future in running if future in done]:
+                run = running.pop(future)
                 try:
-                    yield future.result()
+                    yield run, future.result()
                 except BrokenProcessPool as error:
-                    yield broken(seed, f"the worker process died: {error}")
+                    yield run, broken(run.scenario.seed, f"the worker process died: {error}")
                     return
 
 

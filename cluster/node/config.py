@@ -110,6 +110,8 @@ class Limits(msgspec.Struct, frozen=True):
     """How long a group that was split passes requests on: longer than MemDS takes to ask for a map that it missed."""
     cache_bytes: int = 8 << 20
     """Each replica's row cache."""
+    open_trees: int = 128
+    """B-trees that have an open connection, and so a page cache."""
     flush_bytes: int = 4 << 20
     flush_after_s: float = 3.0
     """Applied rows are written to the B-tree in batches of this size, or after this time. Larger batches write fewer

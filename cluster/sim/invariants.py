@@ -29,7 +29,7 @@ from cluster.core.paxos import causes
 from cluster.core.paxos.ballot import NO_BALLOT, Ballot
 from cluster.core.paxos.configuration import LOG_REPLICAS_FROM, Configuration, Member
 from cluster.core.paxos.group import Role
-from cluster.core.paxos.messages import AcceptReply, AskReply, Entry, Message, Promise
+from cluster.core.paxos.messages import DATA, AcceptReply, AskReply, Entry, Message, Promise
 from cluster.core.side import is_side
 from cluster.core.transactions import LEDGER, unpack_pending
 from cluster.node.replicas.driver import GroupDriver
@@ -192,6 +192,11 @@ class Invariants:
     def decided(self, group: str) -> int:
         """The highest slot of a group that is known to be decided."""
         return self._groups[group].high if group in self._groups else 0
+
+    def last_write(self, group: str) -> int:
+        """The highest decided slot of a group that holds data."""
+        decided = self._groups[group].decided if group in self._groups else {}
+        return max((slot for slot, entry in decided.items() if entry.kind == DATA), default=0)
 
     @property
     def groups(self) -> list[str]:

@@ -63,8 +63,12 @@ class Life:
         """Register a task to be closed when this incarnation of the node ends."""
         self._tasks.append(task)
         if len(self._tasks) > self._tasks_max:
-            self._tasks = [t for t in self._tasks if not t.done()]
+            self._tasks = self.tasks()
             self._tasks_max = 2 * len(self._tasks) + _PRUNE_MIN
+
+    def tasks(self) -> list[asyncio.Task[Any]]:
+        """The node's unfinished tasks."""
+        return [task for task in self._tasks if not task.done()]
 
     def pause(self) -> None:
         if not self.over:

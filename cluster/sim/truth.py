@@ -78,6 +78,7 @@ class DurableLog:
         write = wal._write
 
         def watched() -> tuple[int, int]:
+            self.durable()  # before bit rot can truncate a file that was synced
             result = write()
             content = self._files[self._wal._file.name]
             self._batches.append((content, content.size, self._wal._appended))

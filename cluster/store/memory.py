@@ -260,6 +260,7 @@ class MemoryDisk:
         self.sync_time = sync_time
         self.works()
         self.synced_bytes = 0
+        self.failed_syncs = 0
         self.syncs = 0
         self.life = 0
         """Power cycles so far. A handle belongs to the life it was opened in."""
@@ -296,6 +297,7 @@ class MemoryDisk:
     def sync_fails(self) -> bool:
         """Whether the sync that is under way fails."""
         once, self.fail_one_sync = self.fail_one_sync, False
+        self.failed_syncs += once or self.fail_syncs
         return once or self.fail_syncs
 
     def used(self) -> int:

@@ -11,6 +11,8 @@ PLAYBOOK = """
 version: 1
 title: A short pause
 topology: small
+seed: 1
+canaries: {enabled: false}
 load: {rate: 20, keys: 5}
 targets: {one: {select: role=memds, mode: one}}
 method: [{name: pause, action: pause, targets: one, for: 1s}]

@@ -15,7 +15,7 @@ LARGER = {f"storage-{zone}{number}": 3.0 for zone in ZONES for number in (2, 3)}
 
 def capacity_of(scenario: Scenario) -> Capacity | None:
     if not scenario.balancing:
-        return None
+        return Capacity(burst_s=2.0) if scenario.api else None
     writes = scenario.rate * Random(f"{scenario.seed}/explore/budget").choice([0.4, 1.0, 2.0])
     return Capacity(enforced=True, node=CapacityBudget(writes=writes), weights=LARGER, threshold=0.1)
 

@@ -64,7 +64,7 @@ class Trees:
         self._wanted: dict[str, Replica] = {}
         self._wake = asyncio.Event()
         self._checkpointed_at = 0
-        self.pool = Pool(world.pages, world.log.prove)
+        self.pool = Pool(world.pages, world.log.prove, connections_max=limits.open_trees)
         self.digester: Callable[[int | None], Digester] = Digester
         """Makes what sums up the rows at a barrier."""
 

@@ -39,7 +39,7 @@ def test_seeds_draw_everything_there_is_within_the_limits() -> None:
     scenarios = [generate(seed) for seed in range(300)]
     assert {action.action for scenario in scenarios for action in scenario.method} == set(FAULTS)
     for scenario in scenarios:
-        names = [name for name, role, _, _ in scenario.nodes() if role != ARCHIVE]
+        names = [name for name, role, _, _ in scenario.nodes() if role not in (ARCHIVE, "identity", "gac")]
         assert len(names) <= NODES_MAX
         assert len(set(names)) == len(names)
         assert all(0 <= action.at <= scenario.safety_s for action in scenario.method)

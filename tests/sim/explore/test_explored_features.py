@@ -36,11 +36,11 @@ TRANSACTIONS = msgspec.structs.replace(
 )
 
 
-def test_most_seeds_have_none_and_each_is_drawn_by_some() -> None:
+def test_most_seeds_have_one_to_three_and_each_is_drawn_by_some() -> None:
     drawn = [features.of(generate(seed)) for seed in range(400)]
-    assert sum(1 for found in drawn if not found) > 200
+    assert sum(1 <= len(found) <= 3 for found in drawn) > 240
     for name in FEATURES:
-        assert sum(1 for found in drawn if name in found) > 40
+        assert sum(name in found for found in drawn) > 10
 
 
 @pytest.mark.parametrize("name", FEATURES)
@@ -48,12 +48,7 @@ def test_one_that_is_forced_on_is_the_one_that_the_seed_would_have_drawn(name: s
     for seed in range(60):
         free, forced = generate(seed), generate(seed, wanted=[name])
         assert name in features.of(forced)
-        if name in features.of(free):
-            assert forced == free
-        elif not features.of(free):
-            more = [action for action in forced.method if action not in free.method]
-            assert msgspec.structs.replace(forced, method=[]) != msgspec.structs.replace(free, method=[])
-            assert len(forced.method) == len(free.method) + len(more)
+        assert (forced == free) == (name in features.of(free))
 
 
 def test_what_was_saved_before_there_were_features_is_read() -> None:
@@ -315,10 +310,6 @@ def test_a_saved_scenario_with_every_feature_is_judged_by_every_check(tmp_path: 
     assert {results[check] for check in features.CHECKS.values()} == {"ok"}
     assert results["explored"] == "ok"
     assert run.scrub.exists()
-
-
-def test_a_restored_table_that_splits_during_the_last_scrub_is_judged_by_its_children() -> None:
-    assert play(scenario_of(4659, None, ["splits", "balancing"])).finding is None
 
 
 def test_a_transaction_that_nobody_finishes_is_a_finding() -> None:

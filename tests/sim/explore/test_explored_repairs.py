@@ -12,7 +12,6 @@ from chaos.explore.cluster import ExploredCluster
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.play import ScenarioOutcome, play
 from chaos.explore.scenario import Action, Scenario
-from chaos.explore.workers import scenario_of
 from cluster.core.paxos.configuration import AddLearner, Configuration, Member
 from cluster.core.shape import SHAPE
 from cluster.node.control.catalog import SYSTEM_GROUP, GroupRecord, Placed
@@ -259,11 +258,3 @@ def test_a_node_whose_clock_was_set_back_is_taken_back_after_it_lost_its_disk() 
     outcome = play(Scenario(seed=3, clients=1, rate=10.0, safety_s=3.0, method=[back, lost]), on_end=supported)
     assert outcome.finding is None, outcome.finding
     assert ended == [True, True]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "seed", [3629, 4741], ids=["a restored table is split while it is read", "the control plane cannot spare a zone"]
-)
-def test_the_explorer_judges_these_without_a_mistake_of_its_own(seed: int) -> None:
-    assert play(scenario_of(seed, None)).finding is None

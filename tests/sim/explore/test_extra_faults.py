@@ -11,7 +11,7 @@ from chaos.explore.scenario import ANY_FAULT, Scenario, extra_faults, from_yaml,
 
 def only(fault):
     action = next(it for it in generate(0, wanted=[fault]).method if it.action == ANY_FAULT)
-    outlasting = msgspec.structs.replace(action, at=0.2, for_=600.0, targets=["storage-a1", "storage-b1"])
+    outlasting = msgspec.structs.replace(action, at=0.2, when=None, for_=600.0, targets=["storage-a1", "storage-b1"])
     return Scenario(seed=0, safety_s=1.0, method=[outlasting])
 
 

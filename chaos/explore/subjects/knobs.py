@@ -1,0 +1,41 @@
+"""Knobs, as in FoundationDB: each seed shrinks a random subset of the nodes' limits, so that what takes hours or
+gigabytes happens in seconds and kilobytes."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Final
+
+KNOBS: Final[dict[str, tuple[float, ...]]] = {
+    "log_segment_bytes": (16_384, 65_536),
+    "checkpoint_s": (0.2, 0.7),
+    "checkpoint_log_bytes": (500, 3000),
+    "tail_step_bytes": (300, 1500),
+    "tail_steps": (1, 2),
+    "snapshot_rows": (1, 4),
+    "snapshot_look_s": (0.5, 2.0),
+    "snapshot_log_bytes": (300, 3000),
+    "parent_linger_s": (0.1, 0.5),
+    "cache_bytes": (300, 4000),
+    "open_trees": (1, 3),
+    "flush_bytes": (500, 3000),
+    "flush_after_s": (0.1, 0.5),
+    "message_bytes": (200, 1000),
+    "window_bytes": (2000, 8000),
+    "scan_rows": (2, 7),
+    "backfill_rows": (2, 5),
+    "index_window_rows": (3, 8),
+    "expiry_page_rows": (2, 5),
+    "stream_page_entries": (5, 20),
+    "region_queue_keys": (1, 4),
+    "region_delivery_items": (1, 3),
+    "sort_run_bytes": (1000, 4000),
+    "replace_after_s": (1.0, 5.0),
+    "keep_secrets_s": (1.0, 12.0),
+}
+"""Small values for each field of :class:`cluster.node.config.Limits`."""
+
+
+def draw(rng: Random) -> dict[str, float]:
+    share = rng.choice([0.0, 0.3, 0.5, 0.8])
+    return {name: rng.choice(values) for name, values in KNOBS.items() if rng.random() < share}

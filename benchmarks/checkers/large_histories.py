@@ -17,7 +17,12 @@ from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
+from benchmarks.checkers import jepsen_histories
 from reports.checkers import History, durability, linearizability, transactions
+from reports.checkers.workloads.model import Model
+from reports.checkers.workloads.verdict import recognise_and_judge
+from reports.histories.calls import Recording
+from reports.histories.files import read_file
 from reports.rundir import CheckResult, HistoryWriter
 from reports.rundir.history import UNTOLD
 
@@ -104,9 +109,13 @@ def write_history(path: Path, calls: Iterator[Call]) -> None:
                 writer.complete(identity, "ok", value=call.observed, t_ns=ended)
 
 
-def _judged(path: Path, check: Check) -> dict[str, Any]:
+def _against(model: str, recording: Recording) -> CheckResult:
+    return recognise_and_judge(recording, Model.parse(model))[1]
+
+
+def _judged(path: Path, check: Callable[[Any], CheckResult]) -> dict[str, Any]:
     began = time.process_time()
-    history = History.read(path)
+    history = read_file(path) if path.suffix == ".edn" else History.read(path)
     read = time.process_time()
     result = check(history)
     return {
@@ -118,20 +127,32 @@ def _judged(path: Path, check: Check) -> dict[str, Any]:
     }
 
 
+def _in_new_process(function: Callable[..., Any], *arguments: Any) -> Any:
+    with ProcessPoolExecutor(1, get_context("spawn")) as process:
+        return process.submit(function, *arguments).result()
+
+
+def _cases(home: Path, operations: int, losses: int) -> Iterator[tuple[str, Path, Callable[[Any], CheckResult]]]:
+    for shape, (calls, checks) in SHAPES.items():
+        write_history(path := home / "load.log", calls(operations, losses))
+        yield from ((shape, path, check) for check in checks)
+        path.unlink()
+    path = home / "history.edn"
+    for shape, (workload, models) in jepsen_histories.SHAPES.items():
+        # Not in this process, whose peak of memory the others would inherit.
+        _in_new_process(jepsen_histories.write_history, path, workload, operations, losses, CONCURRENCY, UNANSWERED)
+        yield from ((f"{shape} in EDN", path, partial(_against, model)) for model in models)
+
+
 def measure(operations: int) -> list[dict[str, Any]]:
     """One row for each shape, validity and checker. Seconds are CPU time; the peak includes the history itself."""
-    rows = []
-    for shape, (calls, checks) in SHAPES.items():
+    rows, scale = [], operations / 100_000
+    with tempfile.TemporaryDirectory(prefix="blackstart-history-") as home:
         for losses in (0, LOSSES):
-            with tempfile.TemporaryDirectory(prefix="blackstart-history-") as home:
-                path = Path(home, "load.log")
-                write_history(path, calls(operations, losses))
-                for check in checks:
-                    with ProcessPoolExecutor(1, get_context("spawn")) as process:
-                        row = process.submit(_judged, path, check).result()
-                    scale = operations / 100_000
-                    right = row["result"] == ("failed" if losses else "ok")
-                    fast = row["read_s"] + row["check_s"] <= SECONDS_MAX * scale
-                    met = right and fast and row["peak_mb"] <= MEGABYTES_MAX * scale
-                    rows.append({"shape": shape, "operations": operations, "valid": not losses, "met": met, **row})
+            for shape, path, check in _cases(Path(home), operations, losses):
+                row = _in_new_process(_judged, path, check)
+                right = row["result"] == ("failed" if losses else "ok")
+                fast = row["read_s"] + row["check_s"] <= SECONDS_MAX * scale
+                met = right and fast and row["peak_mb"] <= MEGABYTES_MAX * scale
+                rows.append({"shape": shape, "operations": operations, "valid": not losses, "met": met, **row})
     return rows

@@ -49,7 +49,7 @@ def arrange(fragments: Sequence[Fragment], budget: int) -> Impossible | Exhauste
     groups: dict[tuple[str, str | None], list[Fragment]] = {}
     for fragment in sorted((fragment for fragment in fragments if fragment.optional), key=_last_start):
         groups.setdefault((fragment.needs, fragment.leaves), []).append(fragment)
-    return find_order(mandatory, list(groups.values()), NO_ITEM, _apply, budget)
+    return find_order(mandatory, list(groups.values()), NO_ITEM, _apply, budget, few_states=True)
 
 
 def _apply(state: str, fragment: Fragment) -> str | None:

@@ -1,9 +1,14 @@
 """The search for a linearization: an order of steps that respects real time and that a sequential model accepts.
 
-This is Wing and Gong's depth-first search with Lowe's memory of failed positions. A step may come next if it was
+This is Wing and Gong's depth-first search with Lowe's memory of visited positions. A step may come next if it was
 invoked before every other remaining step had ended. Only the steps that overlap the earliest end are kept in a
 position, so a history that needs no backtracking takes linear time. The problem is NP-complete in general; the search
 therefore has a budget, and exhausting it decides nothing.
+
+Unanswered steps multiply the positions, so a position is skipped if it was already reached with fewer of them used up.
+If the budget runs out all the same, two more searches are tried. One lets each of them take effect any number of times:
+that has few positions, and if it finds no order, there is none. The other is thrifty: it first explores the positions
+that have used the fewest, which is slow to find an order but quick to rule all out.
 """
 
 from __future__ import annotations
@@ -11,17 +16,24 @@ from __future__ import annotations
 from bisect import insort
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import accumulate
-from operator import attrgetter
-from typing import Generic, Protocol, TypeVar
+from heapq import heappop, heappush
+from itertools import accumulate, count
+from operator import attrgetter, le
+from typing import Generic, NamedTuple, Protocol, TypeVar
 
 from reports.rundir.history import NEVER_NS
 
 STEPS_MAX = 200_000
 """The default budget. Dead ends use it up; progress is free."""
 
+_POSITIONS_MAX = 300_000
+"""Beyond one for each step, whatever the budget."""
+
 _WIDTH_FREE = 256
 """A position with this many concurrent steps costs as much as a dead end, which bounds the search's memory."""
+
+_COMPARISONS_FREE = 4
+"""So do this many comparisons with earlier positions, which bounds its time."""
 
 
 class Step(Protocol):
@@ -38,6 +50,15 @@ class Step(Protocol):
     @property
     def read_only(self) -> bool:
         """Whether the step never changes the model's state."""
+
+
+class Candidate(NamedTuple):
+    """A step that is one operation, by its position in a history."""
+
+    number: int
+    last_start: int
+    first_end: int
+    read_only: bool
 
 
 StepT = TypeVar("StepT", bound=Step)
@@ -67,12 +88,37 @@ def find_order(
     initial: StateT,
     apply: Callable[[StateT, StepT], StateT | None],
     budget: int = STEPS_MAX,
+    *,
+    few_states: bool = False,
 ) -> Stuck[StateT, StepT] | Exhausted | None:
     """Search for a linearization of ``steps``; None if found. ``apply`` returns the next state, or None to reject.
 
     ``optional`` are the steps that may have happened, in groups of equal effect, each in order of invocation.
+    ``few_states`` promises that repeating them leads to no new states, as with a register but not with a counter.
     """
-    return _Search(steps, optional, apply).run(initial, budget)
+    outcome = _Search(steps, optional, apply, budget).run(initial)
+    if not (few_states and optional and isinstance(outcome, Exhausted)):
+        return outcome
+    outcome = _Search(steps, optional, apply, budget, reuse=True).run(initial)
+    return outcome if isinstance(outcome, Stuck) else _Search(steps, optional, apply, budget).run(initial, thrifty=True)
+
+
+def find_order_at_any_time(
+    steps: Sequence[Candidate],
+    optional: Sequence[Sequence[Candidate]],
+    initial: StateT,
+    apply: Callable[[StateT, Candidate], StateT | None],
+    budget: int,
+) -> Stuck[StateT, Candidate] | Exhausted | None:
+    """Like :func:`find_order`, but the order need not respect real time. That is feasible only for few steps."""
+    if len(steps) > _WIDTH_FREE:
+        return Exhausted()
+    steps, *optional = [[step._replace(last_start=-NEVER_NS) for step in group] for group in (steps, *optional)]
+    return find_order(steps, optional, initial, apply, budget // len(steps))
+
+
+def _placed(position: Position[StateT]) -> int:
+    return position[0] - len(position[1])
 
 
 class _Search(Generic[StateT, StepT]):
@@ -83,7 +129,13 @@ class _Search(Generic[StateT, StepT]):
         steps: Sequence[StepT],
         optional: Sequence[Sequence[StepT]],
         apply: Callable[[StateT, StepT], StateT | None],
+        budget: int,
+        *,
+        reuse: bool = False,
     ) -> None:
+        self.budget = budget
+        self.reuse = reuse
+        self.visited: dict[tuple[int, tuple[int, ...], StateT], list[tuple[int, ...]]] = {}
         self.steps = sorted(steps, key=attrgetter("first_end"))
         self.optional = optional
         self.apply = apply
@@ -95,42 +147,59 @@ class _Search(Generic[StateT, StepT]):
         unopened = (self.ends[number] for number in reversed(self.by_opening))
         self.first_unopened_end = list(accumulate(unopened, min, initial=NEVER_NS))[::-1]
 
-    def run(self, initial: StateT, budget: int) -> Stuck[StateT, StepT] | Exhausted | None:
+    def run(self, initial: StateT, *, thrifty: bool = False) -> Stuck[StateT, StepT] | Exhausted | None:
         start = furthest = self._settle(0, [], (0,) * len(self.optional), initial)
         if not start[1]:
             return None
-        failed: set[Position[StateT]] = set()
-        stack = [(start, self._successors(start))]
-        while stack:
-            if budget < 0:
+        newest = count(0, -1)  # among equals the heap is a stack
+        heap = [(0, next(newest), self._successors(start))]
+        while heap:
+            if self.budget < 0 or len(self.visited) > len(self.steps) + _POSITIONS_MAX:
                 return Exhausted()
-            position = next(stack[-1][1], None)
+            position = next(heap[0][2], None)
             if position is None:
-                failed.add(stack.pop()[0])
-                budget -= 1 + len(self.optional)
+                heappop(heap)
+                self.budget -= 1 + len(self.optional)
             elif not position[1]:
                 return None
-            elif position not in failed:
-                stack.append((position, self._successors(position)))
-                budget -= len(position[1]) // _WIDTH_FREE
-                if position[0] - len(position[1]) > furthest[0] - len(furthest[1]):
+            else:
+                heappush(heap, (sum(position[2]) if thrifty else 0, next(newest), self._successors(position)))
+                self.budget -= len(position[1]) // _WIDTH_FREE
+                if _placed(position) > _placed(furthest):
                     furthest = position
         return Stuck(furthest[3], self.steps[furthest[1][0]])
 
     def _successors(self, position: Position[StateT]) -> Iterator[Position[StateT]]:
-        """Yield the search positions reached by placing one more step: earliest end first, optional steps last."""
+        """Yield the new positions reached by placing one more step: earliest end first, optional steps last."""
         opened, remaining, used, state = position
         for number in self._eligible(opened, remaining):
             if not self.read_only[number] and (after := self.apply(state, self.steps[number])) is not None:
-                yield self._settle(opened, [other for other in remaining if other != number], used, after)
+                following = self._settle(opened, [other for other in remaining if other != number], used, after)
+                if self._visit(following):
+                    yield following
+        # All are marked before any is explored, or each would first be reached by way of the others, using them up.
+        yield from sorted(filter(self._visit, self._after_optional(position)), key=_placed, reverse=True)
+
+    def _after_optional(self, position: Position[StateT]) -> Iterator[Position[StateT]]:
+        opened, remaining, used, state = position
         for index, group in enumerate(self.optional):
             # Steps of equal effect differ only in their invocation, so the earliest serves as well as any.
             if used[index] < len(group) and group[used[index]].last_start <= self.ends[remaining[0]]:
                 after = self.apply(state, group[used[index]])
                 if after is not None and after != state:
-                    yield self._settle(
-                        opened, list(remaining), (*used[:index], used[index] + 1, *used[index + 1 :]), after
-                    )
+                    more = used if self.reuse else (*used[:index], used[index] + 1, *used[index + 1 :])
+                    yield self._settle(opened, list(remaining), more, after)
+
+    def _visit(self, position: Position[StateT]) -> bool:
+        """Mark a position as visited; return whether it offers anything that the earlier ones did not."""
+        opened, remaining, used, state = position
+        earlier = self.visited.setdefault((opened, remaining, state), [])
+        for other in reversed(earlier):
+            if all(map(le, other, used)):
+                return False
+        self.budget -= len(earlier) // _COMPARISONS_FREE
+        earlier.append(used)
+        return True
 
     def _eligible(self, opened: int, remaining: Sequence[int]) -> list[int]:
         """The steps that may be linearized next: those invoked before any other remaining step had ended."""

@@ -10,10 +10,12 @@ from collections.abc import Sequence
 
 import msgspec
 
+from reports.checkers.anomaly import Anomaly
 from reports.checkers.evidence import History, conclude, finding
 from reports.checkers.isolation.bank import violations
-from reports.checkers.isolation.graph import Cycle, cycles
-from reports.checkers.isolation.lists import Anomaly, Dependencies, Step
+from reports.checkers.isolation.dependencies import Step
+from reports.checkers.isolation.graph import cycles
+from reports.checkers.isolation.lists import ListDependencies
 from reports.checkers.isolation.search import search_order
 from reports.checkers.search import Exhausted
 from reports.phrases import counted
@@ -70,26 +72,19 @@ def _asked(operation: Operation) -> list[Step]:
 
 def _judge_lists(txns: list[Operation]) -> tuple[list[Anomaly], str]:
     """Find the anomalies of list-append transactions; also return the reason if the search was incomplete."""
-    known = Dependencies(txns, steps_of)
-    anomalies = known.anomalies + [_cycle(cycle, txns) for cycle in cycles(known.graph)]
-    repeated = next((key for key, history in known.keys.items() if history.repeats), None)
+    known = ListDependencies(txns, steps_of, _asked)
+    known.graph.add_real_time(known.spans())
+    anomalies = known.anomalies + [known.explain(cycle) for cycle in cycles(known.graph)]
+    repeated = next((key for key in known.keys if key in known.repeating), None)
     if anomalies or repeated is None:
         return anomalies, ""
-    outcome = search_order(known, steps_of)
+    outcome = search_order(known)
     if isinstance(outcome, Exhausted):
         return [], f"the search gave up: the same id is appended to {repeated} twice; give each append its own"
     return [] if outcome is None else [outcome], ""
 
 
-def _cycle(cycle: Cycle, txns: Sequence[Operation]) -> Anomaly:
-    """Convert a dependency cycle into an anomaly with a text such as ``a#1 -wr k3-> b#2 -rw k4-> a#1``."""
-    text = txns[cycle.steps[0].source].name
-    for step in cycle.steps:
-        about = f" {step.about}" if step.about else ""
-        text += f" -{step.kind}{about}-> {txns[step.target].name}"
-    return Anomaly(cycle.anomaly, text, tuple(step.source for step in cycle.steps))
-
-
 def _finding(anomaly: Anomaly, txns: Sequence[Operation], start_ns: int) -> Finding:
-    first, *others = [txns[number] for number in anomaly.txns]
-    return {**finding(f"{anomaly.kind}: {anomaly.what}", first, start_ns, others), "anomaly": anomaly.kind}
+    first, *others = [txns[number] for number in anomaly.involved]
+    kind = anomaly.kind.replace("G2-item", "G2").replace("G-nonadjacent", "G2")  # as stored verdicts call both
+    return {**finding(f"{kind}: {anomaly.what}", first, start_ns, others), "anomaly": kind}

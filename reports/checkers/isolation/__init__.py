@@ -1,1 +1,1 @@
-"""The algorithms with which the ``transactions`` check finds isolation anomalies."""
+"""The algorithms that find isolation anomalies between transactions."""

@@ -1,61 +1,49 @@
-"""Searches for a serial order of list-append transactions when duplicate IDs keep reads from identifying writers."""
+"""Searches for a serial order of transactions when repeated values keep reads from identifying writers."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import NamedTuple
+from collections.abc import Hashable
 
-from reports.checkers.isolation.lists import Anomaly, Dependencies, Step
-from reports.checkers.search import STEPS_MAX, Exhausted, find_order
-from reports.rundir.history import Operation
+from reports.checkers.anomaly import Anomaly
+from reports.checkers.isolation.dependencies import Dependencies
+from reports.checkers.search import STEPS_MAX, Candidate, Exhausted, find_order, find_order_at_any_time
 
 CELLS_MAX = 2_000_000
 """Each position of the search holds a reference for each key; this many in all bound its memory."""
 
-Lists = tuple[tuple[str, ...], ...]
+State = tuple[Hashable, ...]
 
 
-class _Candidate(NamedTuple):
-    number: int
-    last_start: int
-    first_end: int
-    read_only: bool
-
-
-def search_order(known: Dependencies, steps_of: Callable[[Operation], list[Step]]) -> Anomaly | Exhausted | None:
+def search_order(known: Dependencies, *, real_time: bool = True) -> Anomaly | Exhausted | None:
     """Search for a serial order that explains all reads; return None if found, else an anomaly or ``Exhausted``."""
     places = {key: place for place, key in enumerate(known.keys)}
     if len(known.txns) * len(places) > CELLS_MAX:
         return Exhausted()
-    longest = [history.longest for history in known.keys.values()]
 
-    def apply(state: Lists, candidate: _Candidate) -> Lists | None:
-        lists = list(state)
-        for kind, key, value in steps_of(known.txns[candidate.number]):
-            if key not in places:  # only an unanswered transaction's condition names it
-                if value:
-                    return None
-                continue
-            place = places[key]
-            if kind != "append":
-                if tuple(value or ()) != lists[place]:
-                    return None
-            elif longest[place][len(lists[place]) : len(lists[place]) + 1] in ([], [value]):
-                lists[place] += (value,)
+    def apply(state: State, candidate: Candidate) -> State | None:
+        values = list(state)
+        for step in known.steps_of(known.txns[candidate.number]):
+            if (place := places.get(step[1])) is None:  # only an unanswered transaction's condition names it
+                possible = not step[2]
             else:
-                return None  # lists only grow, so the longest read could never be explained
-        return tuple(lists)
+                possible, values[place] = known.apply(values[place], step)
+            if not possible:
+                return None
+        return tuple(values)
 
     committed, unanswered = [], []
     for number, txn in enumerate(known.txns):
-        candidate = _Candidate(number, txn.invoked_ns, txn.ended_ns, txn.op == "tread")
+        read_only = all(step[0] == "r" for step in known.steps_of(txn))
+        candidate = Candidate(number, txn.invoked_ns, txn.ended_ns, read_only)
         if txn.outcome == "ok":
             committed.append(candidate)
-        elif txn.outcome == "unknown" and txn.op == "twrite":
+        elif txn.outcome == "unknown" and not read_only:
             unanswered.append([candidate])
-    budget = min(STEPS_MAX, CELLS_MAX // len(places))
-    empty: Lists = ((),) * len(places)
-    outcome = find_order(committed, unanswered, empty, apply, budget)
+    empty: State = (None,) * len(places)
+    problem = (committed, unanswered, empty, apply, min(STEPS_MAX, CELLS_MAX // len(places)))
+    outcome = find_order(*problem)
+    if outcome is not None and not real_time:
+        outcome = find_order_at_any_time(*problem)
     if outcome is None or isinstance(outcome, Exhausted):
         return outcome
     number = outcome.step.number

@@ -1,0 +1,49 @@
+"""A counter that starts at 0. Most wrong reads are outside the bounds that the additions set; a search finds the rest.
+
+Replicas of an eventually consistent counter may apply additions in any order, so only its final reads are searched.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from reports.checkers.anomaly import Anomaly, Undecided
+from reports.checkers.isolation.bank import possible_changes
+from reports.checkers.workloads.model import (
+    EVENTUAL,
+    NO_FINAL_READ,
+    Model,
+    conclusive_reads,
+    with_stale_reads,
+    without_reads,
+)
+from reports.checkers.workloads.sequential import linearize
+from reports.histories.calls import Call
+
+
+def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:
+    if model.name != EVENTUAL:
+        return _out_of_bounds(calls) or linearize(calls, 0, _apply, model.budget)
+    finals = conclusive_reads(calls)
+    if anomalies := _out_of_bounds(with_stale_reads(calls, fresh=finals)):
+        return anomalies
+    if not finals:
+        raise Undecided(NO_FINAL_READ)
+    return linearize(without_reads(calls, keep=finals), 0, _apply, model.budget)
+
+
+def _apply(total: int, call: Call) -> int | None:
+    if call.f == "add":
+        return total + int(call.value)
+    return total if total == (call.value or 0) else None
+
+
+def _out_of_bounds(calls: Sequence[Call]) -> list[Anomaly]:
+    anomalies = []
+    additions = {number: [("", call.value)] for number, call in enumerate(calls) if call.f == "add"}
+    for number, least, most in possible_changes(calls, additions):
+        read = calls[number]
+        if not least[""] <= (read.value or 0) <= most[""]:
+            what = f"{read.name} read {read.value}, where the additions leave {least['']} to {most['']}"
+            anomalies.append(Anomaly("out-of-bounds", what, (number,)))
+    return anomalies

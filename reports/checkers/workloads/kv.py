@@ -1,0 +1,27 @@
+"""A string with get, put and append, as in Porcupine's key-value histories. It is empty at first."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Sequence
+
+from reports.checkers.anomaly import Anomaly
+from reports.checkers.workloads.model import Model
+from reports.checkers.workloads.sequential import linearize
+from reports.histories.calls import Call
+
+_UNREAD = "\x00unread"
+"""Stands for all strings with which no read begins, so that the search does not try every order of their appends."""
+
+
+def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:
+    seen = sorted({call.value or "" for call in calls if call.f == "get" and call.outcome == "ok"})
+
+    def apply(text: str, call: Call) -> str | None:
+        if call.f == "get":
+            return text if text == (call.value or "") else None
+        text = call.value if call.f == "put" else text + call.value
+        place = bisect_left(seen, text)
+        return text if place < len(seen) and seen[place].startswith(text) else _UNREAD
+
+    return linearize(calls, "", apply, model.budget, few_states=True)

@@ -1,0 +1,42 @@
+"""Checks the history of one of our runs against any model, by way of Jepsen's form."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from reports.checkers import History, linearizability, transactions
+from reports.checkers.workloads import register, sessions
+from reports.checkers.workloads.model import LINEARIZABLE, Model
+from reports.checkers.workloads.verdict import recognise_and_judge
+from reports.histories.calls import pair_events
+from reports.histories.runs import events_of
+from reports.rundir import CheckResult
+from reports.rundir.history import READS, TRANSACTIONS, WRITES, Operation
+
+_OWN_CHECKS: dict[str, Callable[[History], CheckResult]] = {
+    LINEARIZABLE: linearizability.check,
+    "strict-serializable": transactions.check,
+}
+"""These also use the conditions and initial balances for which Jepsen's form has no place."""
+
+
+def operations_for(history: History, model: Model) -> list[Operation]:
+    """The operations that a model is about. Eventually consistent reads do not claim to be linearizable."""
+    kinds = READS | WRITES if model.name in register.MODELS else TRANSACTIONS
+    if model.name == LINEARIZABLE:
+        kinds -= {"eget"}
+    return [operation for operation in history.operations if operation.op in kinds]
+
+
+def judge_run(history: History, model: Model, named: str | None = None) -> tuple[str | None, CheckResult]:
+    """Return the workload of a run and its result."""
+    events = enumerate(events_of(operations_for(history, model)), 1)
+    workload, result = recognise_and_judge(pair_events(events), model, named, history.problems)
+    if result.result == "ok" and (model.name in sessions.MODELS or "session" in model.name):
+        return workload, replace(result, result="unknown", why="a run records no sessions; choose a model without them")
+    own = _OWN_CHECKS.get(model.name)
+    if own and result.result != "failed" and (exact := own(history)).result == "failed":
+        return workload, replace(result, result="failed", why=exact.why)
+    return workload, result

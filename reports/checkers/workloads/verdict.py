@@ -1,0 +1,75 @@
+"""Runs a workload's checker on each key of a history, and keeps the smallest example of each anomaly."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+
+from reports.checkers.anomaly import Anomaly, Undecided
+from reports.checkers.evidence import History, conclude
+from reports.checkers.workloads.model import BOUNDED_STALENESS, Model
+from reports.checkers.workloads.registry import WORKLOADS, Workload, recognise
+from reports.histories.calls import Call, Recording
+from reports.phrases import counted, listed
+from reports.rundir import CheckResult, Finding, Problem
+
+Example = tuple[Anomaly, list[Call]]
+_BUDGET_MIN = 4_000
+_NEED_EVERY_KEY = ("eventual", "at-least-once", "exactly-once")
+"""Models that promise that something happens, which a key without reads cannot show."""
+
+
+def recognise_and_judge(
+    recording: Recording, model: Model, named: str | None = None, damage: Sequence[Problem] = ()
+) -> tuple[str | None, CheckResult]:
+    """Return the workload of a history, None if it is empty, and its result. Raises :class:`InputError`."""
+    name = recognise(recording.calls, model, named)
+    return name if recording.calls else named, judge(recording, WORKLOADS[name], model, damage)
+
+
+def judge(recording: Recording, workload: Workload, model: Model, damage: Sequence[Problem] = ()) -> CheckResult:
+    """Check a history against a model. There is one finding for each kind of anomaly."""
+    if model.name == BOUNDED_STALENESS and not recording.timed:
+        return CheckResult(name=model.name, result="unknown", why="give every operation a :time, in nanoseconds")
+    by_key: dict[Hashable, list[Call]] = {}
+    for call in recording.calls:
+        by_key.setdefault(call.key, []).append(call)
+    examples: dict[str, list[Example]] = {}
+    examined, doubt = 0, ""
+    for key, calls in by_key.items():
+        try:
+            if not any((call.outcome == "ok" or call.mismatch) and call.f in workload.witnesses for call in calls):
+                if model.name in _NEED_EVERY_KEY and any(call.outcome == "ok" for call in calls):
+                    raise Undecided("what was written is never read; end the history with a final read or a drain")
+                continue
+            examined += len(calls)
+            for anomaly in workload.check(calls, model):
+                involved = [calls[number] for number in sorted(set(anomaly.involved))]
+                examples.setdefault(anomaly.kind, []).append((anomaly, involved))
+        except Undecided as why:
+            doubt = doubt or (str(why) if key is None else f"key {key}: {why}")
+            model = model._replace(budget=max(_BUDGET_MIN, model.budget // 8))  # or many hard keys would take hours
+    return conclude(
+        model.name,
+        History((), damage),
+        examined,
+        [_finding(*min(examples[kind], key=_size), len(examples[kind])) for kind in sorted(examples)],
+        unsure=doubt,
+        fine=f"the model explains {counted(examined, 'operation')}",
+        bad=lambda _: f"found {listed(sorted(examples))}",
+    )
+
+
+def _size(example: Example) -> tuple[int, int]:
+    _, calls = example
+    return len(calls), sum(len(call.value) for call in calls if call.f == "txn")
+
+
+def _finding(anomaly: Anomaly, calls: list[Call], count: int) -> Finding:
+    fields = ("index", "line", "process", "outcome", "f", "key", "value")
+    return {
+        "anomaly": anomaly.kind,
+        "count": count,
+        "what": anomaly.what,
+        "explanation": list(anomaly.explanation),
+        "operations": [{field: getattr(call, field) for field in fields} for call in calls],
+    }

@@ -1,0 +1,146 @@
+"""Each anomaly has its name, and is forbidden by the right models."""
+
+from random import Random
+
+import pytest
+
+from reports.checkers.anomaly import Level
+from reports.checkers.isolation import versions
+from reports.checkers.isolation.graph import Graph, cycles
+from reports.checkers.workloads.model import Model
+from reports.checkers.workloads.transactional import MODELS
+from reports.checkers.workloads.verdict import recognise_and_judge
+from reports.histories import edn
+from reports.histories.calls import pair_events
+
+
+def judged(model, *operations):
+    """Operations such as ``0 ok read 1``, with process, outcome, function and value, one after the other."""
+    events = []
+    for operation in operations:
+        process, outcome, f, value = (item for _, item in edn.elements(f"[{operation}]"))
+        asked = None if f in ("read", "drain") else value
+        events += [{"process": process, "type": "invoke", "f": f, "value": asked}]
+        events += [{"process": process, "type": outcome, "f": f, "value": value}]
+    return recognise_and_judge(pair_events(enumerate(events)), Model(model) if isinstance(model, str) else model)[1]
+
+
+def txns(*steps):
+    return [f"{process} ok txn [{each}]" for process, each in enumerate(steps)]
+
+
+def names(result):
+    return [finding["anomaly"] for finding in result.findings]
+
+
+STALE_REGISTER = txns("[w x 1]", "[w x 2]", "[r x 1]")
+EXAMPLES = [
+    ("G0", "read-committed", txns("[append x 1] [append y 1]", "[append x 2] [append y 2]", "[r x [1 2]] [r y [2 1]]")),
+    ("G1a", "read-committed", ["0 fail txn [[w x 1]]", "1 ok txn [[r x 1]]"]),
+    ("G1b", "read-committed", txns("[w x 1] [w x 2]", "[r x 1]")),
+    ("G1c", "read-committed", txns("[w x 1] [r y 1]", "[w y 1] [r x 1]")),
+    ("internal", "read-committed", txns("[w x 1] [r x nil]")),
+    ("internal", "snapshot-isolation", txns("[append x 1]", "[r x []] [r x [1]]")),
+    ("lost-update", "snapshot-isolation", txns("[r x nil] [w x 1]", "[r x nil] [w x 2]")),
+    ("lost-update", "snapshot-isolation", txns("[r x []] [append x 1]", "[r x []] [append x 2]")),
+    ("G-single", "snapshot-isolation", txns("[w x 1] [w y 1]", "[r x 1] [r y nil]")),
+    # Write skew, except that both write z, in an order that nobody reads.
+    (
+        "G-single",
+        "snapshot-isolation",
+        txns("[r x []] [append y 1] [append z 1]", "[r y []] [append x 1] [append z 2]"),
+    ),
+    ("G-nonadjacent", "snapshot-isolation", txns("[w x 1]", "[w y 1]", "[r x 1] [r y nil]", "[r x nil] [r y 1]")),
+    ("G2-item", "serializable", txns("[r x nil] [w y 1]", "[r y nil] [w x 1]")),
+    ("G-single-process", "strong-session-snapshot-isolation", ["0 ok txn [[w x 1]]", "0 ok txn [[r x nil]]"]),
+    ("G-single-realtime", "strong-snapshot-isolation", STALE_REGISTER),
+    ("G0-realtime", "strong-snapshot-isolation", txns("[append x 1]", "[append x 2]", "[r x [2 1]]")),
+]
+
+
+@pytest.mark.parametrize(("anomaly", "weakest", "history"), EXAMPLES)
+def test_an_anomaly_refutes_its_model_and_the_stronger_ones_but_no_weaker_one(anomaly, weakest, history):
+    assert anomaly in names(judged(weakest, *history))
+    for name, model in MODELS.items():
+        if model.implies(MODELS[weakest]):
+            assert judged(name, *history).result == "failed", name
+        elif MODELS[weakest].implies(model):
+            assert judged(name, *history).result == "ok", name
+
+
+def test_every_cycle_that_is_shown_is_a_simple_cycle_of_the_graph_that_the_level_forbids():
+    seen = set()
+    for rng in map(Random, range(1_000)):
+        graph, level = Graph(9), rng.choice(list(Level))
+        for _ in range(16):
+            graph.add(*rng.sample(range(9), 2), rng.choice(["ww", "wr", "rw", "rw"]))
+        for cycle in cycles(graph, level, every_kind=True):
+            sources = [step.source for step in cycle.steps]
+            assert [step.target for step in cycle.steps] == sources[1:] + sources[:1]
+            assert len(set(sources)) == len(sources)
+            assert all(step[1:] in graph.edges(step.source) for step in cycle.steps)
+            assert cycle.level <= level
+            seen.add(cycle.anomaly)
+    assert seen == {"G0", "G1c", "G-single", "G-nonadjacent", "G2-item"}
+
+
+@pytest.mark.parametrize(
+    ("model", "history", "expected"),
+    [
+        ("at-least-once", "enqueue 1, enqueue 2, drain [2]", "lost"),
+        ("at-least-once", "enqueue 1, enqueue 2, dequeue 2", "unknown"),
+        ("at-least-once", "enqueue 1, drain [1 1]", "ok"),
+        ("at-most-once", "enqueue 1, drain [1 1]", "duplicated"),
+        ("at-most-once", "enqueue 1, drain [2]", "unexpected"),
+        ("linearizable", "enqueue 1, enqueue 2, dequeue 2, dequeue 1", "reordered"),
+        ("linearizable", "add 1, read [], read [1]", "stale-read"),
+        ("linearizable", "write 1, write 2", "unknown"),
+        ("eventual", "add 1, read [], read [1]", "ok"),
+        ("eventual", "add 1, add 2, read [1]", "lost"),
+        ("eventual", "add 1, add 2, read 1", "out-of-bounds"),
+        ("eventual", "write 1, read nil, write 2", "unknown"),
+        ("eventual", "write 1, read nil, read 1", "ok"),
+        ("eventual", "write 1, read nil", "unknown"),
+        ("eventual", "write 1, final-read nil", "no-order"),
+        ("bounded-staleness", "write 1, read 1", "unknown"),
+    ],
+)
+def test_what_is_found_in_the_history_of_one_process(model, history, expected):
+    result = judged(model, *(f"0 ok {operation}" for operation in history.split(", ")))
+    assert (names(result) or [result.result]) == [expected]
+
+
+@pytest.mark.parametrize("model", ["serializable", "snapshot-isolation"])
+def test_the_order_of_blind_writes_is_found_when_real_time_misleads(model):
+    for rng in map(Random, range(30)):
+        state, serial = dict.fromkeys("uvwxyz", "nil"), []
+        for value in range(30):
+            read, written = rng.sample(list(state), 2)
+            serial.append(f"[r {read} {state[read]}] [w {written} {value}]")
+            state[written] = value
+        assert judged(model, *txns(*rng.sample(serial, len(serial)))).result == "ok"
+
+
+def test_a_transaction_is_recognised_by_its_steps():
+    assert judged("serializable", "0 ok write [[w x 1]]", "0 ok look [[r x 1]]").result == "ok"
+
+
+def test_two_sessions_that_begin_with_the_same_read_are_both_followed():
+    history = ["0 ok write 1", "0 ok write 1", "1 ok read 1", "2 ok read 1", "2 ok read nil"]
+    assert judged("monotonic-reads", *history).result == "failed"
+
+
+def test_a_search_that_gives_up_decides_nothing(monkeypatch):
+    monkeypatch.setattr(versions, "VISITS_MAX", 0)
+    assert judged("strict-serializable", *STALE_REGISTER).result == "unknown"
+    assert judged("serializable", *txns("[w x 1]", "[w x 2]", "[w y 1]", "[r x 1] [r y 1]")).result == "unknown"
+    assert judged(Model("linearizable", budget=-1), "0 ok acquire nil", "0 ok release nil").result == "unknown"
+
+
+def test_a_stale_read_is_found_among_many_unanswered_writes():
+    rng = Random(0)
+    history = ["0 ok write 9", *(f"1 info cas [{a} {b}]" for a in range(5) for b in range(5) for _ in range(3))]
+    history += ["0 ok write 0", *(f"0 ok read {rng.randrange(5)}" for _ in range(20))]
+    model = Model("linearizable", budget=20_000)
+    assert judged(model, *history, "0 ok read 9").result == "failed"
+    assert judged(model, *history).result == "ok"

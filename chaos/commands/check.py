@@ -1,0 +1,105 @@
+"""``blackstart check``: a recorded history against a consistency model."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Annotated, Any
+
+import typer
+
+from blackstart.errors import ExitCode, InputError
+from chaos.commands.ownership import AsJson
+from chaos.commands.which_run import LATEST, PREVIOUS, RUNS, game_day
+from reports.checkers import History
+from reports.checkers.workloads.model import Model
+from reports.checkers.workloads.registry import MODELS, WORKLOADS
+from reports.checkers.workloads.runs import judge_run, operations_for
+from reports.checkers.workloads.verdict import recognise_and_judge
+from reports.histories import runs
+from reports.histories.files import read_file
+from reports.phrases import counted
+from reports.rundir import Finding
+
+app = typer.Typer(add_completion=False)
+
+_VERDICTS = {
+    "ok": ("valid", True, ExitCode.PASSED),
+    "failed": ("not valid", False, ExitCode.FAILED),
+    "unknown": ("unknown", None, ExitCode.INCONCLUSIVE),
+}
+_MODELS = ", ".join(MODELS).replace("bounded-staleness", "bounded-staleness(5s)")
+_VALUE_WIDTH = 300
+
+
+@app.command()
+def check(
+    file: Annotated[str, typer.Argument(help="A Jepsen history (EDN, JSON or log), a run directory, or 'latest'.")],
+    model: Annotated[str, typer.Option(help=f"One of {_MODELS}.")],
+    workload: Annotated[
+        str | None, typer.Option(help=f"One of {', '.join(WORKLOADS)}. By default it is recognised.")
+    ] = None,
+    export: Annotated[
+        Path | None, typer.Option(help="Also write a run's history to this new .edn or .json file, in Jepsen's form.")
+    ] = None,
+    as_json: AsJson = False,
+) -> None:
+    """Check a recorded history against a consistency model.
+
+    The exit code is 0 if it is valid, 1 if it is not, 2 if it is unreadable, and 3 if the answer is unknown.
+    """
+    promised, path = Model.parse(model), Path(file)
+    if promised.name not in MODELS:
+        raise InputError(f"there is no model {model!r}", hint=f"Use one of {_MODELS}.")
+    if workload is not None and workload not in WORKLOADS:
+        raise InputError(f"there is no workload {workload!r}", hint=f"Use one of {', '.join(WORKLOADS)}.")
+    if path.is_dir() or (not path.exists() and (file in (LATEST, PREVIOUS) or (RUNS / file).is_dir())):
+        directory = game_day(file).history
+        history = History.read(directory) if directory.is_dir() else History([])
+        if export:
+            _export(history, promised, export)
+        workload, result = judge_run(history, promised, workload)
+    elif export:
+        raise InputError(f"{file} is not a run", hint="Give a run directory, or leave out --export.")
+    else:
+        try:
+            workload, result = recognise_and_judge(read_file(path), promised, workload)
+        except InputError as error:
+            raise InputError(_printable(f"{file}: {error.message}"), hint=error.hint) from None
+    word, valid, code = _VERDICTS[result.result]
+    if as_json:
+        answer = {"schema": 1, "valid": valid, "model": model, "workload": workload, "why": result.why}
+        print(json.dumps(answer | {"operations": result.looked_at, "anomalies": result.findings}, skipkeys=True))
+    else:
+        print(_printable(f"{word} ({workload or 'empty'}, {model}): {result.why}"))
+        for finding in result.findings:
+            show_finding(finding, map(_describe, finding["operations"]))
+    raise typer.Exit(code)
+
+
+def show_finding(finding: Finding, example: Iterable[str]) -> None:
+    print("\n" + _printable(f"{finding['anomaly']} ({counted(finding['count'], 'time')}): {finding['what']}"))
+    for line in (*(f"    {line}" for line in example), *(f"  {line}" for line in finding["explanation"])):
+        print(_printable(line))
+
+
+def _printable(text: str) -> str:
+    """Escape control characters: somebody else's history must not control the terminal."""
+    return text if text.isprintable() else repr(text)[1:-1]
+
+
+def _describe(operation: dict[str, Any]) -> str:
+    value = json.dumps(operation["value"], skipkeys=True)
+    value = value if len(value) <= _VALUE_WIDTH else value[:_VALUE_WIDTH] + " ..."
+    where = ", ".join(f"{name} {operation[name]}" for name in ("line", "process", "key") if operation[name] is not None)
+    return f"#{operation['index']} ({where}): {operation['outcome']} {operation['f']} {value}"
+
+
+def _export(history: History, model: Model, path: Path) -> None:
+    if damage := history.damage():
+        raise InputError(damage, hint="An export would pass for the whole history; leave out --export.")
+    try:
+        runs.export(runs.events_of(operations_for(history, model)), path)
+    except OSError as error:
+        raise InputError(f"cannot write {path}: {error.strerror}", hint="Name a new file.") from None

@@ -1,0 +1,89 @@
+"""``blackstart isolation``: which anomalies a SQL database shows at each of its isolation levels."""
+
+from __future__ import annotations
+
+import json
+import secrets
+import signal
+from typing import Annotated, Any
+
+import typer
+
+from blackstart.errors import ExitCode, InputError
+from chaos.commands.check import show_finding
+from chaos.commands.ownership import AsJson, at_terminal
+from loadgen.sql.database import database_at
+from loadgen.sql.rounds import Transaction, run_rounds, scratch_table
+from reports.checkers.workloads.model import Model
+from reports.checkers.workloads.registry import WORKLOADS
+from reports.checkers.workloads.transactional import MODELS
+from reports.checkers.workloads.verdict import judge
+from reports.histories.calls import Recording
+from reports.phrases import listed
+from reports.rundir import Finding
+
+app = typer.Typer(add_completion=False)
+
+ANOMALIES = ("G0", "G1a", "G1b", "G1c", "internal", "lost-update", "G-single", "G-nonadjacent", "G2-item")
+CAVEAT = "An anomaly that was not seen may still be possible: a test can refute a model, but never prove it."
+
+
+@app.command()
+def isolation(
+    url: Annotated[str, typer.Argument(help="postgresql://USER@HOST:PORT/DATABASE, or the same with mysql://.")],
+    yes: Annotated[bool, typer.Option("--yes", help="Create the test's table without asking.")] = False,
+    as_json: AsJson = False,
+) -> None:
+    """Show the anomalies of each isolation level of PostgreSQL, MySQL or MariaDB, as SQL.
+
+    Uses a table of its own, and drops it. Give a password in PGPASSWORD or MYSQL_PWD: other users of this machine can
+    see a URL.
+    """
+    database, table = database_at(url), f"blackstart_{secrets.token_hex(4)}"
+    name = database.describe()
+    typer.echo(f"This creates, writes to and drops the table {table} in {name}.", err=True)
+    if not (yes or (at_terminal() and typer.confirm("Go on?", err=True))):
+        raise InputError("nothing was written", hint="Use --yes to agree without being asked.")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the table is dropped then, too
+    reports = []
+    with scratch_table(database, table):
+        for level in database.levels:
+            reports.append(_examine(level, run_rounds(database, table, level)))
+            if not as_json:
+                _show(reports[-1])
+    print(json.dumps({"schema": 1, "database": name, "levels": reports, "note": CAVEAT}) if as_json else f"\n{CAVEAT}")
+    if not all(report["committed"] for report in reports):
+        raise typer.Exit(ExitCode.INCONCLUSIVE)
+
+
+def _examine(level: str, transactions: list[Transaction]) -> dict[str, Any]:
+    calls = [call for call, _ in transactions]
+    statements = {call.index: statements for call, statements in transactions}
+    seen: dict[str, Finding] = {}
+    strongest: list[str] = []
+    for name, model in MODELS.items():
+        if any(MODELS[stronger].implies(model) for stronger in strongest):
+            continue
+        result = judge(Recording(calls, timed=True), WORKLOADS["list-append"], Model(name))
+        if result.result == "ok":
+            strongest.append(name)
+        for finding in result.findings:
+            sql = sorted(each for operation in finding["operations"] for each in statements[operation["index"]])
+            seen.setdefault(finding["anomaly"], {**finding, "sql": [f"/* {it.transaction} */ {it.text}" for it in sql]})
+    return {
+        "level": level,
+        "transactions": len(calls),
+        "committed": sum(call.outcome == "ok" for call in calls),
+        "not_refuted": strongest,
+        "anomalies": list(seen.values()),
+        "not_seen": [anomaly for anomaly in ANOMALIES if anomaly not in seen],
+    }
+
+
+def _show(report: dict[str, Any]) -> None:
+    print(f"\n{report['level'].upper()}: {report['committed']:,} of {report['transactions']:,} transactions committed")
+    print(f"  Seen: {listed([finding['anomaly'] for finding in report['anomalies']]) or 'no anomaly'}")
+    print(f"  Not seen: {listed(report['not_seen']) or 'none'}")
+    print(f"  Strongest models not refuted: {listed(report['not_refuted']) or 'none'}")
+    for finding in report["anomalies"]:
+        show_finding(finding, finding["sql"])

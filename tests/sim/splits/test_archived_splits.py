@@ -137,6 +137,18 @@ def test_followers_of_a_child_get_their_turn_however_long_its_parent_took() -> N
     assert [event["group"] for event in db.sim.events if event["event"] == "archive-restarted"] == [names["group"]]
 
 
+def test_a_follower_uploads_the_open_segment_of_an_idle_group_whose_leader_lacks_it() -> None:
+    db = SimDatabase(1, partitions=1, nodes=peers(archive=True))
+    db.rate = 5
+    db.sim.run_for(1)
+    db.rate = 0
+    db.sim.run_for(0.5)
+    (leader,) = db.leaders()
+    let_go([leader])
+    db.until(lambda: db.sim.count("archived", group=leader.spec.group) > 0, LACKING_MAX_S)
+    assert not db.sim.count("archive-restarted")
+
+
 def test_the_count_of_items_stays_the_same() -> None:
     db = SimDatabase(4, partitions=1, scrub=ScrubConfig(bytes_per_s=1 << 20, every_s=1))
     db.rate = 15

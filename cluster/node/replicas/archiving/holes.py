@@ -8,11 +8,13 @@ only for a while: until the chain goes on, nothing later is archived, and restor
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from cluster.core import archive
 from cluster.core.archive import ChainOwner, Tip
-from cluster.core.formats import LACKING_LOG
+from cluster.core.formats import BACKUPS, LACKING_LOG
+from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.node.replicas.archiving.lane import ArchiveLane, find_tip
 from cluster.node.rpc import Responder, RpcError
 from cluster.store.page_vfs import ImageDamaged
@@ -61,6 +63,11 @@ class Holes:
             return
         if now - since >= LACKING_MAX_S or await self._others_lack(lane.replica, tip):
             await self.restart(lane, tip)
+        elif not lane.ended_for_peers and self._host.format >= BACKUPS:
+            # In an idle group, a follower that has the log would wait in vain for its last segment to end.
+            with suppress(NotLeader, Busy):
+                lane.replica.end_segment()
+                lane.ended_for_peers = True
 
     async def _others_lack(self, replica: Replica, tip: Tip) -> bool:
         """Whether every other storage replica confirms that it also lacks the log after ``tip``."""

@@ -32,7 +32,7 @@ class ArchiveLane:
 
     __slots__ = (
         *("cutter", "ended_ms", "lacking_since", "leads", "limit_told", "looked_at", "not_before", "place", "replica"),
-        *("open_since", "spooled", "stands_in_for", "tip", "whole"),
+        *("ended_for_peers", "open_since", "spooled", "stands_in_for", "tip", "whole"),
     )
 
     def __init__(self, replica: Replica, place: ChainOwner, span_ms: int) -> None:
@@ -48,6 +48,8 @@ class ArchiveLane:
         """When the segment that is being cut was first seen with a write in it."""
         self.not_before = 0.0
         self.lacking_since: float | None = None
+        self.ended_for_peers = False
+        """Whether this leader, which lacks log, has ended the open segment so that a follower can upload it."""
         self.leads = False
         """Whether its replica led when it last looked for a segment: only leaders begin a chain anew."""
         self.stands_in_for: Member | None = None
@@ -71,6 +73,7 @@ class ArchiveLane:
         self.spooled = []
         self.open_since = None
         self.lacking_since = None
+        self.ended_for_peers = False
 
 
 async def find_tip(store: ObjectStore, place: ChainOwner) -> Tip:

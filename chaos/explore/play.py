@@ -272,6 +272,8 @@ def _missing(cluster: ExploredCluster, before: Counter[str]) -> list[str]:
         sent = [op for op in cluster.scenario.ops if op in kinds]
         if sent and all(cluster.succeeded[op] <= before[op] for op in sent):
             missing.append(name)
+    if cluster.api is not None and not cluster.api.answered:
+        missing.append("HTTP request")
     return missing
 
 

@@ -48,3 +48,14 @@ def test_a_partition_that_is_being_written_is_compared_no_faster_than_the_rate()
         assert leader.digests[max(leader.digests)].bytes > 50 * 15
         db.sim.run_for(8)
         assert scrubber.compared == before > 0
+
+
+def test_nothing_is_kept_of_a_replica_that_is_removed_during_its_comparison():
+    db = SimDatabase(1, partitions=1, scrub=ScrubConfig(bytes_per_s=50, every_s=1000.0))
+    with db.sim:
+        leader = db.leaders()[0]
+        host, scrubber = leader.host, db.nodes[leader.host.name].role.scrubber
+        comparison = host.world.spawn(scrubber._compare(leader), "compare")
+        host.world.spawn(host.destroy(leader.spec.group, leader.spec.replica), "destroy")
+        db.sim.run_until(comparison.done)
+        assert (scrubber._compared, scrubber._retries) == ({}, {})

@@ -76,8 +76,12 @@ class ApiWorkload:
         """End the load, read the whole table, and describe the first wrong answer; empty if none. Advances time."""
         self._loading = False
         self._sim.run(self._task, 20 * LIMIT_S)
-        answered = any(not answer.endswith(UNKNOWN + UNREACHED) for answer in self.answers)
-        return self._wrong or ("" if answered else "no operation was answered")
+        return self._wrong or ("" if self.answered else "no operation was answered")
+
+    @property
+    def answered(self) -> bool:
+        """Whether there has been any answer to judge."""
+        return bool(self._wrong) or any(not answer.endswith(UNKNOWN + UNREACHED) for answer in self.answers)
 
     async def _run(self) -> None:
         try:

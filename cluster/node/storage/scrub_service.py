@@ -146,6 +146,9 @@ class ScrubService:
         result = await scrub_group(
             self, group, self._host.name, members, heal=True, found=lambda d: self._tell(group, d), digest_s=digest_s
         )
+        if replica.closed:
+            self._conclude(result)
+            return
         size = replica.digests[max(replica.digests)].bytes if replica.digests else 0
         wait_s = max(self._config.every_s, size / self._config.bytes_per_s)
         self._compared[group] = (self._host.world.now() + wait_s, max(result.slot, replica.applied))

@@ -14,8 +14,8 @@ from cluster.node.storage.scrub_service import ScrubService
 class _Hasty(ScrubService):
     async def _compare(self, replica: Replica) -> None:
         await super()._compare(replica)
-        _, slot = self._compared[replica.spec.group]
-        if slot not in replica.digests:
+        _, slot = self._compared.get(replica.spec.group, (0, 0))
+        if slot and slot not in replica.digests:
             self._compared[replica.spec.group] = (self._host.world.now() + self._config.every_s, slot)
 
 

@@ -10,6 +10,7 @@ import msgspec
 from chaos.explore.cluster import ExploredCluster
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.scenario import ARCHIVE, Action, Scenario, Skipped
+from cluster.core.formats import NEWEST
 from cluster.sim.releases.older import UNREADABLE
 from cluster.sim.releases.pins import RELEASES
 
@@ -33,7 +34,7 @@ def mix(scenario: Scenario, rng: Random) -> Scenario:
         method.append(Action(rng.choice(["deploy", "roll-back"]), at, 0.0, targets))
     return replace(
         scenario,
-        format=rng.choice(list(RELEASES.values())),
+        format=rng.choice([format for format in RELEASES.values() if format < NEWEST]),
         older=sorted(rng.sample(names, rng.randint(1, len(names)))),
         method=sorted(method, key=lambda action: action.at),
     )

@@ -16,6 +16,7 @@ from chaos.planning.prepare import prepare
 from chaos.plants import DIRECTORY
 from chaos.playbook.load import PLAYBOOKS
 from chaos.systems.dynamo.simulated.day import SimulatedDay
+from cluster.core.formats import NEWEST
 from cluster.sim.releases.pins import RELEASES
 from reports.dynamo.deployments import Story, stories
 from reports.judge import gather
@@ -23,7 +24,7 @@ from reports.rundir import Verdict
 
 pytestmark = pytest.mark.long
 LIGHT = {"rate: 180, users: 90, floor: 110, keys: 500": "rate: 45, users: 45, keys: 40", "after: 5s": "after: 3s"}
-*_, LAST = RELEASES
+*_, LAST = (release for release, format in RELEASES.items() if format < NEWEST)
 ONE_NODE = {"select: all": "select: node=storage-a1"}
 
 

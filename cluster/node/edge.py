@@ -7,6 +7,7 @@ import sys
 from collections import deque
 from collections.abc import Callable
 from functools import partial
+from heapq import nsmallest
 from typing import cast
 
 import msgspec
@@ -30,6 +31,8 @@ PIPELINE_MAX = 64
 """Requests of one connection under way at once; beyond it we stop reading until some are answered."""
 
 CONNECTIONS_MAX = 4096
+EVICTED_AT_ONCE = 64
+"""At the limit, the connections that have been idle longest make room: several, so that the search is rare."""
 
 DRAIN_S = 2.0
 DRAIN_BYTES_MAX = 32 * 1024 * 1024
@@ -79,6 +82,16 @@ class EdgeConnection(asyncio.Protocol):
     @property
     def busy(self) -> bool:
         return bool(self._queue) or self._http.mid_request
+
+    @property
+    def idle(self) -> bool:
+        """Whether closing the connection would lose neither a request nor an answer."""
+        return not self.busy and self._transport is not None and not self._transport.get_write_buffer_size()
+
+    def evict(self) -> None:
+        self._edge.forget(self)
+        if self._transport is not None:
+            self._transport.close()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)  # uvloop's is one in all but ancestry
@@ -240,9 +253,14 @@ class Edge:
         self.world.spawn(self._expire_forever(), "edge-expire")
 
     def admit(self, connection: EdgeConnection) -> bool:
+        """Take a new connection, unless the limit is reached and all others are busy."""
         if len(self._connections) >= CONNECTIONS_MAX:
-            self.refused += 1
-            return False
+            idle = [other for other in self._connections.values() if other.idle]
+            for other in nsmallest(EVICTED_AT_ONCE, idle, key=lambda other: other.active_at):
+                other.evict()
+            if not idle:
+                self.refused += 1
+                return False
         self._connections[id(connection)] = connection
         return True
 

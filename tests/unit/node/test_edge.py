@@ -278,20 +278,22 @@ def test_a_slow_reader_gets_all_of_it() -> None:
     play(story)
 
 
-def test_there_is_an_end_to_connections(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(edges, "CONNECTIONS_MAX", 3)
+def test_idle_connections_make_room_and_busy_ones_do_not(monkeypatch) -> None:
+    monkeypatch.setattr("cluster.node.edge.CONNECTIONS_MAX", 2)
 
     async def story(scene: Scene) -> None:
-        clients = [await scene.connect() for _ in range(4)]
-        await scene.until(lambda: scene.edge.refused == 1)
-        assert await clients[3][0].read() == b""
-        clients[0][1].close()
-        await scene.until(lambda: scene.edge.open_connections == 2)
-        reader, writer = await scene.connect()
-        writer.write(post(b"room again"))
-        assert await read_answer(reader) == (200, b"room again")
-        for _, other in clients[1:]:
-            other.close()
-        writer.close()
+        scene.hold = True
+        silent, busy = await scene.connect(), []
+        for _ in range(2):
+            busy.append(await scene.connect())
+            busy[-1][1].write(post(b"x"))
+            await scene.until(lambda: len(scene.held) == len(busy))
+        refused = await scene.connect()
+        assert (await silent[0].read(), await refused[0].read()) == (b"", b"")
+        for request, answer in scene.held:
+            answer(scene.echo(request))
+        assert [await read_answer(reader) for reader, _ in busy] == [(200, b"x")] * 2
+        busy[0][1].close()
+        await scene.until(lambda: (scene.edge.open_connections, scene.edge.refused) == (1, 1))
 
     play(story)

@@ -38,7 +38,9 @@ STALLED_S = 3.0
 means that some find their transaction finished by another."""
 
 WATCHED_MAX = 1000
-DROPS_PER_PAGE_MAX = 200
+DROPS_AT_ONCE = 25
+BACKLOG_ROWS = SCAN_ROWS // 5
+"""After a page with so many expired rows the next one is read at once, so that cleaning keeps up with any rate."""
 
 
 class TransactionRecovery:
@@ -63,12 +65,13 @@ class TransactionRecovery:
             await self._world.sleep(SCAN_INTERVAL_S * self._world.rng.uniform(0.75, 1.25))
             try:
                 table = await self._ledger.known()
-                if table is not None:
-                    await self._scan(table)
+                while table is not None and await self._scan(table) >= BACKLOG_ROWS:
+                    table = await self._ledger.known()
             except ApiError:
                 continue  # some of the ledger is away; it is looked at again
 
-    async def _scan(self, table: CachedTable) -> None:
+    async def _scan(self, table: CachedTable) -> int:
+        """Examine a random page of the ledger; return how many expired rows were removed."""
         start = self._world.rng.getrandbits(8 * HASH_BYTES).to_bytes(HASH_BYTES, "big")
         found: list[tuple[bytes, bytes]] = []
         for first, end in ((start, b""), (b"", start)):  # once around, or until it is enough
@@ -77,16 +80,20 @@ class TransactionRecovery:
                 page = await self._dispatch.read_range(table, RangeRead(*rest, limit=SCAN_ROWS - len(found), raw=True))
                 found += page.rows
                 rest = page.rest
-        drops = 0
+        expired = []
         for key, image in found:
             row = read_row(image_body(image)) if not is_side(key) else None
             if row is None:
                 continue
             if row.entry.state != COMPLETED:
                 self._watch(row.entry.id)
-            elif self._world.wall() - row.entry.wall > TOKEN_VALID_S and drops < DROPS_PER_PAGE_MAX:
-                drops += 1
-                await self._ledger.drop(row)
+            elif self._world.wall() - row.entry.wall > TOKEN_VALID_S:
+                expired.append(row)
+        for first_row in range(0, len(expired), DROPS_AT_ONCE):
+            drops = [self._ledger.drop(row) for row in expired[first_row : first_row + DROPS_AT_ONCE]]
+            if any(await self._services.each(drops)):
+                return 0  # some of the ledger is away
+        return len(expired)
 
     def _watch(self, id_: str) -> None:
         """Look at a transaction now and later, and take it over if nothing happened."""

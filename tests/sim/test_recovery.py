@@ -29,7 +29,9 @@ from cluster.core.side import TXN
 from cluster.core.transactions import unpack_pending
 from cluster.node.inventory import FoundGroup
 from cluster.node.replicas import payload
+from cluster.node.replicas.archiving import holes
 from cluster.node.rpc import RpcError
+from cluster.node.storage.restore import Restorer
 from cluster.sim.deploy import peers
 from cluster.sim.invariants import Invariants
 from cluster.sim.objects import ROLE
@@ -414,3 +416,24 @@ def test_a_transaction_of_which_a_part_is_lost_is_named() -> None:
         finish(scene)
         assert scene.get(held.key) == held.value - 1
         assert not scene.held()
+
+
+def test_an_image_is_restored_part_by_part(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(archive, "IMAGE_PART_BYTES", 500)
+    monkeypatch.setattr(holes, "IMAGE_ROWS", 2)
+    db = SimDatabase(1, partitions=1, nodes=peers(archive=True))
+    with db.sim:
+        db.rate = RATE
+        db.sim.run_for(3)
+        db.settle()
+        for replica in db.by_group()[db.leaders()[0].spec.group]:
+            replica.group.trim(replica.applied - 1)
+        db.sim.run_until(lambda: db.sim.count("archive-restarted") == 1)
+        rest(db)
+        held, sizes, write = rows(db), [], Restorer._write
+        monkeypatch.setattr(Restorer, "_write", lambda *given: sizes.append(len(given[2])) or write(*given))
+        lose(db, STORAGE, CONTROL)
+        begin(db, inventory(db), STORAGE, CONTROL)
+        finish(db)
+        assert rows(db) == held
+        assert 0 < max(sizes) < len(held) / 2

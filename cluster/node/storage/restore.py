@@ -70,6 +70,7 @@ class Restorer:
         self._world = host.world
         self._store = store
         self._work: dict[str, _Work] = {}
+        host.on_gone.append(lambda group: self._work.pop(group, None))
         host.rpc.register("restore", self._asked, tuple[str, RestoreSource])
 
     def _asked(self, sender: str, params: tuple[str, RestoreSource], responder: Responder) -> None:
@@ -120,9 +121,7 @@ class Restorer:
         for place, source in (*logs, (own, work.source)):
             for step in await self._steps(place, source) if source.upto else ():
                 if before + step.last > work.position:
-                    rows, clock = await self._read(place, step)
-                    share = rows if place is own else dict(inherited(keys, rows.items()))
-                    if not await self._write(work, share, clock, before + step.last):
+                    if not await self._apply(work, place, step, None if place is own else keys, before + step.last):
                         return False
                     work.position = before + step.last
                     work.problem = ""
@@ -149,22 +148,32 @@ class Restorer:
         names = [name for name in await self._store.list(place.prefix) if name.endswith(".manifest")]
         return read_manifests([(name, await self._store.get(name)) for name in names])[0]
 
-    async def _read(self, place: ChainOwner, step: Manifest) -> tuple[Rows, int]:
-        """The rows that a segment or an image leaves behind, and the clock that stamped them."""
-        rows: Rows = {}
-        for part in step.parts:
-            name = archive.object_name(place, step.first, part.suffix)
-            data = await self._store.get(name)
-            if data is None:
-                raise Damaged(f"{name} is gone")
-            rows.update(await self._world.offload(rows_of, step, part, data))
+    async def _read(self, place: ChainOwner, step: Manifest, part: archive.ManifestPart) -> tuple[Rows, int]:
+        """The rows that a segment or a part of an image leaves behind, and the group's clock if it is among them."""
+        name = archive.object_name(place, step.first, part.suffix)
+        data = await self._store.get(name)
+        if data is None:
+            raise Damaged(f"{name} is gone")
+        rows = await self._world.offload(rows_of, step, part, data)
         clock = int.from_bytes(rows.get(CLOCK) or b"", "big")
         return {key: image for key, image in rows.items() if not is_side(key) or key.startswith(TXN)}, clock
 
     # --- the group ---
 
-    async def _write(self, work: _Work, rows: Rows, clock: int, upto: int) -> bool:
-        """Write restored rows in batches, and record the restore's progress with the last batch."""
+    async def _apply(self, work: _Work, place: ChainOwner, step: Manifest, keys: Range | None, upto: int) -> bool:
+        """Write a segment or an image, or its share of ``keys``, and record the progress with the last batch. An image
+        is the whole partition, so only one part is in memory at a time."""
+        rows: Rows = {}
+        clock = 0
+        for part in step.parts:
+            if not await self._write(work, rows, clock):
+                return False
+            rows, stamp = await self._read(place, step, part)
+            rows, clock = rows if keys is None else dict(inherited(keys, rows.items())), max(clock, stamp)
+        return await self._write(work, rows | {RESTORED: upto.to_bytes(8, "big")}, clock)
+
+    async def _write(self, work: _Work, rows: Rows, clock: int) -> bool:
+        """Write rows in batches, in their order."""
         some: Rows = {}
         size = 0
         for key, image in rows.items():
@@ -174,7 +183,7 @@ class Restorer:
                 if not await self._propose(work, some, clock):
                     return False
                 some, size = {}, 0
-        return await self._propose(work, some | {RESTORED: upto.to_bytes(8, "big")}, clock)
+        return not some or await self._propose(work, some, clock)
 
     async def _propose(self, work: _Work, rows: Rows, clock: int) -> bool:
         if not work.wanted:

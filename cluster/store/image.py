@@ -9,6 +9,8 @@ new one; :func:`settle` tells the two by the new one's label, and cleans up.
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import apsw
 import google_crc32c
 
@@ -154,7 +156,7 @@ class Image:
     def _examine(self) -> Phase:
         """Check the database files against their label file before SQLite opens them."""
         main = self._main_name
-        label = self._label.load()
+        label = self._vfs.read_outside(self._label.load, self.name + LABEL_SUFFIX)
         exists = self._files.exists(main)
         if label is None and exists:
             raise ImageDamaged(f"{self.name} has no readable label: {REBUILD}")
@@ -175,9 +177,8 @@ class Image:
         name = self._main_name + WAL_SUFFIX
         data = b""
         if self._files.exists(name):
-            file = self._files.open(name, create=False)
-            data = file.read(0, size)
-            file.close()
+            with closing(self._files.open(name, create=False)) as file:
+                data = self._vfs.read_outside(lambda: file.read(0, size), name)
         if len(data) != size or google_crc32c.value(data) != check:
             raise ImageDamaged(f"{name} is damaged and a checkpoint from it was cut short: {REBUILD}")
 

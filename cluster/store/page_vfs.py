@@ -19,13 +19,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from struct import Struct
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypeVar
 from weakref import WeakValueDictionary
 
 import apsw
 import google_crc32c
 
 from cluster.world import DiskFailed, PageFile, PageFiles
+
+T = TypeVar("T")
 
 PAGE_BYTES = 4096
 RESERVED_BYTES = 8
@@ -100,6 +102,15 @@ class PageTrouble:
         return told
 
 
+def read_again(read: Callable[[], T], prove: Prove, page: int, file: str) -> T:
+    """Repeat a read that failed. It counts as corruption only if the disk works otherwise; else raises DiskFailed."""
+    prove()
+    try:
+        return read()
+    except DiskFailed as error:
+        raise PageCorrupt(page, file, str(error)) from error
+
+
 class _File:
     """Base class of the VFS's main and -wal files: records I/O errors; no locking (one process, one connection)."""
 
@@ -156,13 +167,9 @@ class _File:
 
     def _read_again(self, page: int, offset: int, length: int) -> bytes:
         try:
-            self._prove()
-        except DiskFailed as error:
+            return read_again(lambda: self.file.read(offset, length), self._prove, page, self.name)
+        except (DiskFailed, PageCorrupt) as error:
             raise self.fault.note(error) from error
-        try:
-            return self.file.read(offset, length)
-        except DiskFailed as error:
-            raise self.fault.note(PageCorrupt(page, self.name, str(error))) from error
 
     def _write(self, offset: int, data: bytes) -> None:
         try:
@@ -275,6 +282,13 @@ class PageVFS(apsw.VFS):
         file = self._opened[main + WAL_SUFFIX]
         assert isinstance(file, WalFile)
         return file
+
+    def read_outside(self, read: Callable[[], T], file: str) -> T:
+        """Read a file without SQLite, telling a bad sector from a failing disk as reads of pages do."""
+        try:
+            return read()
+        except DiskFailed:
+            return read_again(read, self._prove, 0, file)
 
     def closed(self, main: str) -> None:
         """Drop the VFS's state for the database ``main`` after its connection was closed."""

@@ -9,6 +9,7 @@
 - :mod:`~chaos.explore.injections`: the faults by name
 - :mod:`~chaos.explore.play`: runs a scenario from deployment to verdict
 - :mod:`~chaos.explore.coverage`: covered and uncovered faults, events and functions
+- :mod:`~chaos.explore.feedback`: mutates scenarios that reached something new
 - :mod:`~chaos.explore.shrink`: minimizes a failing scenario
 - :mod:`~chaos.explore.picture`: a sequence diagram of the end of a failing run
 - :mod:`~chaos.explore.recorded`: runs a scenario as a game day, with a run directory

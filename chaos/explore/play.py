@@ -240,6 +240,12 @@ def _recovery(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | Non
         cluster.sweep(SETTLE_S)
     except ConditionNotMet:
         return Finding(RECOVERY, f"not every key could be read within {SETTLE_S:g} s", sim.now)
+    try:
+        if faults.rotten:  # or the final digests would be the first to read a rotten page, and end without a result
+            sim.call(faults.rotten, "scrub-disk", None, SETTLE_S)
+            sim.run_until(cluster.whole, SETTLE_S, every_s=GLANCE_S)
+    except (ConditionNotMet, RpcError):
+        return Finding(RECOVERY, f"{faults.rotten} was not scrubbed and repaired: {_shortfall(cluster)}", sim.now)
     return None
 
 

@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 
 from chaos.plants import DIRECTORY, load_plant
+from cluster.core.commands import Command
 from cluster.core.side import TXN
-from cluster.core.transactions import LEDGER
+from cluster.core.transactions import LEDGER, PrepareItems
 from cluster.node.config import NodeConfig
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
@@ -423,3 +424,24 @@ def struggle(scene: Scene) -> None:
             with contextlib.suppress(ErrorAnswer):
                 scene.sim.run(scene.other.call("PutItem", plain, 2), limit_s=30)
             scene.sim.run_for(0.4)
+
+
+def test_a_prepare_that_the_ledger_does_not_know_is_cancelled_before_anybody_meets_it() -> None:
+    """As one that arrives after its cancellation."""
+    scene = Scene()
+    scene.write(*(put(key, 1) for key in KEYS))
+    leader = next(replica for replica in scene.replicas() if replica.serving and replica.spec.table == "accounts")
+    command = Command("delete", "accounts", max(leader.spec.start, b"\x01") + b"\x01" * 20)
+    late = PrepareItems("late", int(leader.host.world.wall() + 1) * 10**6, (command,))
+    scene.sim.call(leader.host.name, "txn-prepare", (leader.spec.group, late))
+    assert scene.held() == 1
+    scene.sim.run_until(lambda: scene.held() == 0, 3 * transaction_participant.LOOK_S, every_s=0.1)
+
+
+def test_a_table_last_seen_as_creating_is_unavailable_without_memds_and_not_missing() -> None:
+    scene = Scene()
+    scene.put("k0", 1)
+    cached = scene.nodes["router-a"].role.routes.table("accounts")
+    cached.table = cached.table._replace(status="CREATING")
+    scene.sim.partition([name for name in scene.nodes if name.startswith("memds")])
+    assert scene.refused("PutItem", {"TableName": "accounts", "Item": item("k0", 2)}).status == 503

@@ -130,7 +130,7 @@ class RouterServices:
                 table = await self._routes.fetch_table(name)
             except MapUnavailable as error:
                 table = self._routes.table(name)
-                if table is None:
+                if table is None or table.table.status not in SERVED:  # it may be served by now
                     raise unavailable() from error
         return table
 

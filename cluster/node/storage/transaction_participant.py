@@ -2,7 +2,7 @@
 
 The rules are :mod:`cluster.core.transactions`; this carries them out over a replica's machine, in proposed state like
 any command, each answer waiting for what it rests on. A transaction that stays in progress on an item for longer than
-:data:`OLD_S` is reported to a router when it turns somebody away: its coordinator may be gone.
+:data:`OLD_S` is reported to a router when it turns somebody away, or in a periodic look: its coordinator may be gone.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from cluster.core.capacity.buckets import THROTTLED
 from cluster.core.commands import Command
 from cluster.core.errors import ApiError
 from cluster.core.formats import SPLITS
+from cluster.core.side import is_side
 from cluster.core.splits.lineage import PARTED
 from cluster.core.transactions import (
     Finish,
@@ -48,6 +49,10 @@ OLD_S = 1.0
 REPORT_INTERVAL_S = 0.5
 """One transaction is reported no more often."""
 
+LOOK_S = 5.0
+"""Between looks at all intents, while there are any. A prepare that arrives after its cancellation leaves one that the
+ledger does not know of, and whoever came for that item next would be turned away."""
+
 
 class TransactionParticipant:
     """Served by storage nodes: ``txn-prepare``, ``txn-commit``, ``txn-cancel`` and ``txn-read``; ``txn-whole`` and
@@ -60,7 +65,9 @@ class TransactionParticipant:
         self._reports = 0
         self._seen: dict[tuple[str, bytes], tuple[bytes, float, float]] = {}
         """By group and item: a transaction in progress, when it first turned somebody away, when it was reported."""
+        self._look_due = False
         host.on_replica.append(self._watch)
+        host.on_change.append(lambda replica: self._look_later() if replica.proposer.held else None)
         host.rpc.register("txn-prepare", self._prepare, tuple[str, PrepareItems])
         host.rpc.register("txn-whole", self._whole, tuple[str, PrepareItems])
         host.rpc.register("txn-settle", self._settle, tuple[str, Finish])
@@ -71,6 +78,7 @@ class TransactionParticipant:
     def _prepare(self, sender: str, params: tuple[str, PrepareItems], responder: Responder) -> None:
         group, request = params
         keys = [command.key for command in request.commands]
+        self._look_later()
         self._carry_out(group, keys, responder, lambda machine, done: prepare(machine, request, keys, done), write=True)
 
     def _whole(self, sender: str, params: tuple[str, PrepareItems], responder: Responder) -> None:
@@ -133,6 +141,23 @@ class TransactionParticipant:
 
     def _watch(self, replica: Replica) -> None:
         replica.proposer.met = lambda key: self._met(replica, key)
+
+    def _look_later(self) -> None:
+        if not self._look_due:
+            self._look_due = True
+            self._host.world.call_at(self._host.world.now() + LOOK_S, self._look)
+
+    def _look(self) -> None:
+        self._look_due = False
+        for replica in self._host.replicas.values():
+            for key in replica.proposer.held if replica.leading and not replica.dormant else ():
+                if not is_side(key):
+                    self._look_later()
+                    self._met(replica, key)
+        self._seen = {place: seen for place, seen in self._seen.items() if self._is_held(*place)}
+
+    def _is_held(self, group: str, key: bytes) -> bool:
+        return group in self._host.replicas and key in self._host.replicas[group].proposer.held
 
     def _met(self, replica: Replica, key: bytes) -> None:
         now = self._host.world.now()

@@ -91,8 +91,9 @@ class Transfer:
         self._rows_per_chunk = rows_per_chunk
         self._sessions: dict[int, _Session] = {}
         self._offered: dict[tuple[str, int], float] = {}
-        self._taking: dict[str, list[str]] = {}
-        """Groups whose rows are being taken, and from which nodes."""
+        self._taking: dict[str, list[str] | None] = {}
+        """Groups whose rows are being taken, and from which nodes. None stands for the members at each attempt: they
+        change, and a new learner may not know any yet."""
         trees.rebuild = self.rebuild
         rpc.register("snapshot-offer", self._on_offer, tuple[str, int])
         rpc.register_async("snapshot-open", self._on_open, str)
@@ -192,14 +193,16 @@ class Transfer:
             self._world.event("rebuild-began", group=replica.spec.group, why=why)
         elif sources is None:
             return  # that is under way, and may be from some only
-        others = [m.node for m in replica.group.config.members() if m.node != self._name and not m.log_only]
-        self._take(replica.spec.group, others if sources is None else [node for node in others if node in sources])
+        self._take(replica.spec.group, None if sources is None else [n for n in self._peers(replica) if n in sources])
+
+    def _peers(self, replica: Replica) -> list[str]:
+        return [m.node for m in replica.group.config.members() if m.node != self._name and not m.log_only]
 
     def is_taking(self, group: str) -> bool:
         """Whether a group's B-tree here is about to be replaced."""
         return group in self._taking
 
-    def _take(self, group: str, sources: list[str]) -> None:
+    def _take(self, group: str, sources: list[str] | None) -> None:
         """Start fetching a group's snapshot from one of ``sources``. A fetch in progress tries these nodes next."""
         under_way = group in self._taking
         self._taking[group] = sources
@@ -223,7 +226,10 @@ class Transfer:
             # beginning or, where that is trimmed, another is taken.
             async with replica.tree_lock:
                 await self._world.offload(replica.tree.destroy)
-        for source in sorted(self._taking[group], key=lambda node: not self._hears_from(node)):
+        sources = self._taking[group]
+        for source in sorted(
+            self._peers(replica) if sources is None else sources, key=lambda node: not self._hears_from(node)
+        ):
             try:
                 await self._pull(replica, source)
                 return not replica.damaged

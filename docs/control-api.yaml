@@ -180,7 +180,7 @@ components:
       properties:
         what:
           enum: [throttled, over-limit, error-before, error-after, cut-before, cut-after, unavailable, expired, slow,
-                 conflict, unprocessed, stale]
+                 conflict, unprocessed, stale, index-lag]
         access_key: {type: string, default: "", description: whose requests; empty means everybody's}
         tables: {type: array, items: {type: string}}
         operations: {type: array, items: {type: string}}

@@ -109,7 +109,7 @@ def unknown_targets(document: Document) -> list[str]:
             where = document.where(("method", index, "targets"))
             problems.append(f"{where}: no target set named '{name}'{suggest(name, list(targets))}")
     for name in targets:
-        if name not in used:
+        if name not in used and ("targets", name) not in document.aliased:
             problems.append(f"line {document.line_of(('targets', name))}: targets.{name}: is used by no action")
     return problems
 

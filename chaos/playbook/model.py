@@ -26,7 +26,7 @@ from chaos.playbook.capacity import Provisioned, TableName, TableSpec, ThrottleP
 from chaos.playbook.probes import ALARM_PATTERN, AlarmName, Hypothesis, StopCondition
 from loadgen.profiles import PROFILES
 
-MODE_PATTERN = r"^(all|one|(count|percent|random)\(\d+\)|leader-of\([A-Za-z0-9_.:-]+\))$"
+MODE_PATTERN = r"^(all|one|\d+%|(count|percent|random)\(\d+\)|leader-of\([A-Za-z0-9_.:-]+\))$"
 
 
 PROFILE_NAMES: list[Any] = sorted(PROFILES)
@@ -119,7 +119,9 @@ class TargetSpec(Strict):
         "must all hold, and a list adds up"
     )
     mode: str = Field(
-        default="all", pattern=MODE_PATTERN, description="all, one, count(2), percent(50), random(2), leader-of(TABLE)"
+        default="all",
+        pattern=MODE_PATTERN,
+        description="all, one, count(2), percent(50) or 50%, random(2), leader-of(TABLE)",
     )
     on_empty: Literal["fail", "skip"] = Field(
         default="fail", description="whether a set that matches no node is an error"
@@ -127,10 +129,10 @@ class TargetSpec(Strict):
 
     @field_validator("mode", mode="before")
     @classmethod
-    def without_spaces(cls, value: Any) -> Any:
+    def normalised(cls, value: Any) -> Any:
         if not isinstance(value, str):
             return value
-        name, *argument = re.sub(r"\s", "", value).partition("(")
+        name, *argument = re.sub(r"^(\d+)%$", r"percent(\1)", re.sub(r"\s", "", value)).partition("(")
         return name.lower() + "".join(argument)
 
 

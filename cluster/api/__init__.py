@@ -93,6 +93,7 @@ OPERATIONS: Mapping[str, Operation] = _Operations(
         "DescribeTableReplicaAutoScaling": "cluster.api.describe_table_replica_auto_scaling",
         "ListTables": "cluster.api.list_tables",
         "DeleteTable": "cluster.api.delete_table",
+        "DescribeEndpoints": "cluster.api.describe_endpoints",
         "DescribeLimits": "cluster.api.describe_limits",
         "UpdateTable": "cluster.api.update_table",
         "UpdateTableReplicaAutoScaling": "cluster.api.update_table_replica_auto_scaling",

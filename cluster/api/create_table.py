@@ -6,7 +6,7 @@ from typing import Any
 
 from cluster.api import index_schemas, throughput
 from cluster.api.access.resource_policies import checked_policy
-from cluster.api.fields import TABLE_NAME, FieldTable, check_control_name
+from cluster.api.fields import TABLE_NAME, FieldTable, check_control_name, refuse_unsupported
 from cluster.api.members import Field, table_name
 from cluster.api.operation import ControlOperation
 from cluster.api.streams import with_stream
@@ -23,6 +23,7 @@ PARTITIONS_TAG = "blackstart:partitions"
 PARTITION_RCU_MAX = 3000
 PARTITION_WCU_MAX = 1000
 
+UNSUPPORTED = ("VectorIndexes", "GlobalTableSourceArn", "GlobalTableSettingsReplicationMode")
 FIELDS = FieldTable(
     TABLE_NAME._replace(length=(3, 255), alone=False, first=False, terse=False),
     index_schemas.DEFINITIONS._replace(required=True),
@@ -38,6 +39,7 @@ FIELDS = FieldTable(
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
     """Validate a CreateTable request and return a dict with ``name``, ``partitions``, ``tags``, ``protected``,
     ``encryption``, any policy, and a ``description`` that :func:`describe` completes."""
+    refuse_unsupported(body, *UNSUPPORTED)
     check_control_name(body, FIELDS, measured=False)
     FIELDS.check(body)
     _check_billing(body)

@@ -37,6 +37,11 @@ def over_limit() -> ApiError:
     return ApiError("RequestLimitExceeded", ACCOUNT_LIMIT)
 
 
+def rate_exceeded(operation: str) -> ApiError:
+    """The throttling error of an operation on tables or streams."""
+    return ApiError("LimitExceededException" if operation == "GetRecords" else "ThrottlingException", "Rate exceeded")
+
+
 def throttle(operation: str, description: Mapping[str, Any], items: int, concerned: Collection[int]) -> ApiError:
     """The throttling error for the table with this ``description``. For a transaction of ``items`` items, it is a
     cancellation that blames the items at the positions ``concerned``."""

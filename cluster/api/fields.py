@@ -8,7 +8,7 @@ members are ignored and nulls are as if absent. The ARN of a table is as good as
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, ClassVar
 
 from cluster.api.constraints import TABLE_NAME_LENGTH, MemberRule, check_constraints, is_constrained
@@ -88,6 +88,13 @@ def _quick_test(field: Field) -> Callable[[Any], object] | None:
     if field.pattern is not None and field.length is not None and field.pattern.endswith("]+"):
         return re.compile(f"{field.pattern[:-1]}{{{field.length[0]},{field.length[1]}}}").fullmatch
     return (lambda value: False) if is_constrained(field) else None
+
+
+def refuse_unsupported(body: Mapping[str, Any], *members: str) -> None:
+    """Reject a request that has one of these members, which DynamoDB serves and this database does not."""
+    for member in members:
+        if body.get(member) not in (None, []):
+            raise invalid(f"{member} is not supported by this database: leave it out")
 
 
 def envelope(error: ApiError) -> ApiError:

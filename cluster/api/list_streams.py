@@ -17,7 +17,7 @@ PAGE_MAX = 100
 
 FIELDS = FieldTable(
     Field("TableName", "str", pattern=TABLE_NAME_PATTERN, length=(3, 255), table=True),
-    streams.LIMIT,
+    streams.LIMIT._replace(value=(1, PAGE_MAX)),
     streams.STREAM_ARN._replace(name="ExclusiveStartStreamArn", required=False),
 )
 
@@ -25,10 +25,9 @@ FIELDS = FieldTable(
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
     """Validate a ListStreams request and return ``{"after", "limit"}``, plus ``"name"`` if it names a table."""
     FIELDS.check(body)
-    request = {
-        "after": body.get("ExclusiveStartStreamArn") or "",
-        "limit": min(body.get("Limit") or PAGE_MAX, PAGE_MAX),
-    }
+    if after := body.get("ExclusiveStartStreamArn") or "":
+        streams.read_arn(after)
+    request = {"after": after, "limit": body.get("Limit") or PAGE_MAX}
     return {**request, "name": body["TableName"]} if body.get("TableName") else request
 
 

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from cluster.api.members import table_name
 from cluster.api.partiql import read_statement
+from cluster.api.streams import read_arn, read_iterator
 from cluster.core.partiql.nodes import Exists
 
 
@@ -36,6 +37,13 @@ def mentions(body: Mapping[str, Any]) -> list[Mention]:
     if "Statement" in body:
         found.append(_statement(body))
     return found
+
+
+def table_of(body: Mapping[str, Any]) -> str:
+    """The table of a validated request on tables or streams; empty if it names none."""
+    if body.get("ShardIterator"):
+        return table_name(read_iterator(body["ShardIterator"])[0].stream.table)
+    return table_name(read_arn(body["StreamArn"]).table if body.get("StreamArn") else body.get("TableName") or "")
 
 
 def _action(action: Mapping[str, Any]) -> Mention:

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from cluster.api import create_table, index_schemas, throughput, transfers
-from cluster.api.fields import Field
-from cluster.api.index_schemas import WRONG, names_of
+from cluster.api.fields import Field, refuse_unsupported
+from cluster.api.index_schemas import names_of
 from cluster.api.members import TABLE_NAME_PATTERN
 from cluster.core.errors import invalid
 
@@ -30,8 +30,7 @@ _INDEXES = ("LocalSecondaryIndexes", "GlobalSecondaryIndexes")
 
 def read_target(body: Mapping[str, Any]) -> dict[str, Any]:
     """Extract ``{"name", "overrides"}`` from a validated restore request; overrides use CreateTable's names."""
-    if body.get("VectorIndexOverride"):
-        raise invalid(f"{WRONG}Vector indexes are not supported by this database")
+    refuse_unsupported(body, "VectorIndexOverride")
     overrides = {_OVERRIDDEN[name].name: value for name, value in transfers.given(body, OVERRIDES).items()}
     return {"name": body["TargetTableName"], "overrides": overrides}
 

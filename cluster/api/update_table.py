@@ -10,7 +10,7 @@ from copy import deepcopy
 from typing import Any, NamedTuple
 
 from cluster.api import index_updates, replicas, throughput
-from cluster.api.fields import TABLE_NAME, FieldTable, check_control_name
+from cluster.api.fields import TABLE_NAME, FieldTable, check_control_name, refuse_unsupported
 from cluster.api.operation import ControlOperation
 from cluster.api.streams import with_stream
 from cluster.core.errors import ApiError, invalid
@@ -22,6 +22,12 @@ FREE_DECREASES = 4
 DECREASE_INTERVAL_S = 3600
 DAY_S = 86_400
 
+UNSUPPORTED = (
+    "VectorIndexUpdates",
+    "GlobalTableWitnessUpdates",
+    "GlobalTableSettingsReplicationMode",
+    "DisassociationProtectionEnabled",
+)
 FIELDS = FieldTable(
     TABLE_NAME,
     *throughput.SHARED,
@@ -43,6 +49,7 @@ class DescriptionChange(NamedTuple):
 
 def check_request(body: dict[str, Any]) -> dict[str, Any]:
     """Validate UpdateTable and return ``{"name", "change", "indexes", "definitions"}``, plus any ``"replica"``."""
+    refuse_unsupported(body, *UNSUPPORTED)
     check_control_name(body, FIELDS)
     FIELDS.check(body)
     throughput.check_units(body.get("ProvisionedThroughput"))

@@ -23,6 +23,12 @@ STATEMENTS = ("ExecuteStatement", "BatchExecuteStatement", "ExecuteTransaction")
 ITEMS = (*READS, *WRITES, *STATEMENTS)
 """Operations on items: what a fault is about where its rule names no operation."""
 
+ON_REQUEST = (
+    "CreateTable", "DescribeTable", "UpdateTable", "DeleteTable", "ListTables", "UpdateTimeToLive",
+    "DescribeTimeToLive", "ListStreams", "DescribeStream", "GetShardIterator", "GetRecords",
+)  # fmt: skip
+"""A fault that can happen to all of :data:`ITEMS` happens to these too, if its rule names them."""
+
 BATCHES = ("BatchGetItem", "BatchWriteItem")
 TRANSACTIONS = ("TransactGetItems", "TransactWriteItems", "ExecuteTransaction")
 
@@ -38,9 +44,13 @@ KINDS: dict[str, tuple[str, ...]] = {
     "slow": ITEMS,
     "conflict": ("PutItem", "UpdateItem", "DeleteItem", *TRANSACTIONS),
     "unprocessed": BATCHES,
-    "stale": ("GetItem", "BatchGetItem"),
+    "stale": ("GetItem", "BatchGetItem", "Query", "Scan"),
+    "index-lag": ("Query", "Scan"),
 }
 """What can go wrong, and the operations to which it can happen."""
+
+STALE = ("stale", "index-lag")
+TIMED = ("slow", *STALE)
 
 STANDING_MAX = 64
 """Faults that are told of, those included whose time is over. Beyond it, the one that ended first is forgotten."""
@@ -74,21 +84,22 @@ class ApiFault:
     times: int = 0
     """At most so many calls are hit, by each router; 0: no limit."""
     seconds: float = 0.0
-    """``slow``: how much later the answer comes. ``stale``: how old it is."""
+    """``slow``: how much later the answer comes. ``stale``, ``index-lag``: how old it is."""
     seed: str = ""
 
     def problem(self) -> str:
         """Return why this fault rule is invalid, or an empty string if it is valid."""
         if self.what not in KINDS:
             return f"there is no fault '{self.what}'; there are {', '.join(KINDS)}"
-        never = [name for name in self.operations if name not in KINDS[self.what]]
+        possible = ITEMS + ON_REQUEST if KINDS[self.what] == ITEMS else KINDS[self.what]
+        never = [name for name in self.operations if name not in possible]
         if never:
-            return f"'{self.what}' never happens to {never[0]}, only to {', '.join(KINDS[self.what])}"
+            return f"'{self.what}' never happens to {never[0]}, only to {', '.join(possible)}"
         if not 0 < self.share <= 1:
             return f"a share lies above 0 and is at most 1, not {self.share:g}"
         if self.every < 1:
             return f"'every' is at least 1, not {self.every}"
-        if self.what in ("slow", "stale") and not 0 < self.seconds <= SECONDS_MAX:
+        if self.what in TIMED and not 0 < self.seconds <= SECONDS_MAX:
             return f"'{self.what}' needs 'seconds', above 0 and at most {SECONDS_MAX:g}"
         return ""
 

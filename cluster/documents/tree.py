@@ -54,6 +54,8 @@ class Document:
     problems: list[str] = field(default_factory=list)
     lost: set[Path] = field(default_factory=set)
     """Places whose value could not be read; what else is said of them would only follow from that."""
+    aliased: set[Path] = field(default_factory=set)
+    """Places of the mappings that an alias refers to."""
 
     def line_of(self, path: Path) -> int:
         """The line of the deepest part of ``path`` that exists.
@@ -117,6 +119,7 @@ class _Reader:
         self.schema = schema
         self.variables = variables
         self.seen = 0
+        self.places: dict[yaml.Node, Path] = {}
         self.resolver = yaml.SafeLoader("")
 
     def read(self, node: yaml.Node, path: Path, shapes: Sequence[Shape]) -> Any:
@@ -142,6 +145,7 @@ class _Reader:
 
     def mapping(self, node: yaml.MappingNode, path: Path, shapes: Sequence[Shape]) -> dict[str, Any]:
         pairs = list(self.merged(node, len(path)))
+        self.places.setdefault(node, path)
         shapes = self.schema.tagged(shapes, [(key.value, value.value) for key, value in pairs])
         names = {fold(name): name for shape in shapes for name in shape.get("properties", {})}
         found: dict[str, Any] = {}
@@ -166,6 +170,8 @@ class _Reader:
 
     def merged(self, node: yaml.MappingNode, depth: int) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]]:
         """The pairs of a mapping, its own first, then those that ``<<`` brings in."""
+        if node in self.places:
+            self.document.aliased.add(self.places[node])
         shared: list[yaml.Node] = []
         for key, value in node.value:
             if not isinstance(key, yaml.ScalarNode):

@@ -109,6 +109,7 @@ def verify(
     region: str | None = None,
     service: str = "dynamodb",
     body_sha256: str = "",
+    any_time: Callable[[str], bool] = lambda access_key: False,
 ) -> str:
     """Verify a request's SigV4 signature and return the access key that signed it.
 
@@ -116,6 +117,7 @@ def verify(
     None for an unknown key; what it raises comes through. With ``region`` given, a credential scoped to another region
     is refused. Raises :class:`ApiError`: MissingAuthenticationToken, IncompleteSignature, UnrecognizedClient or
     InvalidSignature (each ...Exception). ``body_sha256`` is for a caller that has computed it already.
+    ``any_time`` says whether an access key may sign with a wrong clock.
     """
     life_s = SKEW_S
     if _QUERY_MARK not in target:
@@ -126,7 +128,8 @@ def verify(
         credential, signature = signed.parsed
         stamp, life_s, target = signed.stamp, signed.life_s, signed.target
     epoch = _epochs.get(stamp)
-    if epoch is None or not now - life_s <= epoch <= now + SKEW_S:
+    timely = epoch is not None and now - life_s <= epoch <= now + SKEW_S
+    if not timely and (_epoch_of(stamp) is None or not any_time(credential.access_key)):
         _check_date(stamp, now, life_s)
     if (
         credential.service != service

@@ -179,10 +179,8 @@ def test_maxima_come_back_as_they_were_set(dynamodb: Any, names: Iterator[str]) 
     dynamodb.delete_table(TableName=name)
 
 
-def test_endpoints_are_not_to_be_discovered(dynamodb: Any, refused: Any) -> None:
-    """An SDK would speak TLS to whatever address it is told."""
-    with refused("UnknownOperationException"):
-        dynamodb.describe_endpoints()
+def test_the_discovered_endpoint_is_the_one_in_use(dynamodb: Any) -> None:
+    assert [one["Address"] for one in dynamodb.describe_endpoints()["Endpoints"]] == [dynamodb.meta.endpoint_url]
 
 
 def test_continuous_backups_stay_off(dynamodb: Any, table: str, names: Iterator[str], refused: Any) -> None:

@@ -3,32 +3,31 @@
 from __future__ import annotations
 
 import gzip
-import json
+import time
 import uuid
 from collections.abc import Iterable, Iterator
-from pathlib import PurePath
+from functools import partial
 from typing import Annotated, Literal
 
 import typer
 
 from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.commands.backups.client import ApiClient, ApiRefused, Json, RegionOption, tell
-from chaos.commands.backups.places import BUCKET, UserFiles, staging, user_files
+from chaos.commands.backups.places import BUCKET, staging, user_files
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
 from chaos.commands.progress import working
 from chaos.commands.terminal import console
+from chaos.systems.dynamo.item_sources import FORMATS, valid_items
+from chaos.systems.dynamo.tables import Tables
 from cluster.api import create_table
 from cluster.core.errors import ApiError
-from cluster.wire.item_files.found import UnreadableFile
-from cluster.wire.item_files.reading import CSV, ION, JSON, FileFormat, read_items
+from cluster.wire.item_files.reading import JSON, FileFormat
 from cluster.wire.json import encode
 from reports.phrases import counted
 
 app = typer.Typer(add_completion=False)
 
-FORMATS = {"json": JSON, "jsonl": JSON, "ndjson": JSON, "ion": ION, "csv": CSV, "tsv": CSV, "txt": CSV}
 PART_BYTES = 4 << 20
-PROBLEMS_TOLD = 10
 
 
 @app.command()
@@ -48,17 +47,19 @@ def import_(
     force: ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
-    """Create an on-demand table from DynamoDB JSON, Ion or CSV, plain or compressed with gzip or zstd."""
+    """Create an on-demand table from JSON, Ion or CSV, plain or compressed with gzip or zstd."""
     definition = define(table, [key, *([sort_key] if sort_key else [])])
     written = _format(format, delimiter, header, encoding)
     with user_files(source) as place:
-        lines = _lines(place, _data_files(place, source), written, definition, skip_invalid)
+        items = valid_items(place, source, written, definition, partial(console().print, markup=False), skip_invalid)
+        lines = (encode({"Item": item}) for item in items)
         if dry_run:
             for line in lines:
                 print(line.decode())
             return
         api = ApiClient(attach_to_change(cluster, force=force), region)
-        shown = import_lines(api, definition, lines)
+        archived = api.cluster.topology.archived
+        shown = import_lines(api, definition, lines) if archived else write_items(api, definition, list(items))
     tell(api, as_json, f"{counted(shown['ImportedItemCount'], 'item')} imported into {table}", imported=shown)
 
 
@@ -92,73 +93,6 @@ def _format(name: str | None, delimiter: str, header: str, encoding: str) -> Fil
     return FileFormat(FORMATS.get(name or "", ""), delimiter, columns, encoding)
 
 
-def _data_files(place: UserFiles, source: str) -> list[str]:
-    """List the files to import: those in an export's manifest, or else all but hidden and temporary files."""
-    names = place.names()
-    exports = [name for name in names if name.endswith("manifest-files.json")]
-    if len(exports) > 1:
-        folders = "".join(f"\n  {PurePath(name).parent}" for name in exports)
-        raise InputError(f"{source} holds {len(exports)} exports:{folders}", hint="Name one of these.")
-    if not exports:
-        return [name for name in names if len(names) == 1 or not PurePath(name).name.startswith((".", "_", "~$"))]
-    with place.open(exports[0]) as manifest:
-        try:
-            keys = [PurePath(json.loads(line)["dataFileS3Key"]) for line in manifest if line.strip()]
-        except (ValueError, KeyError, TypeError) as error:
-            raise InputError(f"{exports[0]} is damaged", hint="Name the folder 'data' beside it.") from error
-    if any(key.parent.parent.name == "AWSDynamoDB" for key in keys):
-        raise InputError(f"{source} is an incremental export, which holds changes", hint="Import a full one.")
-    return [str(PurePath(exports[0]).parent / "data" / key.name) for key in keys]
-
-
-def _lines(place: UserFiles, names: list[str], written: FileFormat, table: Json, skip: bool) -> Iterator[bytes]:
-    """Read and validate the items of the files to import, and yield each as a line of DynamoDB JSON."""
-    problems: list[str] = []
-    seen: set[int] = set()
-    count = invalid = 0
-    repeated = ""
-    for name in names:
-        with place.open(name) as file:
-            try:
-                for found in read_items(file, written._replace(name=written.name or _format_of(name)), table):
-                    if not found.problem:
-                        count += 1
-                        seen.add(hash(encode([found.item[part["AttributeName"]] for part in table["KeySchema"]])))
-                        if count > len(seen) and not repeated:
-                            repeated = f"{name}, {found.where}"
-                        yield encode({"Item": found.item})
-                    elif (invalid := invalid + 1) <= PROBLEMS_TOLD:
-                        problems.append(f"\n  {name}, {found.where}: {_printable(found.problem)}")
-                    elif not skip:
-                        break
-            except UnreadableFile as error:
-                raise InputError(f"{name}: {error}") from error
-    if invalid and not skip:
-        hint = "Fix these, or give --skip-invalid."
-        if not count and all("Missing the key" in problem for problem in problems):
-            hint = "Do --key and --sort-key name attributes that the items have?"
-        raise InputError(f"nothing was imported:{''.join(problems)}", hint=hint)
-    if invalid:
-        console().print(f"left out {counted(invalid, 'invalid item')}:{''.join(problems)}", markup=False)
-    if not count:
-        raise InputError(f"there are no items in {counted(len(names), 'file')}")
-    if repeated:
-        replace = counted(count - len(seen), "item replaces", "items replace")
-        said = f"{replace} an earlier one of the same key, first in {repeated}; {len(seen):,} will remain"
-        console().print(said, markup=False)
-
-
-def _printable(text: str) -> str:
-    return "".join(character if character.isprintable() else "?" for character in text[:200])
-
-
-def _format_of(name: str) -> str:
-    for suffix in PurePath(name.lower()).suffixes[::-1]:
-        if suffix[1:] in FORMATS:
-            return FORMATS[suffix[1:]]
-    raise InputError(f"{name}: unknown file extension", hint="Give --format json, ion or csv; save a workbook as CSV.")
-
-
 def _parts(lines: Iterable[bytes]) -> Iterator[list[bytes]]:
     part: list[bytes] = []
     size = 0
@@ -171,15 +105,29 @@ def _parts(lines: Iterable[bytes]) -> Iterator[list[bytes]]:
     yield part
 
 
-def import_lines(api: ApiClient, table: Json, lines: Iterable[bytes]) -> Json:
-    """Upload and import lines of DynamoDB JSON; return the import's description."""
-    name, token, count = table["TableName"], str(uuid.uuid4()), 0
+def _refuse_existing(api: ApiClient, name: str) -> None:
     try:
         api.call("DescribeTable", TableName=name)
     except ApiRefused:
         pass
     else:
         raise InputError(f"table {name} exists", hint="An import makes a new table: choose another name.")
+
+
+def write_items(api: ApiClient, table: Json, items: list[Json]) -> Json:
+    """Import with ordinary writes, for a cluster without the archive that ImportTable needs."""
+    _refuse_existing(api, table["TableName"])
+    tables = Tables(api.call, time.sleep)
+    with working(f"writing {counted(len(items), 'item')}"):
+        tables.create(table)
+        tables.write(table, items)
+    return {"ImportStatus": "COMPLETED", "ImportedItemCount": len(items)}
+
+
+def import_lines(api: ApiClient, table: Json, lines: Iterable[bytes]) -> Json:
+    """Upload and import lines of DynamoDB JSON; return the import's description."""
+    name, token, count = table["TableName"], str(uuid.uuid4()), 0
+    _refuse_existing(api, name)
     with staging(api) as bucket:
         with working("reading items: 0") as line:
             for part in _parts(lines):

@@ -7,22 +7,26 @@ left as it is.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple, cast
 
 import msgspec
 
 from cluster.api import failures
-from cluster.api.mentioned import Mention, mentions
+from cluster.api.mentioned import Mention, mentions, table_of
 from cluster.api.operation import CompositeOperation, DataOperation, Operation, ServedTable
-from cluster.core.api_faults import KINDS, WRITES, ActiveApiFault, ApiFaults, Asked, attempt_in
+from cluster.api.selection import RowSource, find_source
+from cluster.core.api_faults import ITEMS, KINDS, STALE, WRITES, ActiveApiFault, ApiFaults, Asked, attempt_in
 from cluster.core.commands import Command, Outcome
 from cluster.core.errors import ApiError
+from cluster.core.ranges import RangePage, RangeRead
 from cluster.node.config import NodeConfig
 from cluster.node.router.dispatch import unavailable
 from cluster.node.router.exchange import Answer, Exchange, Handler
 from cluster.node.router.past import Past
 from cluster.node.router.services import RouterServices
+from cluster.node.router.stale_pages import rewound, unfiltered
 from cluster.node.routes import CachedTable
 from cluster.node.rpc import Rpc
 from cluster.wire.http import Request
@@ -39,6 +43,7 @@ class AcceptedRequest(NamedTuple):
 
     exchange: Exchange
     operation: Operation
+    body: dict[str, Any]
     checked: Any
     mentioned: list[Mention]
     asked: Asked
@@ -70,8 +75,8 @@ class BadAnswers:
         """Serve a request in place of :meth:`Handler.serve`, applying an active API fault if one matches."""
         operation = request.headers.get("x-amz-target", "").rpartition(".")[2]
         standing = self._faults.standing(self._world.now())
-        ageing = operation in WRITES and any(each.fault.what == "stale" for each in standing)
-        if ageing or any(operation in KINDS[each.fault.what] for each in standing):
+        ageing = operation in WRITES and any(each.fault.what in STALE for each in standing)
+        if ageing or any(operation in (each.fault.operations or KINDS[each.fault.what]) for each in standing):
             self._world.spawn(self._consider(request, answer), "api-fault")
         else:
             self._handler.serve(request, answer)
@@ -98,21 +103,21 @@ class BadAnswers:
         try:
             operation, body, services = await self._handler.admit(request)
             checked = operation.check(body)
-            mentioned = mentions(body)
-            places = tuple([(one.table, await _key_of(one, services)) for one in mentioned])
+            mentioned = mentions(body) if operation.name in ITEMS else []
+            places = tuple([(one.table, await _key_of(one, services)) for one in mentioned]) or ((table_of(body), ""),)
         except ApiError:
             return None
         headers = request.headers
         call, attempt = headers.get("amz-sdk-invocation-id", ""), attempt_in(headers.get("amz-sdk-request", ""))
         asked = Asked(operation.name, places, call, attempt, services.account)
-        return AcceptedRequest(exchange, operation, checked, mentioned, asked, services)
+        return AcceptedRequest(exchange, operation, body, checked, mentioned, asked, services)
 
     async def _note(self, sent: AcceptedRequest) -> None:
         """Save the items that a write is about to change, if a stale-read fault covers them."""
         if sent.asked.operation not in WRITES:
             return
         for standing in self._faults.standing(self._world.now()):
-            if standing.fault.what == "stale":
+            if standing.fault.what in STALE:
                 for at in standing.concerned(sent.asked):
                     await self._past.note(sent.mentioned[at], sent.services)
 
@@ -122,9 +127,12 @@ class BadAnswers:
             self._handler.serve(exchange.request, partial(self._afterwards, sent, fault))
         elif what == "unprocessed":
             await self._with(sent, fault, Sparing(sent.services))
-        elif what == "stale":
+        elif what in STALE:
             since = self._world.now() - fault.fault.seconds
-            await self._with(sent, fault, Remembering(sent.services, self._past, since))
+            source = await find_source(sent.services, sent.body) if sent.asked.operation in ("Query", "Scan") else None
+            if what == "index-lag" and source is not None and source.rows is source.table:
+                source = None
+            await self._with(sent, fault, Remembering(sent.services, self._past, since, source))
         else:
             error = None if what == "cut-before" else await self._error(sent, fault)
             fault.hit += 1
@@ -137,6 +145,8 @@ class BadAnswers:
         """Build the error for a fault that rejects a request without executing it."""
         what, operation = fault.fault.what, sent.asked.operation
         concerned, items = fault.concerned(sent.asked), len(sent.mentioned)
+        if what == "throttled" and operation not in ITEMS:
+            return failures.rate_exceeded(operation)
         if what == "throttled":
             table = await sent.services.table(sent.mentioned[concerned[0]].table)
             return failures.throttle(operation, msgspec.json.decode(table.table.description), items, concerned)
@@ -211,10 +221,12 @@ class Sparing(Altered):
 class Remembering(Altered):
     """Router services whose eventually consistent reads return items as of a time in the past."""
 
-    def __init__(self, services: RouterServices, past: Past, at_s: float) -> None:
+    def __init__(self, services: RouterServices, past: Past, at_s: float, source: RowSource | None) -> None:
+        """``source`` is the table or index whose ranges are stale, if any."""
         super().__init__(services)
         self._past = past
         self._at_s = at_s
+        self._source = source
 
     async def run(self, table: ServedTable, command: Command) -> Outcome:
         old = None
@@ -224,3 +236,16 @@ class Remembering(Altered):
             return await super().run(table, command)
         self.altered = True
         return old
+
+    async def run_all(self, commands: Sequence[tuple[ServedTable, Command]]) -> list[Outcome | ApiError]:
+        return await self.each([self.run(table, command) for table, command in commands])
+
+    async def read_range(self, table: ServedTable, read: RangeRead) -> RangePage:
+        if self._source is not None and not read.consistent:
+            changed = self._past.changed_since(cast(CachedTable, self._source.table).table.name, self._at_s)
+            if changed and (
+                page := rewound(self._source, read, await super().read_range(table, unfiltered(read)), changed)
+            ):
+                self.altered = True
+                return page
+        return await super().read_range(table, read)

@@ -71,6 +71,10 @@ class CredentialCache:
             self._world.spawn(self._refresh(access_key, entry), "credentials-refresh")
         return entry.secret
 
+    def is_trusted(self, access_key: str) -> bool:
+        """Whether any signature will do for an access key. Raises :class:`NotAtHand`."""
+        return self._anybody and self.at_hand(access_key) is Trust.ANY_SIGNATURE
+
     def principal(self, access_key: str) -> Principal:
         """Return the principal that owns an access key. :meth:`at_hand` must have just succeeded for the key."""
         return self._entries[access_key].principal

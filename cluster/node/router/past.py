@@ -55,6 +55,10 @@ class Past:
         """Return an item as it was at ``moment``; None if it is not known to have changed since."""
         return next((was for until, was in self._versions.get((table, key), ()) if until > moment), None)
 
+    def changed_since(self, table: str, moment: float) -> dict[bytes, Outcome]:
+        """The items of a table that changed after ``moment``, as they were then, by key."""
+        return {key: was for name, key in self._versions if name == table and (was := self.at(table, key, moment))}
+
     def _told(self, sender: str, version: Version, responder: Responder) -> None:
         self._keep(*version)
 

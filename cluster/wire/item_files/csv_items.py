@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import csv
 import io
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import chain, islice
@@ -19,6 +20,9 @@ from cluster.wire.item_files.found import FoundItem, UnreadableFile
 DELIMITERS = ",;\t|"
 TITLE_ROWS_MAX = 30
 HEAD_CHARACTERS = 1 << 17
+TOTALS = re.compile(r"((grand |sub)?totals?|sum|summe|gesamt):?", re.IGNORECASE)
+GROUPED = re.compile(r"-?[1-9]\d{0,2}\.\d{3}")
+ROUNDED = re.compile(r"-?\d([.,]\d+)?E\+\d\d")
 
 
 def read(
@@ -42,7 +46,8 @@ def read(
         for cells in rows:
             again = repeats and len(header) > 1 and cells == header
             if any(cell.strip(" \t\x1a") for cell in cells) and not again:
-                yield _item(f"line {line}", header, cells, types)
+                found = _item(f"line {line}", header, [cell.strip(" ") for cell in cells] if padded else cells, types)
+                yield found._replace(warning=_warning(header, cells, types, delimiter))
             line = above + rows.line_num + 1
     except csv.Error as error:
         raise UnreadableFile(f'line {line}: {error}; a quotation mark within a quoted cell is written ""') from error
@@ -80,3 +85,18 @@ def _item(where: str, header: Sequence[str], cells: list[str], types: Mapping[st
         elif cell.strip():
             return FoundItem(where, {}, f"column {column + 1} holds {cell[:40]!r}, but has no name in the header")
     return FoundItem(where, item)
+
+
+def _warning(header: Sequence[str], cells: list[str], types: Mapping[str, str], delimiter: str) -> str:
+    """Why a row may be no item, or have another key than was meant; empty if nothing suggests so."""
+    first = next(filter(None, map(str.strip, cells)), "")
+    if first.startswith(("```", "~~~")):
+        return "it looks like a Markdown fence"
+    if TOTALS.fullmatch(first):
+        return f"{first!r} looks like a row of totals"
+    for name, cell in zip(header, map(str.strip, cells), strict=False):
+        if name in types and ROUNDED.fullmatch(cell):
+            return f"{name} is {cell}, which a spreadsheet may have rounded"
+        if types.get(name) == "N" and delimiter == ";" and GROUPED.fullmatch(cell):
+            return f"{name} is {cell}, which is read as a fraction but may mean {cell.replace('.', '')}"
+    return f"it has only {len(cells)} of {len(header)} cells" if any(header[len(cells) :]) else ""

@@ -13,13 +13,15 @@ import msgspec
 
 from cluster.core.errors import ApiError
 from cluster.core.indexes import check_index_keys
-from cluster.core.items import checked_size, normalise_item
+from cluster.core.items import checked_size, normalise_item, normalise_value
 from cluster.core.keys import check_item_key
 from cluster.core.shape import global_indexes, key_of, types_of
-from cluster.wire.item_files import csv_items, ion
+from cluster.wire.item_files import csv_items, ion, json_items
 from cluster.wire.item_files.found import FoundItem, UnreadableFile, library, unwrapped
 
 JSON, ION, CSV = "DYNAMODB_JSON", "ION", "CSV"
+ANY_JSON = "JSON"
+"""All that :mod:`.json_items` reads. ImportTable takes only DynamoDB's own form."""
 GZIP_MAGIC, ZSTD_MAGIC = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
 WORKBOOK_MAGICS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 LINE_MAX = 4 << 20
@@ -39,7 +41,7 @@ def read_items(file: IO[bytes], format: FileFormat, table: Mapping[str, Any]) ->
     """Read a file's items, checked against a table description or CreateTable input. Raises :class:`UnreadableFile`."""
     types = types_of(table)
     key, indexes = key_of(table["KeySchema"], types), global_indexes(table)
-    for found in _parsed(file, format, key.names, types):
+    for found in _parsed(file, format, table["TableName"], key.names, types):
         if found.problem:
             yield found
             continue
@@ -49,12 +51,25 @@ def read_items(file: IO[bytes], format: FileFormat, table: Mapping[str, Any]) ->
             check_index_keys(indexes, item)
             checked_size(item)
         except ApiError as error:
-            yield FoundItem(found.where, {}, error.message.removeprefix("One or more parameter values were invalid: "))
+            problem = error.message.removeprefix("One or more parameter values were invalid: ")
+            yield FoundItem(found.where, {}, _bad_attribute(found.item) + problem)
         else:
-            yield FoundItem(found.where, item)
+            yield found._replace(item=item)
 
 
-def _parsed(file: IO[bytes], format: FileFormat, keys: Sequence[str], types: Mapping[str, str]) -> Iterator[FoundItem]:
+def _bad_attribute(item: Mapping[str, Any]) -> str:
+    """A prefix that names the first attribute with an invalid value, which DynamoDB's messages do not."""
+    for name, value in item.items():
+        try:
+            normalise_value(value)
+        except ApiError:
+            return f"attribute {name!r}: "
+    return ""
+
+
+def _parsed(
+    file: IO[bytes], format: FileFormat, table: str, keys: Sequence[str], types: Mapping[str, str]
+) -> Iterator[FoundItem]:
     broken: tuple[type[Exception], ...] = (OSError, EOFError, zlib.error, RecursionError)
     stream = io.BufferedReader(cast(Any, file))
     try:
@@ -70,6 +85,8 @@ def _parsed(file: IO[bytes], format: FileFormat, keys: Sequence[str], types: Map
             yield from ion.read(stream)
         elif format.name == CSV:
             yield from csv_items.read(_lines(stream, format.encoding), keys, types, format.delimiter, format.header)
+        elif format.name == ANY_JSON:
+            yield from json_items.read(_lines(stream, format.encoding), table, keys[0])
         else:
             yield from _json_lines(_lines(stream, format.encoding))
     except broken as error:

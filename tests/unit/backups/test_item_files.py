@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import gzip
 import io
+import json
 
 import pytest
 
 from chaos.commands.backups.import_table import define
 from cluster.wire.item_files.found import UnreadableFile
-from cluster.wire.item_files.reading import CSV, ION, JSON, FileFormat, read_items
+from cluster.wire.item_files.reading import ANY_JSON, CSV, ION, JSON, FileFormat, read_items
 
 PLAIN = 'id,name\n1,"Müller, A"\n2,\n'
 ITEMS = [{"id": {"N": "1"}, "name": {"S": "Müller, A"}}, {"id": {"N": "2"}}]
@@ -76,3 +77,44 @@ def test_ion_as_dynamodb_writes_it() -> None:
     assert bad == "value 2: DynamoDB has no type for Ion's timestamp"
     with pytest.raises(UnreadableFile, match="not Ion"):
         read(b"{Item:{id:", ION)
+
+
+@pytest.mark.parametrize("indent", [None, 2])
+@pytest.mark.parametrize(
+    "values",
+    [
+        [{"Items": ITEMS, "Count": 2}],
+        [{"Item": item} for item in ITEMS],
+        [{"other": [], "table": [{"PutRequest": {"Item": item}} for item in ITEMS]}],
+        [ITEMS],
+        ITEMS,
+        [[{"id": 1, "name": "Müller, A"}, {"id": 2.0}]],
+    ],
+)
+def test_json_whatever_wrote_it(values: list[object], indent: int | None) -> None:
+    assert read("\n".join(json.dumps(value, indent=indent) for value in values).encode(), ANY_JSON) == ITEMS
+
+
+def test_a_bad_value_names_its_attribute() -> None:
+    found = read(b'{"id": {"N": "1"}, "age": {"N": 5}}\n{"id": 1, "age": NaN}', ANY_JSON)
+    assert [str(one)[:23] for one in found] == ["line 1: attribute 'age'", "line 2: attribute 'age'"]
+
+
+@pytest.mark.parametrize(
+    ("key", "row", "warning"),
+    [
+        ("id", "Total;9", "totals"),
+        ("id", "```", "Markdown"),
+        ("id", "2", "1 of 2 cells"),
+        ("id:N", "1.234;x", "may mean 1234"),
+        ("id:N", "1.23457E+15;x", "rounded"),
+    ],
+)
+def test_a_doubtful_row_has_a_warning(key: str, row: str, warning: str) -> None:
+    good, odd = read_items(io.BytesIO(f"id;a\n1;x\n{row}".encode()), FileFormat(CSV), define("table", [key]))
+    assert not good.warning
+    assert warning in odd.warning
+
+
+def test_cells_are_trimmed_on_both_sides_or_neither() -> None:
+    assert read(b"id, a\n1, 2 ") + read(b"id,a\n1, 2 ") == [{"id": {"N": "1"}, "a": {"S": a}} for a in ("2", " 2 ")]

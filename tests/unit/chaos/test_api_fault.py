@@ -14,7 +14,7 @@ from chaos.nemesis.one_fault import one_action_playbook
 from chaos.planning.plan import disturbance, make_plan
 from chaos.planning.prepare import prepare
 from chaos.systems.dynamo.faults.api_fault import BadRouters, Operation, What, fault_in, judge
-from cluster.core.api_faults import ITEMS, KINDS
+from cluster.core.api_faults import ITEMS, KINDS, ON_REQUEST
 from tests.helpers.places import DOCS
 
 NODES = [NodeRef(f"{role}-{az}", role, az, f"{az}1", "") for az in "abc" for role in ("router", "storage")]
@@ -50,7 +50,7 @@ def refusal(code: str) -> Exception:
 
 def test_the_playbook_knows_what_routers_know() -> None:
     assert get_args(What) == tuple(KINDS)
-    assert set(get_args(Operation)) == set(ITEMS)
+    assert set(get_args(Operation)) == {*ITEMS, *ON_REQUEST}
 
 
 def test_routers_that_are_away_are_left_out_unless_all_are() -> None:
@@ -114,7 +114,7 @@ def test_who_is_no_router_cannot_answer_badly() -> None:
         ("{}", "--with what: is required"),
         ("{what: throtled}", "--with what: should be 'throttled', 'over-limit'"),
         ("{what: unprocessed, operations: [Query]}", "'unprocessed' never happens to Query"),
-        ("{what: throttled, lag: 1s}", "'lag' belongs to slow and stale"),
+        ("{what: throttled, lag: 1s}", "'lag' belongs to slow, stale and index-lag"),
         ("{what: slow, lag: 1m}", "at most 25s"),
         ("{what: throttled, share: 30}", "--with share:"),
     ],

@@ -255,3 +255,14 @@ method:
     assert odd.startswith("line 5: targets.odd.select: role=router,node=storage-a1 matches no node")
     assert length.startswith("line 9: method[0].for: '5x' is not a duration")
     assert cut == f"line 13: method[4].with.from: there is no zone 'q' {zones}"
+
+
+def test_a_mode_in_percent_and_a_target_that_is_only_an_anchor() -> None:
+    text = """
+title: Half a zone
+targets:
+  base: &base {select: az=b}
+  half: {<<: *base, mode: 50%}
+method: [{action: power-off, targets: half, for: 5s}]
+"""
+    assert parse(text, "half.yaml").targets["half"].mode == "percent(50)"

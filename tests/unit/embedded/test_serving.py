@@ -11,8 +11,10 @@ import time
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
+from chaos import cli
 from cluster.runtime.control import Control, Unreachable
 from cluster.runtime.embedded import ServerRefused
+from loadgen.table import Admin
 from tests.helpers.embedded import KEYED, client_of
 
 
@@ -153,3 +155,17 @@ def test_who_closes_his_sending_side_still_gets_the_answer(cluster):
         connection.shutdown(socket.SHUT_WR)
         answer = b"".join(iter(lambda: connection.recv(65536), b""))
     assert answer.startswith(b"HTTP/1.1 200")
+
+
+def test_the_signature_is_judged_before_the_operation(cluster):
+    for secret, kind in (("wrong", "InvalidSignatureException"), (cluster.secret_key, "UnknownOperationException")):
+        _, answer = Admin([cluster.endpoints["a"]], cluster.access_key, secret, cluster.region).call("Nothing", {})
+        assert answer["__type"].endswith(kind)
+
+
+def test_an_import_needs_no_archive(cluster, tmp_path, capsys, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "rows.csv").write_text("\n".join(["id", *map(str, range(30)), "Total"]))
+    assert cli.run(["import", "imported", "rows.csv", "--key", "id", "--cluster", cluster.id, "--force"]) == 0
+    assert "check rows.csv, line 32: 'Total'" in "".join(capsys.readouterr())
+    assert client_of(cluster).scan(TableName="imported", ConsistentRead=True)["Count"] == 31

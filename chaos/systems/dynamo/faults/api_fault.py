@@ -20,7 +20,7 @@ from blackstart.options import Strict
 from chaos.faults.fields import Duration
 from chaos.machines.database import Call, Database
 from chaos.machines.simulated import SimulatedMachine
-from cluster.core.api_faults import SECONDS_MAX
+from cluster.core.api_faults import SECONDS_MAX, TIMED
 from cluster.core.api_faults import ApiFault as ApiRule
 from reports.phrases import counted
 
@@ -35,11 +35,13 @@ CHANCE = 1e-6
 LAG_S = 2.0
 What = Literal[
     "throttled", "over-limit", "error-before", "error-after", "cut-before", "cut-after", "unavailable", "expired",
-    "slow", "conflict", "unprocessed", "stale",
+    "slow", "conflict", "unprocessed", "stale", "index-lag",
 ]  # fmt: skip
 Operation = Literal[
     "GetItem", "BatchGetItem", "Query", "Scan", "TransactGetItems", "PutItem", "UpdateItem", "DeleteItem",
     "BatchWriteItem", "TransactWriteItems", "ExecuteStatement", "BatchExecuteStatement", "ExecuteTransaction",
+    "CreateTable", "DescribeTable", "UpdateTable", "DeleteTable", "ListTables", "UpdateTimeToLive",
+    "DescribeTimeToLive", "ListStreams", "DescribeStream", "GetShardIterator", "GetRecords",
 ]  # fmt: skip
 
 
@@ -66,13 +68,13 @@ class ApiFaultOptions(Strict):
     )
     times: int = Field(default=0, ge=0, description="at most n calls, at each router; 0: no limit")
     lag: Duration | None = Field(
-        default=None, description="slow: the response delay; stale: the age of reads; 2s by default"
+        default=None, description="slow: the response delay; stale, index-lag: the age of reads; 2s by default"
     )
 
     @model_validator(mode="after")
     def can_be(self) -> ApiFaultOptions:
-        if self.lag is not None and self.what not in ("slow", "stale"):
-            raise ValueError(f"'lag' belongs to slow and stale, not to {self.what}")
+        if self.lag is not None and self.what not in TIMED:
+            raise ValueError(f"'lag' belongs to slow, stale and index-lag, not to {self.what}")
         if self.lag is not None and not 0 < self.lag <= SECONDS_MAX:
             raise ValueError(f"'lag' must be more than 0s and at most {SECONDS_MAX:g}s")
         if problem := ApiRule("", self.what, operations=tuple(self.operations), seconds=LAG_S).problem():

@@ -60,6 +60,12 @@ class Block(ContextDecorator, AbstractContextManager[T], Generic[T]):
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
         self._end(self._given.pop(), kind is not None)
 
+    async def __aenter__(self) -> T:
+        return self.__enter__()
+
+    async def __aexit__(self, *failure: Any) -> None:
+        self.__exit__(*failure)
+
     def __call__(self, function: F) -> F:
         self._used = True
         return super().__call__(function)

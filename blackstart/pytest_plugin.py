@@ -12,15 +12,17 @@ Each pytest-xdist worker has its own server, because a zone outage affects all t
 from __future__ import annotations
 
 import os
-import socket
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from importlib.util import find_spec
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 import pytest
 
 if TYPE_CHECKING:
+    from blackstart.beside_moto import BesideMoto
     from blackstart.testing import Database, Server
 
 SETTING: Final = "blackstart"
@@ -32,31 +34,56 @@ SHARED: Final = ("TESTS", "of-no-worth")
 """The keys of clients that are made before any test."""
 
 _server = pytest.StashKey["Server"]()
+_shared = pytest.StashKey["Database"]()
+_of_module = pytest.StashKey["Database"]()
+_moto = pytest.StashKey["BesideMoto"]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini(SETTING, "on: every DynamoDB client of this test run connects to a Blackstart database", default="")
     parser.addini(TOPOLOGY, "a shipped topology or a file; small has the archive that backups need", default="lean")
+    add = parser.getgroup("blackstart").addoption
+    add("--blackstart-sweep", action="store_true", help="rerun each test once for each DynamoDB call and fault")
+    add("--blackstart-faults", default="default", metavar="A,B", help="default, all, or names of faults to sweep with")
+    add("--blackstart-every-call", action="store_true", help="also sweep repeated calls from the same line")
+    add("--blackstart-time-limit", type=float, default=inf, metavar="SECONDS", help="try no more faults after this")
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """With ``blackstart = on``, point AWS clients at a test server before a conftest imports the application."""
-    value = str(early_config.getini(SETTING)).strip().lower()
-    if value in OFF:
+    if not is_on(early_config):
         return
-    if value not in ON:
-        raise pytest.UsageError(f"blackstart = {value}: must be on or off")
     from blackstart.aws_environment import STRANGERS, environment
     from blackstart.testing import Server
 
-    port = free_port()
+    # The controller of pytest-xdist gets one too: it imports conftests, and with --pdb it runs the tests.
+    server = early_config.stash[_server] = Server(topology=topology_of(early_config))
+    early_config.add_cleanup(server.close)
+    database = early_config.stash[_shared] = moto_of(early_config).database = server.database(*SHARED)
+    database.make_default()
     for name in STRANGERS:
         os.environ.pop(name, None)
-    os.environ |= environment(f"http://127.0.0.1:{port}", REGION, *SHARED)
-    if not only_starts_workers(early_config):
-        early_config.stash[_server] = Server(region_port=port, topology=topology_of(early_config))
-        early_config.stash[_server].wait()  # the application may use it while it is imported
+    os.environ |= environment(server.endpoint, region_of(early_config), *SHARED)
+    if early_config.known_args_namespace.blackstart_sweep:
+        from blackstart.sweep.pytest_report import Summary
+        from blackstart.sweep.pytest_runs import Reruns
+
+        early_config.pluginmanager.register(Reruns(early_config, database))
+        early_config.pluginmanager.register(Summary())
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    marker = "blackstart_sweep(skip=False, accept=()): exempt a test, or accept findings like 'cut-after UpdateItem'"
+    config.addinivalue_line("markers", marker)
+    if config.option.blackstart_sweep and _shared not in config.stash:
+        raise pytest.UsageError("a conftest loads the plug-in too late for a sweep: add -p blackstart.pytest_plugin")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if _moto in item.config.stash:
+        moto_of(item.config).attach()
 
 
 def topology_of(config: pytest.Config) -> str:
@@ -65,22 +92,32 @@ def topology_of(config: pytest.Config) -> str:
     return str(config.rootpath / named) if (config.rootpath / named).is_file() else named
 
 
-def only_starts_workers(config: pytest.Config) -> bool:
-    """Whether this is the pytest-xdist controller, which runs no tests."""
-    return "PYTEST_XDIST_WORKER" not in os.environ and bool(getattr(config.known_args_namespace, "numprocesses", None))
+def is_on(config: pytest.Config) -> bool:
+    try:
+        value = str(config.getini(SETTING)).strip().lower()
+    except (TypeError, pytest.UsageError) as error:
+        # Not every pytest has a type for "string or boolean", but the message ends with the value.
+        value = str(error).rpartition(": ")[2].lower()
+    if value not in ON + OFF:
+        raise pytest.UsageError(f"blackstart = {value}: must be on or off")
+    return value in ON or bool(config.known_args_namespace.blackstart_sweep)
 
 
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
+def region_of(config: pytest.Config) -> str:
+    """The region for all clients. Where moto may serve other services, it has to be one of AWS's."""
+    if find_spec("moto") is None or os.path.isfile(topology_of(config)):  # a file may insist on its own region
+        return REGION
+    return os.environ.get("AWS_DEFAULT_REGION") or os.environ.get("AWS_REGION") or "us-east-1"
 
 
-def pytest_unconfigure(config: pytest.Config) -> None:
-    server = config.stash.get(_server, None)
-    if server is not None:
-        server.close()
+def moto_of(config: pytest.Config) -> BesideMoto:
+    from blackstart.beside_moto import BesideMoto
+
+    if _moto not in config.stash:
+        patch = pytest.MonkeyPatch()
+        config.add_cleanup(patch.undo)
+        config.stash[_moto] = BesideMoto(patch)
+    return config.stash[_moto]
 
 
 @pytest.fixture(scope="session")
@@ -91,29 +128,62 @@ def blackstart_server(pytestconfig: pytest.Config) -> Server:
     server = pytestconfig.stash.get(_server, None)
     if server is None:
         server = pytestconfig.stash[_server] = Server(topology=topology_of(pytestconfig))
+        pytestconfig.add_cleanup(server.close)
     with suppress(ImportError):  # boto3 is optional; it loads while the server starts
         import blackstart.boto3_session  # noqa: F401
     return server
+
+
+def connect(config: pytest.Config, server: Server, patch: pytest.MonkeyPatch) -> Database:
+    """Point clients at the database of the module or the run, or else at a new one, until ``patch`` is undone."""
+    from blackstart.aws_environment import STRANGERS, environment
+
+    database = config.stash.get(_of_module, None) or config.stash.get(_shared, None) or server.database()
+    database.make_default()
+    for name in STRANGERS:
+        patch.delenv(name, raising=False)
+    region = region_of(config) if "moto" in sys.modules or _shared in config.stash else server.region
+    for name, value in environment(server.endpoint, region, database.access_key, database.secret_key).items():
+        patch.setenv(name, value)
+    if "boto3" in sys.modules:
+        from blackstart.boto3_session import fresh_session
+
+        patch.setattr("boto3.DEFAULT_SESSION", fresh_session())  # the old one has an earlier test's keys
+    moto = moto_of(config)
+    moto.attach()
+    patch.setattr(moto, "database", database)
+    patch.setattr(moto, "resets", False)
+    return database
+
+
+@pytest.fixture(scope="module")
+def blackstart_module(blackstart_server: Server, pytestconfig: pytest.Config) -> Iterator[Database]:
+    """A database for module-scoped fixtures. Each test starts with the tables and items that they left."""
+    with pytest.MonkeyPatch.context() as patch, connect(pytestconfig, blackstart_server, patch) as database:
+        database.clear()
+        pytestconfig.stash[_of_module] = database
+        yield database
+        del pytestconfig.stash[_of_module]
 
 
 @pytest.fixture
 def blackstart(
     blackstart_server: Server, pytestconfig: pytest.Config, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Database]:
-    """An empty database for this test. Clients created during the test connect to it; with ``blackstart = on``, so do
-    clients created earlier."""
-    from blackstart.aws_environment import STRANGERS
+    """A database for this test: empty, or as ``blackstart_module`` or an active ``mock_aws`` has it. Clients created
+    during the test connect to it; with ``blackstart = on``, so do clients created earlier."""
+    database = connect(pytestconfig, blackstart_server, monkeypatch)
+    start = database.snapshot() if _of_module in pytestconfig.stash or moto_of(pytestconfig).active else {}
+    if _shared in pytestconfig.stash and not start:
+        database.clear()  # tests without this fixture may leave tables
+    yield database
+    database.revert_leftovers()
+    database.restore(start)
+    database.ask("DELETE", "calls")
 
-    for name in STRANGERS:
-        monkeypatch.delenv(name, raising=False)
-    on = str(pytestconfig.getini(SETTING)).strip().lower() in ON
-    with blackstart_server.database(*(SHARED if on else ())) as database:
-        for name, value in database.environment.items():
-            monkeypatch.setenv(name, value)
-        if on:
-            database.clear()  # tests without this fixture may leave tables
-        if "boto3" in sys.modules:
-            from blackstart.boto3_session import fresh_session
 
-            monkeypatch.setattr("boto3.DEFAULT_SESSION", fresh_session())  # the old one has an earlier test's keys
-        yield database
+@pytest.fixture(autouse=True)
+def _blackstart_restores_module(request: pytest.FixtureRequest) -> None:
+    """A test may use a module's tables without asking for ``blackstart``."""
+    if _of_module in request.config.stash:
+        request.getfixturevalue("blackstart")

@@ -25,15 +25,18 @@ import secrets
 import subprocess
 import sys
 import tempfile
+import time
 import warnings
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote, urlsplit
 
 from blackstart.aws_environment import environment
 from blackstart.blocks import Block, Line, line_of_caller
+from blackstart.seed_files import packed
 
 WRITES: Final = ("PutItem", "UpdateItem", "DeleteItem", "BatchWriteItem", "TransactWriteItems")
 """For ``operations``. PartiQL statements are not among them."""
@@ -144,7 +147,9 @@ class Server:
     def database(self, access_key: str = "", secret_key: str = "") -> Database:
         """Return a :class:`Database` for the account with these keys (any are accepted), by default a new one."""
         access_key = access_key or "TEST" + secrets.token_hex(8).upper()
-        return Database(self, access_key, secret_key or secrets.token_urlsafe(30))
+        database = Database(self, access_key, secret_key or secrets.token_urlsafe(30))
+        database.ask("PUT", body={})
+        return database
 
     def ask(self, method: str, path: str, body: Any = None) -> Any:
         """Call the control API (``docs/control-api.yaml``) and return its JSON reply. Raises ``BlackstartError``."""
@@ -186,6 +191,7 @@ class Database:
         self.secret_key = secret_key
         self._standing: dict[str, Standing] = {}
         """Active faults and API faults, by id."""
+        self.faults_injected = 0
 
     def __enter__(self) -> Database:
         return self
@@ -227,6 +233,41 @@ class Database:
 
         return boto3.resource("dynamodb", **{**self.settings(az), **more})
 
+    def ask(self, method: str, path: str = "", body: Any = None) -> Any:
+        """Call the control API below this account's path."""
+        return self.server.ask(method, f"/accounts/{quote(self.access_key, safe='')}/{path}", body)
+
+    def make_default(self) -> None:
+        """Receive the requests of keys that have no :class:`Database`, such as moto's or hard-coded ones."""
+        self.ask("PUT", body={"default": True})
+
+    # Data.
+
+    def seed(self, *definitions: str | Path, items: Mapping[str, str | Path] | None = None) -> list[str]:
+        """Create tables from CloudFormation or SAM templates or the output of ``describe-table``. ``items`` names, by
+        table, a file or directory that ``blackstart import`` reads. Returns the names of all tables."""
+        seeds = [*map(packed, definitions), *(packed(source, table) for table, source in (items or {}).items())]
+        told = self.ask("POST", "seed", seeds)
+        for warning in told["warnings"]:
+            warnings.warn(warning, stacklevel=2)
+        return list(told["tables"])
+
+    def settle(self) -> list[str]:
+        """Wait until all tables are active and their indexes have caught up. Returns the tables' names."""
+        return list(self.ask("POST", "settle")["tables"])
+
+    def snapshot(self) -> dict[str, Any]:
+        """Each table's definition and items, by its name."""
+        return dict(self.ask("GET", "tables"))
+
+    def restore(self, snapshot: Mapping[str, Any]) -> None:
+        """Return to a :meth:`snapshot`."""
+        self.ask("PUT", "tables", snapshot)
+
+    def expire(self, after: float = 0.0) -> None:
+        """Delete the items whose TTL will have passed in ``after`` seconds, by this process's clock, frozen or not."""
+        self.ask("POST", "expire", {"now": time.time() + after})
+
     # Faults.
 
     def start_fault(self, action: str, select: str | Sequence[str] = "all", **more: Any) -> str:
@@ -240,6 +281,7 @@ class Database:
             self.server.ask("DELETE", f"/faults/{done['id']}")
             raise BlackstartError(f"{action} had no effect: {done['detail']}")
         words = f"the fault '{action} of {', '.join(selectors)}'"
+        self.faults_injected += 1
         self._standing[done["id"]] = Standing(words, f"/faults/{done['id']}", line_of_caller())
         return str(done["id"])
 
@@ -275,27 +317,31 @@ class Database:
         attempts: int = 0,
         times: int = 0,
         seconds: float = 0.0,
+        nth: int = 0,
     ) -> Block[Hits]:
         """Inject an API fault for this account while the block runs.
 
         ``what`` is one of ``throttled``, ``over-limit``, ``error-before``, ``error-after``, ``cut-before``,
-        ``cut-after``, ``unavailable``, ``expired``, ``slow``, ``conflict``, ``unprocessed`` and ``stale``. Errors use
-        DynamoDB's wording; *after* means that the request was executed. The other arguments select requests: all that
-        match, a ``share`` of the calls, or ``times`` calls per zone endpoint. SDKs retry automatically; ``attempts=1``
-        affects only a call's first attempt. ``seconds`` is the delay of ``slow`` responses or the age of ``stale``
-        reads. ``every=3, operations=WRITES`` is every third write.
+        ``cut-after``, ``unavailable``, ``expired``, ``slow``, ``conflict``, ``unprocessed``, ``stale`` and
+        ``index-lag``. Errors use DynamoDB's wording; *after* means that the request was executed.
+
+        The other arguments select requests: all that match, a ``share`` of the calls, or ``times`` calls per zone
+        endpoint. SDKs retry automatically; ``attempts=1`` affects only a call's first attempt. ``seconds`` is the delay
+        of ``slow`` responses or the age of ``stale`` reads. ``every=3, operations=WRITES`` is every third write, and
+        ``nth=3`` only the block's third call.
 
         The block receives a :class:`Hits`, which is filled in on exit. Warns if no request matched, because the test
         then proved nothing.
         """
         rule = {"tables": several(tables), "operations": several(operations), "keys": several(keys), "share": share}
         wanted = {"what": what, "access_key": self.access_key, **rule}
-        wanted |= {"every": every, "attempts": attempts, "times": times, "seconds": seconds}
+        wanted |= {"every": every, "attempts": attempts, "times": times, "seconds": seconds, "nth": nth}
         line = line_of_caller()
 
         def begin() -> Hits:
             hits = Hits()
             hits.id = self.server.ask("POST", "/api-faults", wanted)["id"]
+            self.faults_injected += 1
             self._standing[hits.id] = Standing(f"the API fault '{what}'", f"/api-faults/{hits.id}", line)
             return hits
 
@@ -327,7 +373,7 @@ class Database:
         """Check this account's requests so far. Raises :class:`NotRight` if an SDK retry after a lost response applied
         a call twice, an acknowledged write was lost, or a strongly consistent read was stale. No fault may be
         active."""
-        told = self.server.ask("POST", f"/accounts/{quote(self.access_key)}/check")
+        told = self.ask("POST", "check")
         if told["problems"]:
             first, more = told["problems"][:PROBLEMS_SHOWN], len(told["problems"]) - PROBLEMS_SHOWN
             raise NotRight("\n".join([*first, f"and {more} more"] if more > 0 else first))
@@ -336,15 +382,19 @@ class Database:
 
     def close(self) -> None:
         """Revert active faults, with a warning for each, and drop all tables."""
+        self.revert_leftovers()
+        self.clear()
+
+    def revert_leftovers(self) -> None:
+        """Revert active faults, with a warning for each."""
         while self._standing:
             _, (words, path, line) = self._standing.popitem()
             line.warn(f"{words} was still active at the end, and was reverted", FaultLeftIn)
             self.server.ask("DELETE", path)
-        self.clear()
 
     def clear(self) -> None:
         """Drop all tables."""
-        self.server.ask("DELETE", f"/accounts/{quote(self.access_key)}")
+        self.ask("DELETE")
 
 
 def several(names: str | Sequence[str | int]) -> list[str]:

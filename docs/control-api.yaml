@@ -109,6 +109,13 @@ paths:
         "200": {description: What came of it, content: {application/json: {schema: {$ref: "#/components/schemas/Counts"}}}}
         "404": {$ref: "#/components/responses/Refused"}
   /accounts/{access_key}:
+    put:
+      summary: Declare a key; the default one also gets the requests of undeclared keys, where any credentials are accepted
+      parameters: [{$ref: "#/components/parameters/AccessKey"}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, properties: {default: {type: boolean}}}}}}
+      responses:
+        "200": {description: Done}
+        "400": {$ref: "#/components/responses/Refused"}
     delete:
       summary: Drop all tables of an access key, where any credentials are accepted
       parameters: [{name: access_key, in: path, required: true, schema: {type: string}}]
@@ -128,10 +135,57 @@ paths:
           description: What is wrong, in words
           content: {application/json: {schema: {$ref: "#/components/schemas/Verdict"}}}
         "400": {$ref: "#/components/responses/Refused"}
+  /accounts/{access_key}/calls:
+    get:
+      summary: The calls of a key in order, among the cluster's last 20,000, and the items that they wrote
+      parameters: [{$ref: "#/components/parameters/AccessKey"}]
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {$ref: "#/components/schemas/Calls"}}}}
+    delete:
+      summary: Forget the calls so far, also for the check
+      parameters: [{$ref: "#/components/parameters/AccessKey"}]
+      responses:
+        "200": {description: Done}
+  /accounts/{access_key}/tables:
+    get:
+      summary: Take a snapshot
+      parameters: [{$ref: "#/components/parameters/AccessKey"}]
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {$ref: "#/components/schemas/Snapshot"}}}}
+    put:
+      summary: Return to a snapshot of up to 32 MiB
+      parameters: [{$ref: "#/components/parameters/AccessKey"}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Snapshot"}}}}
+      responses:
+        "200": {description: Done}
+        "400": {$ref: "#/components/responses/Refused"}
+  /accounts/{access_key}/seed:
+    post:
+      summary: Create and fill tables from files
+      parameters: [{$ref: "#/components/parameters/AccessKey"}]
+      requestBody: {required: true, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Seed"}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {$ref: "#/components/schemas/Tables"}}}}
+        "400": {$ref: "#/components/responses/Refused"}
+  /accounts/{access_key}/settle:
+    post:
+      summary: Wait until tables are active and indexes have caught up
+      parameters: [{$ref: "#/components/parameters/AccessKey"}]
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {$ref: "#/components/schemas/Tables"}}}}
+  /accounts/{access_key}/expire:
+    post:
+      summary: Delete the items whose TTL has passed at a Unix time
+      parameters: [{$ref: "#/components/parameters/AccessKey"}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, required: [now], properties: {now: {type: number}}}}}}
+      responses:
+        "200": {description: Done}
+        "400": {$ref: "#/components/responses/Refused"}
 components:
   securitySchemes:
     token: {type: http, scheme: bearer}
   parameters:
+    AccessKey: {name: access_key, in: path, required: true, schema: {type: string}}
     Id: {name: id, in: path, required: true, schema: {type: string}}
   responses:
     Refused:
@@ -190,6 +244,7 @@ components:
         attempts: {type: integer, minimum: 0, default: 0, description: only the first so many attempts of a call; 0 means all}
         times: {type: integer, minimum: 0, default: 0, description: at most so many calls at each router; 0 means no limit}
         seconds: {type: number, description: how late slow answers are, how old stale reads are}
+        nth: {type: integer, minimum: 0, default: 0, description: only the n-th call of this key and these operations from now on}
     BadAnswerInForce:
       type: object
       required: [id, what, access_key, tables, operations, ends_in_s, matched, chosen, hit]
@@ -221,3 +276,32 @@ components:
           items: {type: string}
           description: calls that did their work twice, acknowledged writes that are gone, stale strong reads
         doubt: {type: string, description: what could not be judged; empty where all could}
+    Calls:
+      type: object
+      properties:
+        calls:
+          type: array
+          items: {properties: {id: {type: string}, operation: {type: string}, request: {type: string, maxLength: 600}}}
+        items:
+          type: array
+          description: empty unless any credentials are accepted
+          items: {properties: {table: {type: string}, before: {type: [object, "null"]}, after: {type: [object, "null"]}}}
+    Snapshot:
+      type: object
+      additionalProperties:
+        required: [definition]
+        properties:
+          definition: {type: object, description: a CreateTable request}
+          ttl: {type: string, description: the TTL attribute}
+          items: {type: array, items: {type: object}}
+    Seed:
+      type: object
+      required: [files]
+      properties:
+        files: {type: object, additionalProperties: {type: string, contentEncoding: base64}}
+        table: {type: string, description: whose items the files hold; without it they define tables}
+    Tables:
+      type: object
+      properties:
+        tables: {type: array, items: {type: string}}
+        warnings: {type: array, items: {type: string}}

@@ -12,6 +12,11 @@ from chaos.commands.serving import FIRST_PORT, LOOPBACK, PORT_MAX, ServeOptions
 
 app = typer.Typer(add_completion=False, rich_markup_mode=None)  # its boxes would cut a long flag off at 80 columns
 
+SeedOption = Annotated[
+    list[str] | None,
+    typer.Option(metavar="[TABLE=]FILE", help="Tables from a template or describe-table's output, or a table's items."),
+]
+
 
 @app.command()
 def serve(
@@ -37,11 +42,14 @@ def serve(
         typer.Option("--with-parent", help="End when stdin closes, as it does when the program that started it ends."),
     ] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Once it serves, print one JSON object on stdout.")] = False,
+    seed: SeedOption = None,
 ) -> None:
     """Serve a whole cluster from this process until Ctrl-C.
 
     Keys are random unless BLACKSTART_ACCESS_KEY, BLACKSTART_SECRET_KEY and BLACKSTART_TOKEN are set.
     """
     kept_in = None if data is None else str(data)
-    options = ServeOptions(port, topology, kept_in, anybody, listen, region_port, control_port, with_parent, as_json)
+    options = ServeOptions(
+        port, topology, kept_in, anybody, listen, region_port, control_port, with_parent, as_json, tuple(seed or ())
+    )
     serving.serve(options)

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 
 from blackstart.errors import InputError
+from blackstart.seed_files import packed_option
 from chaos.commands.cluster import reach
 from cluster.sim.collector import rare_collections
 
@@ -49,6 +50,7 @@ class ServeOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     control_port: Port | None = msgspec.field(default=None, name="--control-port")
     with_parent: bool = msgspec.field(default=False, name="--with-parent")
     as_json: bool = msgspec.field(default=False, name="--json")
+    seeds: tuple[str, ...] = msgspec.field(default=(), name="--seed")
 
 
 def plainly(arguments: Sequence[str]) -> ServeOptions | None:
@@ -78,6 +80,7 @@ def serve(options: ServeOptions) -> None:
 
     if not only_here(options.listen) and options.anybody:
         raise InputError("--accept-any-credentials would let anybody in who reaches this machine", hint=NAMED_KEYS)
+    seeds = [packed_option(each) for each in options.seeds]
     given_token = os.environ.get("BLACKSTART_TOKEN", "")
     kept = None if options.data is None else Kept(Path(options.data))
     chosen = choose(options.topology, kept, options.anybody)
@@ -101,7 +104,7 @@ def serve(options: ServeOptions) -> None:
                 show(made, None if options.control_port is None else given_token)
 
         disks, keep = (None, None) if kept is None else (kept.disks, kept.keep)
-        wishes = Wishes(disks, options.listen, options.control_port or 0, options.region_port, given_token, keep)
+        wishes = Wishes(disks, options.listen, options.control_port or 0, options.region_port, given_token, keep, seeds)
         serve_record(record, serving, stdin_closed if options.with_parent else lambda: False, wishes)
     finally:
         record.remove()

@@ -18,6 +18,7 @@ from cluster.api.tables import ACCOUNT
 from cluster.node.rpc import RpcError
 
 if TYPE_CHECKING:
+    from chaos.embedded.calls import CallLog
     from cluster.sim.simulation import Simulation
 
 LASTING_S: Final = 600.0
@@ -38,6 +39,8 @@ class WantedAnswer(msgspec.Struct, forbid_unknown_fields=True):
     attempts: int = 0
     times: int = 0
     seconds: float = 0.0
+    nth: int = 0
+    """Only the n-th call from now on, counting those of ``access_key`` and ``operations`` at all routers."""
 
 
 class ActiveAnswers(msgspec.Struct):
@@ -62,29 +65,47 @@ class UnknownAnswer(InputError):
 class BadRequests:
     """Installs, lists and removes API fault rules on all routers of an embedded cluster."""
 
-    def __init__(self, sim: Simulation, routers: list[str], access_key: str) -> None:
+    def __init__(self, sim: Simulation, routers: list[str], access_key: str, calls: CallLog) -> None:
         """Start with no API fault rules. ``access_key`` is the key of the cluster's own account."""
         self._sim = sim
         self._routers = routers
         self._own = access_key
+        self._calls = calls
+        self._begun_after: dict[str, int] = {}
+        """For each rule with ``nth``, the serial number of the last call before it."""
         self._last = 0
         self._standing: dict[str, tuple[WantedAnswer, dict[str, Any], float]] = {}
         """Rules not yet removed, by id: request, form sent to routers, and expiry time."""
 
     def begin(self, wanted: WantedAnswer) -> dict[str, Any]:
         """Install an API fault rule on the routers and return its id. Raises :class:`InputError` if invalid."""
-        for name in ("attempts", "times"):
+        for name in ("attempts", "times", "nth"):
             if getattr(wanted, name) < 0:
                 raise InputError(f"'{name}' must be at least 1, or 0 for no limit, not {getattr(wanted, name)}")
+        if wanted.nth and (wanted.tables or wanted.keys):
+            raise InputError("'nth' counts the calls to all tables", hint="Leave out 'tables' and 'keys'.")
         self._last += 1
         rule = msgspec.to_builtins(wanted)
+        del rule["nth"]
         key = rule.pop("access_key")
         account = "" if not key else ACCOUNT if key == self._own else account_of(key)
         fault = {**rule, "id": f"a{self._last}", "seed": str(self._last), "account": account}
+        if wanted.nth:
+            self._begun_after[fault["id"]] = self._calls.serial
         for router in self._running():
             self._call(router, "api-fault", {"fault": fault, "for_s": LASTING_S})
         self._standing[fault["id"]] = wanted, fault, self._sim.now + LASTING_S
         return {"id": fault["id"]}
+
+    def admits(self, fault_id: str, call: str) -> bool:
+        """Whether a rule may affect a call, as far as ``nth`` goes."""
+        if fault_id not in self._begun_after:
+            return True
+        if fault_id not in self._standing:
+            return False  # it is being installed or removed
+        wanted = self._standing[fault_id][0]
+        calls = self._calls.of(wanted.access_key, wanted.operations, self._begun_after[fault_id])
+        return len(calls) >= wanted.nth and calls[wanted.nth - 1].id == call
 
     def renew(self) -> None:
         """Resend the active API fault rules, which a restarted router has lost. Other routers keep their counts."""
@@ -98,7 +119,9 @@ class BadRequests:
         if self._standing.pop(fault_id, None) is None:
             hint = f"Active: {', '.join(self._standing) or 'none'}."
             raise UnknownAnswer(f"there is no API fault {fault_id}", hint=hint)
-        return {"id": fault_id, **self._counts("api-fault-lift", [fault_id])[fault_id]}
+        counts = self._counts("api-fault-lift", [fault_id])[fault_id]
+        self._begun_after.pop(fault_id, None)
+        return {"id": fault_id, **counts}
 
     def end_all(self) -> list[dict[str, Any]]:
         """Remove all API fault rules, newest first, and return their request counts."""

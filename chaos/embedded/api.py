@@ -12,6 +12,7 @@ import msgspec
 
 from blackstart.errors import BlackstartError, InputError
 from chaos.embedded.answers import UnknownAnswer, WantedAnswer
+from chaos.systems.dynamo.tables import Table
 from cluster.embedded.web import Text
 from cluster.wire.prometheus import CONTENT_TYPE
 
@@ -23,10 +24,21 @@ if TYPE_CHECKING:
 Answer = tuple[int, Any]
 
 
+class Declaration(msgspec.Struct, forbid_unknown_fields=True):
+    default: bool = False
+
+
+class Expiry(msgspec.Struct, forbid_unknown_fields=True):
+    now: float
+
+
 ROUTES = (
     "GET /", "GET /metrics", "GET /faults", "POST /faults", "DELETE /faults", "DELETE /faults/{id}",
     "GET /api-faults", "POST /api-faults", "DELETE /api-faults", "DELETE /api-faults/{id}",
     "POST /accounts/{access_key}/check", "DELETE /accounts/{access_key}", "POST /nodes",
+    "PUT /accounts/{access_key}", "GET /accounts/{access_key}/calls", "DELETE /accounts/{access_key}/calls",
+    "GET /accounts/{access_key}/tables", "PUT /accounts/{access_key}/tables", "POST /accounts/{access_key}/seed",
+    "POST /accounts/{access_key}/settle", "POST /accounts/{access_key}/expire",
     "GET /archive/names/{prefix}", "GET /archive/objects/{name}",
 )  # fmt: skip
 
@@ -76,11 +88,52 @@ def _carry_out(service: Service, method: str, route: list[str], body: bytes) -> 
             return 201, service.requests.begin(msgspec.json.decode(body, type=WantedAnswer))
         case "DELETE", ["api-faults", fault_id]:
             return 200, service.requests.end(fault_id)
-        case "POST", ["accounts", access_key, "check"]:
-            return 200, service.judge(unquote(access_key))
-        case "DELETE", ["accounts", access_key]:
-            return 200, {"tables": service.drop_account(unquote(access_key))}
+        case _, ["accounts", access_key, *rest]:
+            if (told := _of_account(service, method, unquote(access_key), "/".join(rest), body)) is not None:
+                return 200, told
     return 404, {"error": f"there is no {method} /{'/'.join(route)} here; there are {', '.join(ROUTES)}"}
+
+
+def _of_account(service: Service, method: str, key: str, what: str, body: bytes) -> dict[str, Any] | None:
+    """Handle a request below ``/accounts/{access_key}``; None if there is no such route."""
+    accounts = service.accounts
+    match method, what:
+        case "PUT", "":
+            accounts.declare(key, msgspec.json.decode(body, type=Declaration).default)
+        case "DELETE", "":
+            dropped = service.drop_account(key)
+            service.forget(key)
+            return {"tables": dropped}
+        case "POST", "check":
+            return service.judge(key)
+        case "GET", "calls":
+            calls = [{"id": it.id, "operation": it.operation, "request": it.request} for it in accounts.calls.of(key)]
+            return {"calls": calls, "items": service.witness.changed_items(key) if service.witness else []}
+        case "DELETE", "calls":
+            service.forget(key)
+        case "GET", "tables":
+            accounts.settle(key)
+            return accounts.tables(key).snapshot()
+        case "PUT", "tables":
+            snapshot = msgspec.json.decode(body, type=dict[str, Table])
+            if snapshot or key == service.record.access_key:
+                accounts.settle(key)
+                accounts.tables(key).restore(snapshot)
+                accounts.settle(key)
+            else:
+                service.drop_account(key)  # which is much faster
+        case "POST", "seed":
+            from chaos.embedded.seeding import Seed, seed
+
+            warnings = seed(accounts.tables(key), msgspec.json.decode(body, type=list[Seed]))
+            return {"tables": accounts.settle(key), "warnings": warnings}
+        case "POST", "settle":
+            return {"tables": accounts.settle(key)}
+        case "POST", "expire":
+            accounts.expire(key, msgspec.json.decode(body, type=Expiry).now)
+        case _:
+            return None
+    return {}
 
 
 def inject(faults: FaultsByHand, body: bytes) -> Answer:

@@ -11,13 +11,14 @@ import gc
 import os
 import secrets
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
 from blackstart.errors import InputError, PlatformError
+from chaos.embedded.accounts import Accounts
 from chaos.embedded.answers import BadRequests
 from chaos.embedded.condition import LOOK_S as GLANCE_S
 from chaos.embedded.condition import Condition
@@ -32,6 +33,7 @@ from cluster.embedded.web import Desk, WaitingRequest
 from cluster.node.config import Limits, Peer, load
 from cluster.node.metrics import NodeMetrics, scraped
 from cluster.node.process import Node
+from cluster.node.router.node import Router
 from cluster.runtime import embedded, state
 from cluster.sim.collector import rare_collections
 from cluster.sim.deploy import grow, start
@@ -80,6 +82,8 @@ class Wishes(NamedTuple):
     """The control API's token; generated if empty."""
     keep: Callable[[ClusterState], None] | None = None
     """Called with the record when nodes are added, before they have disks."""
+    seeds: Sequence[dict[str, Any]] = ()
+    """For the cluster's own account, as :mod:`blackstart.seed_files` packs them."""
 
 
 NO_WISHES: Final = Wishes()
@@ -103,7 +107,8 @@ class Service:
         self.condition = Condition(self.sim, self.running, self._let_run)
         self._faults: FaultsByHand | None = None
         routers = [node.name for node in record.nodes.values() if node.role == "router"]
-        self.requests = BadRequests(self.sim, routers, record.access_key)
+        self.accounts = Accounts(self.sim, self.running, self._let_run, record)
+        self.requests = BadRequests(self.sim, routers, record.access_key, self.accounts.calls)
         self.witness = Witness(self.sim, self.running, self._let_run) if record.topology.any_credentials else None
         """Only with ``any_credentials``, as in tests."""
         self.desk: Desk
@@ -145,6 +150,8 @@ class Service:
         if lacking := self.condition.wait_until_served(START_S):
             raise PlatformError(f"the cluster does not serve {START_S:g} s after its start: {lacking}")
         wishes = self._wishes
+        if wishes.seeds:
+            self._seed()
         routers = {az: router.name for az in record.endpoints if (router := record.published_router(az)) is not None}
         home = record.topology.zones_by_region[record.topology.region]
         ways_in = [Way(client_of(az), router) for az, router in routers.items() if az in home]
@@ -162,6 +169,14 @@ class Service:
             f"http://127.0.0.1:{region}",
         )  # fmt: skip
         state.write_private(embedded.ways_of(record), msgspec.json.encode(ways))
+
+    def _seed(self) -> None:
+        from chaos.embedded.seeding import Seed, seed
+
+        tables = self.accounts.tables(self.record.access_key)
+        kept = tables.names()  # from an earlier start with --data
+        for warning in seed(tables, msgspec.convert(self._wishes.seeds, list[Seed]), spared=kept):
+            print(warning, file=sys.stderr)
 
     def start_added(self) -> list[str]:
         """Reload the cluster's stored record and start the nodes that are new in it; return their names."""
@@ -187,6 +202,9 @@ class Service:
             self._planted.module.install(node)
         if self.witness is not None:
             self.witness.watch(node)
+        self.accounts.watch(node)
+        if isinstance(node.role, Router):
+            node.role.api_faults.admits = self.requests.admits
         self._metrics[config.name] = NodeMetrics(node)
         await node.run()
         self.condition.begun(node)
@@ -231,12 +249,17 @@ class Service:
             with contextlib.suppress(OSError), self.record.events_of(node).open("ab") as file:
                 file.writelines(said)
 
+    def forget(self, access_key: str) -> None:
+        """Discard the recorded calls and history of an access key."""
+        self.accounts.calls.forget(access_key)
+        if self.witness is not None:
+            self.witness.forget(access_key)
+
     def drop_account(self, access_key: str) -> int:
         """Drop all tables of an access key and return their number. Raises :class:`PlatformError`."""
         if access_key == self.record.access_key:
             raise InputError("that is the cluster's own key", hint="Its tables are deleted one by one.")
-        if self.witness is not None:
-            self.witness.forget(access_key)
+        self.accounts.resume_ttl(access_key)
         if self._drops >= DROPS_PER_COLLECTION:  # not right after a drop: storage nodes let go of it a moment later
             self._drops = 0
             gc.collect()

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import msgspec
 
 from blackstart.errors import PlatformError
+from chaos.embedded.inner_client import INTERNAL
 from cluster.api.accounts import account_of
 from cluster.api.tables import own_name, owner_of
 from cluster.core.commands import Command
@@ -151,6 +152,8 @@ class Witness:
 
     def _mark(self, request: Request, command: Command) -> Command:
         """Tag a storage command with the client's API call that caused it."""
+        if request.headers.get("host") == INTERNAL:
+            return command
         origin = self._origin(request)
         if command.kind != "get":
             self._unanswered.add(origin.call)
@@ -255,6 +258,19 @@ class Witness:
             if result.result == "unknown" and result.looked_at:
                 doubts.append(result.why)
         return WitnessVerdict(judged_count, problems, "; ".join(doubts))
+
+    def changed_items(self, access_key: str) -> list[dict[str, Any]]:
+        """Each item that an account's calls wrote, before the first and after the last of them."""
+
+        def item(image: bytes | None) -> msgspec.Raw:
+            return msgspec.Raw(body(image) or b"null")
+
+        known = self._accounts.get(account_of(access_key), WitnessedAccount())
+        return [
+            {"table": own_name(each[0].table), "before": item(each[0].before), "after": item(each[-1].after)}
+            for each in writes_by_item(known.decisions)
+            if each
+        ]
 
     def _read(self, item: tuple[str, bytes], table: str) -> bool:
         """Read an item at its leader, which records the read. False if the table was dropped. Raises

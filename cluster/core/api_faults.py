@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from hashlib import blake2b
 from typing import Any, NamedTuple
@@ -218,6 +218,8 @@ class ApiFaults:
 
     def __init__(self) -> None:
         self._standing: dict[str, ActiveApiFault] = {}
+        self.admits: Callable[[str, str], bool] = lambda fault_id, call: True
+        """Lets an embedded cluster, which sees the calls of all routers, limit a fault to one call."""
 
     def put(self, fault: ApiFault, until: float) -> None:
         """Activate a fault, or update the end time of an active one. Raises :class:`ValueError` if invalid."""
@@ -242,7 +244,8 @@ class ApiFaults:
 
     def choose(self, asked: Asked, now: float) -> ActiveApiFault | None:
         """Return the first active fault that selects the request, or None."""
-        return next((each for each in self.standing(now) if each.choose(asked)), None)
+        admitted = (each for each in self.standing(now) if self.admits(each.fault.id, asked.call))
+        return next((each for each in admitted if each.choose(asked)), None)
 
     def told(self, now: float) -> list[dict[str, Any]]:
         """The status and counters of all faults; expired faults are listed until they are reverted."""

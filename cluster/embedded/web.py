@@ -19,7 +19,8 @@ from cluster.embedded.sockets import LOOPBACK, Listener
 from cluster.sim.loop import SimLoop
 from cluster.wire.http import HttpConnection, Request, failure_response, response
 
-BODY_BYTES_MAX: Final = 1024 * 1024
+BODY_BYTES_MAX: Final = 32 * 1024 * 1024
+"""Seed files and snapshots come in one request."""
 _encode = msgspec.json.Encoder(enc_hook=str).encode
 
 

@@ -68,7 +68,7 @@ UNSERVED = {
         "VectorIndexUpdates",
     },
 }
-"""Members that belong to what this database does not have, and ignores."""
+"""Members that belong to what this database does not have, and refuses by name."""
 
 
 def fields_of(operation: str) -> tuple[Field, ...]:

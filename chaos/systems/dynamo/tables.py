@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from blackstart.errors import PlatformError
+from blackstart.errors import InputError, PlatformError
 from cluster.api import restores
 
 Json = dict[str, Any]
@@ -23,6 +23,10 @@ class Table(msgspec.Struct, forbid_unknown_fields=True):
     definition: Json
     ttl: str = ""
     items: list[Json] = []
+
+    def __post_init__(self) -> None:
+        if "TableName" not in self.definition:
+            raise ValueError("a definition needs a TableName")
 
 
 def definition_of(description: Json) -> Json:
@@ -59,16 +63,25 @@ class Tables:
     def names(self) -> list[str]:
         return list(self._paged("ListTables", "TableNames", "TableName"))
 
+    def is_steady(self, name: str) -> bool:
+        """Whether no change of a table, its indexes or its TTL setting is under way."""
+        try:
+            table, ttl = self._describe(name), self._ttl(name)
+        except InputError:
+            return False  # it has just been deleted
+        indexes = (index["IndexStatus"] for index in table.get("GlobalSecondaryIndexes", ()))
+        return {table["TableStatus"], ttl["TimeToLiveStatus"], *indexes} <= {"ACTIVE", "ENABLED", "DISABLED"}
+
     def create(self, definition: Json, ttl: str = "") -> None:
         name = definition["TableName"]
         self._call("CreateTable", **definition)
-        self.wait(f"creating {name}", lambda: self._describe(name)["TableStatus"] == "ACTIVE")
+        self.wait(f"creating {name}", lambda: self.is_steady(name))
         if ttl:
             setting = {"Enabled": True, "AttributeName": ttl}
             self._call("UpdateTimeToLive", TableName=name, TimeToLiveSpecification=setting)
 
     def delete(self, name: str) -> None:
-        self.wait(f"updating {name}", lambda: self._describe(name)["TableStatus"] == "ACTIVE")
+        self.wait(f"updating {name}", lambda: self.is_steady(name))
         if self._describe(name).get("DeletionProtectionEnabled"):
             self._call("UpdateTable", TableName=name, DeletionProtectionEnabled=False)
         self._call("DeleteTable", TableName=name)
@@ -89,7 +102,7 @@ class Tables:
             self.wait(f"writing to {name}", write_batch)
 
     def read(self, name: str) -> Table:
-        ttl = self._call("DescribeTimeToLive", TableName=name)["TimeToLiveDescription"]
+        ttl = self._ttl(name)
         attribute = ttl["AttributeName"] if ttl["TimeToLiveStatus"] in ("ENABLING", "ENABLED") else ""
         items = self._paged("Scan", "Items", "Key", TableName=name, ConsistentRead=True)
         return Table(definition_of(self._describe(name)), attribute, list(items))
@@ -112,6 +125,9 @@ class Tables:
 
     def _describe(self, name: str) -> Json:
         return dict(self._call("DescribeTable", TableName=name)["Table"])
+
+    def _ttl(self, name: str) -> Json:
+        return dict(self._call("DescribeTimeToLive", TableName=name)["TimeToLiveDescription"])
 
     def _paged(self, operation: str, member: str, cursor: str, **request: Any) -> Iterator[Any]:
         while True:

@@ -31,11 +31,11 @@ class Order:
 class ApiFaultsAtRouter:
     """Serves the RPCs ``api-fault``, ``api-fault-lift`` and ``api-faults``, which return faults and their counts."""
 
-    def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
+    def __init__(self, world: World, config: NodeConfig, rpc: Rpc, faults: ApiFaults) -> None:
         self._world = world
         self._config = config
         self._rpc = rpc
-        self._faults = ApiFaults()
+        self._faults = faults
         self._guard: Callable[[], None] = lambda: None
         self._bad: BadAnswers | None = None
         rpc.register("api-fault", self._put, Order)

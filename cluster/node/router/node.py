@@ -14,6 +14,7 @@ from cluster.api import DataOperation, find_operation, read_body
 from cluster.api.accounts import catalog_name
 from cluster.api.operation import CompositeOperation
 from cluster.core.access.policy import Principal
+from cluster.core.api_faults import ApiFaults
 from cluster.core.capacity.units import units_of
 from cluster.core.commands import Command, Outcome
 from cluster.core.errors import ApiError
@@ -66,7 +67,10 @@ class Router:
         self._meter = RequestMeter()
         rpc.register_async("access-changed", self._credentials.changed, tuple[int, list[str]])
         self._edge = Edge(world, self.serve, self._give_up)
-        ApiFaultsAtRouter(world, config, rpc).attach(self._edge, self)
+        self.api_faults = ApiFaults()
+        ApiFaultsAtRouter(world, config, rpc, self.api_faults).attach(self._edge, self)
+        self.arrived: Callable[[Request], None] | None = None
+        """Told of each request before it is authenticated, possibly more than once."""
         self.mark: Callable[[Request, Command], Command] | None = None
         """For whoever watches the cluster from within: what is sent to the leader in a command's place."""
         self._served: dict[int, int] = {}
@@ -108,6 +112,8 @@ class Router:
 
     def open(self, request: Request, answer: Answer) -> Exchange:
         """Start a request-response exchange, assigning the request id that the response will carry."""
+        if self.arrived is not None:
+            self.arrived(request)
         return Exchange(request, answer, errors.request_id(self._world.rng))
 
     def serve(self, request: Request, answer: Answer) -> None:

@@ -21,13 +21,13 @@ DOCS = Path(__file__).resolve().parents[3] / "docs"
 BLOCKS = re.findall(r"```python\n# (\S+)[^\n]*\n(.*?)```", (DOCS / "testing-your-application.md").read_text(), re.S)
 
 
-def played(path: Path, shop: str) -> str:
+def played(path: Path, shop: str, *flags: str) -> str:
     """What pytest says of the page's tests with this shop, in a project that knows nothing of ours."""
     tests = "\n\n".join(text for name, text in BLOCKS if name.startswith("test_shop.py"))
     (path / "shop.py").write_text(shop)
     (path / "test_shop.py").write_text(tests)
     program = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--rootdir", str(path), str(path)]
-    return subprocess.run(program, cwd=path, capture_output=True, text=True).stdout
+    return subprocess.run([*program, *flags], cwd=path, capture_output=True, text=True).stdout
 
 
 @pytest.mark.slow
@@ -39,6 +39,14 @@ def test_the_example_shows_the_double_charge_and_passes_once_it_is_mended(tmp_pa
     assert "2 failed, 2 passed" in said, said
     said = played(tmp_path, mended)
     assert "4 passed" in said, said
+
+
+@pytest.mark.slow
+def test_a_sweep_of_the_happy_path_finds_the_double_charge_and_nothing_once_it_is_mended(tmp_path):
+    shops = [text for name, text in BLOCKS if name.startswith("shop.py")]
+    for shop, findings in zip(shops, (1, 0), strict=True):
+        said = played(tmp_path, shop, "--blackstart-sweep", "-k", "is_charged")
+        assert f"Faults tried: 6. Findings: {findings}.\n" in said, said
 
 
 def fields(struct: type[msgspec.Struct]) -> set[str]:

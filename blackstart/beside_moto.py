@@ -1,0 +1,96 @@
+"""Gives suites that were written for moto what they rely on, while moto serves their other services.
+
+moto ignores requests to loopback, so DynamoDB's reach the cluster. Inside ``mock_aws``, changes of tables and indexes
+are complete at once, small provisioned tables are not throttled, and tables disappear when moto resets its data.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+import pytest
+
+if TYPE_CHECKING:
+    from blackstart.testing import Database
+
+CHANGES: Final = ("CreateTable", "UpdateTable", "DeleteTable", "UpdateTimeToLive")
+HEADROOM: Final = 900
+"""Capacity units that are added to requests and subtracted from responses. A small table still has one partition."""
+
+
+class BesideMoto:
+    """Follows ``mock_aws`` on behalf of the database that clients currently reach."""
+
+    def __init__(self, patch: pytest.MonkeyPatch) -> None:
+        self.database: Database | None = None
+        self.resets = True
+        """False while a fixture of ours decides how long tables live."""
+        self._patch = patch
+        self._attached = False
+        self._created: set[str] = set()
+        """Tables that were last created under moto. Kept after a reset, since a snapshot may bring them back."""
+
+    def attach(self) -> None:
+        """Hook into moto and botocore, if the suite has imported moto by now."""
+        mock = getattr(sys.modules.get("moto.core.models"), "MockAWS", None)
+        if mock is None or self._attached:
+            return
+        from botocore.client import BaseClient
+
+        self._attached = True
+        reset, call = mock.reset, BaseClient._make_api_call
+
+        def reset_both(instance: object) -> None:
+            reset(instance)
+            self._reset()
+
+        def call_either(client: Any, operation_name: str, api_params: dict[str, Any]) -> Any:
+            if self.database is None or client.meta.endpoint_url != self.database.endpoint:
+                return call(client, operation_name, api_params)
+            if operation_name == "CreateTable":  # beforehand, since a call that fails may still take effect
+                new = {str(api_params.get("TableName"))} - set(self.database.settle())
+                self._created = self._created | new if self.active else self._created - new
+            send = partial(call, client, operation_name)
+            return _call_as_moto(self.database, send, operation_name, api_params) if self.active else send(api_params)
+
+        self._patch.setattr(mock, "reset", reset_both)
+        self._patch.setattr(BaseClient, "_make_api_call", call_either)
+
+    @property
+    def active(self) -> bool:
+        """Whether a ``mock_aws`` is in force."""
+        models = sys.modules.get("moto.core.models")
+        return bool(models and models.botocore_stubber.enabled)
+
+    def _reset(self) -> None:
+        """Drop only the tables that were created under moto, which a suite may use for other services alone."""
+        if self.resets and self.database is not None and self._created & (names := set(self.database.settle())):
+            tables = self.database.snapshot() if names - self._created else {}
+            self.database.restore({name: it for name, it in tables.items() if name not in self._created})
+
+
+def _call_as_moto(database: Database, send: Callable[[Any], Any], operation: str, request: dict[str, Any]) -> Any:
+    if "IndexName" in request:
+        database.settle()
+    if operation not in (*CHANGES, "DescribeTable"):
+        return send(request)
+    answer = _with_units(send(_with_units(request, HEADROOM)), -HEADROOM)
+    if operation in CHANGES:
+        database.settle()
+    if operation == "CreateTable" and "TableDescription" in answer:  # a stubbed answer may be empty
+        answer["TableDescription"]["TableStatus"] = "ACTIVE"
+    return answer
+
+
+def _with_units(value: Any, more: int) -> Any:
+    """A copy of a request or response with more provisioned units. Zero, which means on demand, stays zero."""
+    if isinstance(value, list):
+        return [_with_units(each, more) for each in value]
+    if not isinstance(value, dict):
+        return value
+    units = {name: it for name, it in value.items() if name.endswith("CapacityUnits") and isinstance(it, int)}
+    copy = {name: _with_units(each, more) for name, each in value.items()}
+    return copy | {name: it + more for name, it in units.items() if min(it, it + more) > 0}

@@ -1,0 +1,78 @@
+"""One run of a test: the fault that it meets, and what is recorded of it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from blackstart.testing import Database
+
+STALE_S = 25
+
+
+class Origin(NamedTuple):
+    """Where a call was made. Empty if that is unknown, as for another process."""
+
+    lines: tuple[str, ...] = ()
+    """The application's line, then those of the libraries between it and the SDK."""
+    by: str = ""
+    """``application``, ``test`` or ``fixture``."""
+    statement: int = 0
+    """The line of the test that was being executed."""
+
+
+class Call(NamedTuple):
+    id: str
+    operation: str
+    request: str
+    origin: Origin = Origin()
+
+
+class Trial(NamedTuple):
+    """A fault for the first attempt of the n-th call of an operation."""
+
+    fault: str
+    call: Call
+    nth: int
+
+    @property
+    def rule(self) -> dict[str, Any]:
+        """The arguments of :meth:`Database.answering`."""
+        rule = {"what": self.fault, "operations": [self.call.operation], "nth": self.nth, "attempts": 1}
+        return {**rule, "seconds": STALE_S} if self.fault == "stale" else rule
+
+
+@dataclass
+class Run:
+    calls: list[Call] = field(default_factory=list)
+    items: list[dict[str, Any]] = field(default_factory=list)
+    """Each written item's ``table``, and its state ``before`` and ``after`` the run."""
+    problems: list[str] = field(default_factory=list)
+    """What :meth:`Database.check` finds."""
+    hit: bool = False
+    failure: str = ""
+    error_reported: bool = False
+    """The failure is an error that the disturbed call passed on to its caller."""
+
+
+def timeout_for(usual_s: float) -> float:
+    """How long a rerun may take before it counts as hung, with room for back-off and a busy machine."""
+    return 10 + 5 * usual_s
+
+
+@contextmanager
+def recording(database: Database, trial: Trial | None, run: Run) -> Iterator[None]:
+    """Inject a trial's fault during a block, and record in ``run`` what the database saw."""
+    database.ask("DELETE", "calls")
+    fault = trial and database.server.ask("POST", "/api-faults", {**trial.rule, "access_key": database.access_key})
+    try:
+        yield
+    finally:
+        if fault:
+            run.hit = database.server.ask("DELETE", f"/api-faults/{fault['id']}")["hit"] > 0
+        seen = database.ask("GET", "calls")
+        run.calls, run.items = [Call(**call) for call in seen["calls"]], seen["items"]
+        if run.hit:
+            run.problems = database.ask("POST", "check")["problems"]

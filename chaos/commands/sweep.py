@@ -1,0 +1,93 @@
+"""``blackstart sweep``: a sweep around a test command in any language."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import subprocess
+import tempfile
+from contextlib import suppress
+from math import inf
+from typing import Annotated
+
+import typer
+
+from blackstart.__main__ import users_environment
+from blackstart.aws_environment import STRANGERS
+from blackstart.errors import Deviation, ExitCode, InputError
+from blackstart.seed_files import packed_option
+from blackstart.sweep.runs import Run, Trial, recording, timeout_for
+from blackstart.sweep.search import Sweep, now
+from blackstart.sweep.wording import describe, verdict
+from blackstart.testing import BlackstartError, Database, Server
+from chaos.commands.serve import SeedOption
+from chaos.commands.serving import PORT_MAX
+
+app = typer.Typer(add_completion=False)
+
+OUTPUT_SHOWN = 600
+
+
+@app.command()
+def sweep(
+    command: Annotated[list[str], typer.Argument(metavar="-- COMMAND", help="Runs the tests; exits 0 if they pass.")],
+    faults: Annotated[str, typer.Option(metavar="A,B", help="default, all, or names of faults.")] = "default",
+    time_limit: Annotated[float | None, typer.Option(metavar="SECONDS", help="Try no more faults after this.")] = None,
+    port: Annotated[int, typer.Option(min=0, max=PORT_MAX, help="For tests with a fixed endpoint.")] = 0,
+    seed: SeedOption = None,
+) -> None:
+    """Rerun a test command once for each of its DynamoDB calls and each way in which that call can fail."""
+    settings = Sweep(faults, inf if time_limit is None else time_limit)
+    with Server(region_port=port) as server:
+        try:
+            database = server.database()
+            for warning in database.ask("POST", "seed", [packed_option(each) for each in seed or ()])["warnings"]:
+                typer.echo(warning, err=True)
+        except BlackstartError as error:
+            raise InputError(str(error)) from error
+        database.make_default()
+        start, began = database.snapshot(), now()
+
+        def play(trial: Trial | None, timeout_s: float | None) -> Run:
+            database.restore(start)
+            with recording(database, trial, run := Run()):
+                run.failure = _execute(command, database, timeout_s)
+            # An exit code cannot tell an error from a failed assertion, and only a conflict is sent as an error.
+            run.error_reported = bool(run.failure and trial and trial.fault == "conflict")
+            return run
+
+        first = play(None, None)
+        if first.failure:
+            raise Deviation(f"nothing could be tried: without any fault, {first.failure}", hint="Make it pass first.")
+        timeout_s = timeout_for(now() - began)
+        outcome = settings.search(first, lambda trial: play(trial, timeout_s), lambda text: typer.echo(text, err=True))
+    for finding in outcome.findings:
+        print(describe(finding, f"To repeat it: POST /api-faults {json.dumps(finding.trial.rule)}"))
+    if outcome.gap:
+        print(f"Not fully swept: {outcome.gap}")
+    print(verdict(outcome.tried, len(outcome.findings), not outcome.gap))
+    if outcome.findings or not outcome.tried:
+        raise typer.Exit(ExitCode.FAILED if outcome.findings else ExitCode.INCONCLUSIVE)
+
+
+def _execute(command: list[str], database: Database, timeout_s: float | None) -> str:
+    """Run the command against the database; return how it failed, or an empty string."""
+    env = {name: value for name, value in users_environment().items() if name not in STRANGERS} | database.environment
+    with tempfile.TemporaryFile("w+", errors="replace") as output:
+        try:
+            process = subprocess.Popen(
+                command, env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0
+            )
+        except OSError as error:
+            raise InputError(f"{command[0]}: {error.strerror}", hint="Write the test command after --.") from error
+        try:
+            code = process.wait(timeout_s)
+        except subprocess.TimeoutExpired:
+            return f"the command was still running after {timeout_s:.0f} s"
+        finally:
+            with suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)  # children that stay would disturb the next run
+            process.wait()
+        output.seek(0)
+        return f"the command exited with {code}: {output.read()[-OUTPUT_SHOWN:].strip()}" if code else ""

@@ -18,13 +18,6 @@ def home() -> Path:
     return inside if inside.is_dir() else PACKAGE.parent
 
 
-def users_environment() -> dict[str, str]:
-    """The environment without what :func:`main` adds, which would change what a user's own program imports."""
-    kept = {name: value for name, value in os.environ.items() if name not in ("PYTHONPATH", "PYTHONSAFEPATH")}
-    first, _, rest = (path := os.environ.get("PYTHONPATH", "")).partition(os.pathsep)
-    return {**kept, "PYTHONPATH": rest if first == str(home()) else path}
-
-
 def main() -> None:
     """Run the ``blackstart`` command, after putting the internal packages on the import path."""
     place = str(home())

@@ -235,7 +235,7 @@ class Database:
 
     def ask(self, method: str, path: str = "", body: Any = None) -> Any:
         """Call the control API below this account's path."""
-        return self.server.ask(method, f"/accounts/{quote(self.access_key, safe='')}/{path}", body)
+        return self.server.ask(method, f"/accounts/{quote(self.access_key, safe='')}/{path}".rstrip("/"), body)
 
     def make_default(self) -> None:
         """Receive the requests of keys that have no :class:`Database`, such as moto's or hard-coded ones."""

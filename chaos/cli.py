@@ -49,7 +49,7 @@ SECTIONS: dict[str, dict[str, Registered]] = {
         "check": Registered("chaos.commands.check", "Check a recorded history against a consistency model."),
         "isolation": Registered("chaos.commands.isolation", "Show the anomalies of a SQL database's isolation levels."),
         "serve": Registered("chaos.commands.serve", "Serve a local DynamoDB for testing your application."),
-        "sweep": Registered("chaos.commands.sweep", "Rerun a test command with a fault at each DynamoDB call."),
+        "sweep": Registered("chaos.commands.operating.sweep", "Rerun tests with a fault at each DynamoDB call."),
     },
     "Monitoring": {
         "canaries": Registered("chaos.commands.watching.canaries", "Probe a cluster and raise alarms."),

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from ipaddress import ip_address
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
 
@@ -56,13 +56,13 @@ class ServeOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def plainly(arguments: Sequence[str]) -> ServeOptions | None:
     """Parse the options without typer; None if a flag is unknown or a value is invalid."""
     switches = [field.encode_name for field in msgspec.structs.fields(ServeOptions) if field.type is bool]
-    given: dict[str, object] = {}
+    given: dict[str, Any] = {}
     words = iter(arguments)
     for flag in words:
         value = True if flag in switches else next(words, "")
         if value in ("", "null"):  # the second is None to msgspec
             return None
-        given[flag] = value
+        given[flag] = [*given.get(flag, ()), value] if flag == "--seed" else value
     try:
         return msgspec.convert(given, ServeOptions, strict=False)
     except msgspec.ValidationError:

@@ -1,1 +1,1 @@
-"""Commands for game days on systems that are running already: suites, pauses, and Chaos Toolkit's experiments."""
+"""Commands that drive other runs: suites, pauses, Chaos Toolkit's experiments, and sweeps of a test command."""

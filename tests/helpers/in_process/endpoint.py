@@ -62,7 +62,7 @@ class Database:
         caller = Caller(ACCOUNT, operation.name)
         if isinstance(operation, ControlOperation):
             if operation.local:
-                return operation.respond({})
+                return operation.respond({"host": request.headers["host"]})
             return operation.respond(self.tables.serve(operation.name, caller.address(operation.check(body))))
         if isinstance(operation, CompositeOperation):
             return drive(operation.plan(operation.check(body), self.services.of(caller)))  # type: ignore[arg-type]

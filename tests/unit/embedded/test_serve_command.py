@@ -48,6 +48,7 @@ def test_it_starts_without_what_only_faults_verdicts_and_other_runtimes_need() -
 
 
 EVERY_OPTION = (
+    "--seed template.yaml --seed orders=orders.csv "
     "--port 1 --topology t --data d --accept-any-credentials --listen l --region-port 2 --control-port 3 "
     "--with-parent --json"
 )

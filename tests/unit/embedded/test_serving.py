@@ -163,6 +163,10 @@ def test_the_signature_is_judged_before_the_operation(cluster):
         assert answer["__type"].endswith(kind)
 
 
+def test_a_router_names_itself_as_the_endpoint(cluster):
+    assert client_of(cluster, "b").describe_endpoints()["Endpoints"][0]["Address"] == cluster.endpoints["b"]
+
+
 def test_an_import_needs_no_archive(cluster, tmp_path, capsys, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "rows.csv").write_text("\n".join(["id", *map(str, range(30)), "Total"]))

@@ -9,11 +9,12 @@ import subprocess
 import tempfile
 from contextlib import suppress
 from math import inf
+from pathlib import Path
 from typing import Annotated
 
 import typer
 
-from blackstart.__main__ import users_environment
+import chaos
 from blackstart.aws_environment import STRANGERS
 from blackstart.errors import Deviation, ExitCode, InputError
 from blackstart.seed_files import packed_option
@@ -71,9 +72,16 @@ def sweep(
         raise typer.Exit(ExitCode.FAILED if outcome.findings else ExitCode.INCONCLUSIVE)
 
 
+def _users_environment() -> dict[str, str]:
+    """The environment without what :mod:`blackstart.__main__` adds, which would change what the command imports."""
+    kept = {name: value for name, value in os.environ.items() if name not in (*STRANGERS, "PYTHONSAFEPATH")}
+    first, _, rest = kept.get("PYTHONPATH", "").partition(os.pathsep)
+    return {**kept, "PYTHONPATH": rest} if Path(first) == Path(chaos.__file__).parents[1] else kept
+
+
 def _execute(command: list[str], database: Database, timeout_s: float | None) -> str:
     """Run the command against the database; return how it failed, or an empty string."""
-    env = {name: value for name, value in users_environment().items() if name not in STRANGERS} | database.environment
+    env = _users_environment() | database.environment
     with tempfile.TemporaryFile("w+", errors="replace") as output:
         try:
             process = subprocess.Popen(

@@ -126,10 +126,11 @@ REQUESTS: dict[str, Callable[[str], Body]] = {
     "DeleteTable": _on_table,
     "ListTables": lambda name: {},
     "DescribeLimits": lambda name: {},
+    "DescribeEndpoints": lambda name: {},
 }  # fmt: skip
 """A request of every operation about a table."""
 
-UNNAMED = ("ListTables", "DescribeLimits")
+UNNAMED = ("ListTables", "DescribeLimits", "DescribeEndpoints")
 """Operations that are about no table."""
 
 

@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from functools import partial
-from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from blackstart.errors import PlatformError
 from chaos.embedded import inner_client
@@ -53,9 +52,7 @@ class Accounts:
         if isinstance(node.role, Router):
             node.role.arrived = self._arrived
         elif isinstance(node.role, StorageNode):
-            expirer: Any = node.role._expirer
-            expire = expirer._expire
-            expirer._expire = lambda replica, *more: expire(self._at_ttl_time(replica), *more)
+            node.role.expirer.time_of = self._ttl_time_of
 
     def declare(self, access_key: str, default: bool) -> None:
         """Reserve a key's own account. The ``default`` account also gets the requests of undeclared keys."""
@@ -115,10 +112,9 @@ class Accounts:
         """Let items expire by the cluster's time again."""
         self._ttl_time.pop(self._account(access_key), None)
 
-    def _at_ttl_time(self, replica: Replica) -> object:
-        """A replica as the TTL sweep is to see it. The node's own clock cannot move: all accounts share it."""
-        now = self._ttl_time.get(owner_of(replica.spec.table), replica.time.wall())
-        return SimpleNamespace(spec=replica.spec, execute=replica.execute, time=SimpleNamespace(wall=lambda: now))
+    def _ttl_time_of(self, replica: Replica) -> float:
+        """The time by which a replica's items expire. The node's own clock cannot move: all accounts share it."""
+        return self._ttl_time.get(owner_of(replica.spec.table), replica.time.wall())
 
     def _account(self, access_key: str) -> str:
         return ACCOUNT if access_key == self._record.access_key else account_of(access_key)

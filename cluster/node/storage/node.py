@@ -56,7 +56,7 @@ class StorageNode:
         self.archiver = None if world.objects is None or config.archive is None else Archiver(self.host, world.objects)
         self.restorer = None if world.objects is None or config.archive is None else Restorer(self.host, world.objects)
         self.backup_worker = BackupWorker(self.host, self.keyring, self.admission)
-        self._expirer = Expirer(self.host)
+        self.expirer = Expirer(self.host)
         TransactionParticipant(self.host, self.admission)
         self.streams = StreamService(self.host, self.keyring, self.archiver.spool if self.archiver else None)
         self.splits = SplitService(self.host)
@@ -72,7 +72,7 @@ class StorageNode:
     async def start(self) -> None:
         await self.host.start()
         self.services.start()
-        self._expirer.start()
+        self.expirer.start()
         self._usage.start()
         self.scrubber.start()
         if self.archiver is not None:
@@ -89,7 +89,7 @@ class StorageNode:
             "commands": self._commands,
             "usage": self._usage.share,
             "throttled": dict(self.admission.throttled),
-            "expired_items": self._expirer.expired,
+            "expired_items": self.expirer.expired,
             "replicas": self.services.status(),
             "log_replicas": self.host.log_replicas.status(),
             "scrub": self.scrubber.status(),

@@ -8,6 +8,7 @@ old the sweep's picture was, or if another leader sweeps at the same time. Nothi
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from typing import Any
 
 from cluster.core.commands import Outcome
@@ -37,6 +38,8 @@ class Expirer:
 
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
+        self.time_of: Callable[[Replica], float] = lambda replica: replica.time.wall()
+        """The time by which a replica's items expire. Tests on an embedded cluster set it for their own tables."""
         self.expired = 0
         """Items deleted in this life."""
         self._leads = asyncio.Event()
@@ -88,7 +91,7 @@ class Expirer:
 
     async def _expire(self, replica: Replica, shape: Shape, rows: tuple[tuple[bytes, bytes], ...]) -> None:
         """Delete those of the rows that have expired, and wait until it is decided."""
-        now = replica.time.wall()
+        now = self.time_of(replica)
         name = encode(shape.ttl)
         waiting: list[asyncio.Future[None]] = []
         for key, image in rows:

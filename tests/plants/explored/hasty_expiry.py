@@ -35,4 +35,4 @@ class Hasty(Expirer):
 
 def install(node: Node) -> None:
     if isinstance(node.role, StorageNode):
-        node.role._expirer.__class__ = Hasty
+        node.role.expirer.__class__ = Hasty

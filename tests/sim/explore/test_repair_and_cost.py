@@ -65,7 +65,7 @@ def test_a_transaction_whose_items_exceed_the_row_cache_is_answered():
 
 def test_a_new_replica_of_a_split_child_is_rebuilt_from_members_that_it_learns_of_later():
     """With one entry in a message, it applies the child's first entry before the one that names the members."""
-    split = Action("split", 0.1, 1, [], {"of": 0, "again": False, "after_s": 0, "off": ""})
+    split = Action("split", 1.2, 1, [], {"of": 0, "again": False, "after_s": 0, "off": ""})
     knobs = {"message_bytes": 1, "window_bytes": 1, "parent_linger_s": 0.1}
     method = [split, Action("disk-loss", 2.9, 0.05, A)]
     outcome = play(replace(CALM, splits=True, delay_s=0.005, knobs=knobs, method=method))

@@ -1,4 +1,4 @@
-"""The interface of a client plug-in, through which your system is checked for linearizability and lost writes.
+"""The interface of a client plug-in, through which your system is checked for consistency and lost writes.
 
 Subclass :class:`Client` and name the class in the target file: ``load: {client: my_client.py:MyClient}``.
 Or give it a ``name`` of the form ``vendor.client``, an entry point in ``blackstart.clients``, and use that name.
@@ -6,7 +6,7 @@ Or give it a ``name`` of the form ``vendor.client``, an entry point in ``blackst
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 
 class DidNotHappen(Exception):
@@ -35,9 +35,11 @@ class Invocation(NamedTuple):
     """An operation that a client is asked to perform."""
 
     function: str
-    """``read``, ``write``, ``compare_and_set`` or ``append``."""
+    """``read``, ``write``, ``compare_and_set`` or ``append``; with the target file's ``load.workload``, also ``add``,
+    ``enqueue``, ``dequeue``, ``transfer`` or ``txn``."""
     key: str
-    value: str | None = None
+    value: Any = None
+    """A text, except for a counter's amount, a transfer, and the steps of a transaction."""
     expected: str | None = None
 
 

@@ -176,6 +176,7 @@ def judge(
         replacements=replacements.replacements(evidence.said, partitions.places(events)),
     )
     why = [wording.headline(draft, plan, reasons), *reasons, *wording.details(draft)]
+    why += [f"{check.name}: {check.why}" for check in checks if check.models and check.result == "ok"]
     if busy:
         why.append(f"Latency and availability may have suffered from the host: {busy}.")
     return msgspec.structs.replace(draft, why=why)

@@ -66,17 +66,9 @@ def percentile(values: Sequence[float], share: float) -> float | None:
     return ordered[max(0, math.ceil(share * len(ordered)) - 1)]
 
 
-SWEEP = "sweep"
-"""How the names of the closing sweep's writers begin."""
-
-
 def load_operations(operations: Iterable[Operation]) -> list[Operation]:
     """The operations that the load sent, without the final verification reads."""
-    return [
-        operation
-        for operation in operations
-        if operation.op != "final" and not (operation.op == "tread" and operation.writer.startswith(SWEEP))
-    ]
+    return [operation for operation in operations if not operation.is_final]
 
 
 def is_good(operation: Operation) -> bool:

@@ -96,8 +96,8 @@ def _passed(verdict: Verdict) -> dict[str, CheckResult]:
 def _proved(verdict: Verdict) -> str:
     """Describe the passed checks for the verdict's headline; if data checks passed, leave the rest to the tables."""
     passed, parts = _passed(verdict), []
-    if "durability" in passed:
-        parts.append(every(passed["durability"].looked_at, "acknowledged write") + " survived")
+    if durable := passed.get("durability"):
+        parts.append(durable.why if durable.found else every(durable.looked_at, "acknowledged write") + " survived")
     parts += [words for name, words in _PROVED.items() if name in passed]
     if passed.keys() & _OF_DATA:
         return listed(parts)
@@ -134,12 +134,13 @@ STALL_MS = 1000.0
 _JUDGED = {"continuous": "a probe allowed that", "during": "a probe judged only their last seconds"}
 """By the mode of a probe of availability, what it made of the requests that failed."""
 
-_OF_DATA = {"durability", "linearizability", "transactions", "regions", "restores", "stream"}
+_OF_DATA = {"durability", "linearizability", "transactions", "consistency", "regions", "restores", "stream"}
 """The checks that judge what clients wrote and read."""
 
 _PROVED = {
     "linearizability": "no strong read was wrong",
     "transactions": "no transaction showed an anomaly",
+    "consistency": "clients got the promised consistency",
     "regions": "the regions ended equal, each item with its last write",
     "restores": "what was restored was exactly as of its restore time",
     "stream": "the stream delivered every change once and in order",
@@ -150,6 +151,7 @@ _FAILED = {
     "linearizability": "reads or writes gave wrong answers",
     "eventual_reads": "reads or writes gave wrong answers",
     "transactions": "transactions were not atomic or not strictly serializable",
+    "consistency": "clients did not get the promised consistency",
     "replicas_agree": "replicas of the same data differ",
     "archive_agrees": "the archived log does not give the same data",
     "fair_share": "requests were throttled within their table's provisioned capacity",

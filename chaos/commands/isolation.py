@@ -16,6 +16,7 @@ from loadgen.sql.database import database_at
 from loadgen.sql.rounds import Transaction, run_rounds, scratch_table
 from reports.checkers.workloads.model import Model
 from reports.checkers.workloads.registry import WORKLOADS
+from reports.checkers.workloads.strength import strongest
 from reports.checkers.workloads.transactional import MODELS
 from reports.checkers.workloads.verdict import judge
 from reports.histories.calls import Recording
@@ -60,21 +61,20 @@ def _examine(level: str, transactions: list[Transaction]) -> dict[str, Any]:
     calls = [call for call, _ in transactions]
     statements = {call.index: statements for call, statements in transactions}
     seen: dict[str, Finding] = {}
-    strongest: list[str] = []
-    for name, model in MODELS.items():
-        if any(MODELS[stronger].implies(model) for stronger in strongest):
-            continue
+
+    def holds(name: str) -> bool:
         result = judge(Recording(calls, timed=True), WORKLOADS["list-append"], Model(name))
-        if result.result == "ok":
-            strongest.append(name)
         for finding in result.findings:
             sql = sorted(each for operation in finding["operations"] for each in statements[operation["index"]])
             seen.setdefault(finding["anomaly"], {**finding, "sql": [f"/* {it.transaction} */ {it.text}" for it in sql]})
+        return result.result == "ok"
+
+    not_refuted = strongest(MODELS, holds)
     return {
         "level": level,
         "transactions": len(calls),
         "committed": sum(call.outcome == "ok" for call in calls),
-        "not_refuted": strongest,
+        "not_refuted": not_refuted,
         "anomalies": list(seen.values()),
         "not_seen": [anomaly for anomaly in ANOMALIES if anomaly not in seen],
     }

@@ -85,6 +85,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
         shared=list(about.shared),
         not_tested=not_tested({fault.kind for fault in faults}, external=isinstance(prepared.subject, ExternalTarget)),
         plant=options.plant,
+        promises=about.promises,
         extra={
             "verbs": {fault.kind: all_faults()[fault.kind].verb for fault in faults if fault.kind in all_faults()},
             "partitions": load.partitions,
@@ -119,6 +120,8 @@ def required_checks(prepared: Prepared, about: About, options: RunOptions) -> li
         without |= {"durability", "linearizability", "eventual_reads", "transactions"}
     if not prepared.playbook.canaries.enabled:
         without |= {"canaries", "alarms"}
+    if about.promises is None:
+        without.add("consistency")
     if options.keep:
         without.add("leftovers")
     if not any(action.kind == "bit-rot" for action in prepared.plan.actions):

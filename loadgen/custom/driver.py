@@ -1,5 +1,5 @@
-"""The process that drives a client plug-in: ``python -m loadgen.custom.driver check CLIENT PROFILE | load | sweep
-LIMIT``.
+"""The process that drives a client plug-in: ``python -m loadgen.custom.driver check CLIENT PROFILE WORKLOAD | load |
+sweep LIMIT``.
 
 Arrivals are an open model. Each node has its own arrivals and users, so that one that hangs starves no other.
 """
@@ -14,9 +14,11 @@ import threading
 import time
 from collections import deque
 from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
+from functools import partial
 from pathlib import Path
 
 from loadgen.arrivals import Arrivals, LoadCurve, arrival_times
+from loadgen.custom.objects import OBJECTS
 from loadgen.custom.plugin import BadClient, ClientThread, PluginAnswer, PluginCall, has, load_client
 from loadgen.custom.recorder import ORDERS_VARIABLE, Recorder, read_orders
 from loadgen.custom.workload import LISTS, PluginWorkload
@@ -37,8 +39,10 @@ class PluginDriver:
         self._path = orders
         self.orders = read_orders(orders)
         self.stopping = threading.Event()
-        self._client = load_client(self.orders.client, lists=self.orders.profile == LISTS)
-        self._workload = PluginWorkload(self.orders, conditional=has(self._client, "compare_and_set"))
+        name = self.orders.promises.workload
+        self._client = load_client(self.orders.client, _functions(self.orders.profile, name))
+        registers = partial(PluginWorkload, conditional=has(self._client, "compare_and_set"))
+        self._workload = OBJECTS[name](self.orders) if name in OBJECTS else registers(self.orders)
         self._recorder = Recorder(Path(self.orders.run), writer)
         self._lock = threading.Lock()
         self._errors: set[str] = set()
@@ -61,6 +65,7 @@ class PluginDriver:
 
     def _user(self, node: int, arrivals: Arrivals) -> None:
         connection, began_s = self._connection(node), self._recorder.began_s
+        read_only = self.orders.nodes[node].name in self.orders.promises.read_only
         while True:
             with self._lock:
                 now = boot_s() - began_s
@@ -69,47 +74,51 @@ class PluginDriver:
             if due is None or self.stopping.wait(max(0.0, due - now)):
                 return connection.close()
             with self._lock:
-                call = self._workload.next()
+                call = self._workload.next(read_only=read_only)
             answer = self._perform(connection, node, call, min(boot_ns(), round((began_s + due) * 1e9)))
             with self._lock:
                 self._workload.learn(call, answer)
 
     def sweep(self, limit_s: float) -> dict[str, int]:
-        """Read every key that may have been written, through whichever nodes answer."""
+        """Read every key that may have been written, through each node that may lag and through any one of the rest."""
         changes = [it for it in read_history(Path(self.orders.run, "history"))[0] if it.op in CHANGES]
-        reads = [
-            PluginCall("final", it.key) if it.key else PluginCall("tread", json.loads(str(it.value))[0][1])
-            for it in changes
-        ]
-        left = deque(dict.fromkeys(reads))
-        keys, deadline = len(left), time.monotonic() + limit_s
-        answered: list[PluginCall] = []
+        reads = dict.fromkeys(read for change in changes for read in self._workload.final_reads(change))
+        promises, deadline = self.orders.promises, time.monotonic() + limit_s
+        lagging = [] if promises.workload == "queue" else promises.lagging  # a queue can be drained only once
+        groups = [node.name if node.name in lagging else "" for node in self.orders.nodes]
+        work = {group: (deque(reads), list[PluginCall]()) for group in groups}
 
         def read(node: int) -> None:
-            connection = self._connection(node)
-            while len(answered) < keys and time.monotonic() < deadline:
+            connection, (left, answered) = self._connection(node), work[groups[node]]
+            while len(answered) < len(reads) and time.monotonic() < deadline:
                 with self._lock:
                     call = left.popleft() if left else None
                 if call is None:
                     time.sleep(TICK_S)
-                elif self._perform(connection, node, call, boot_ns()).outcome == "ok":
-                    answered.append(call)
-                else:
+                elif (answer := self._perform(connection, node, call, boot_ns())).outcome != "ok":
                     left.append(call)
                     time.sleep(5 * TICK_S)  # so that a node that answers gets it
+                elif call.op == "dequeue" and answer.value is not None:
+                    left.append(call)
+                else:
+                    answered.append(call)
             connection.close()
 
         nodes = [*range(len(self.orders.nodes))] * SWEEPERS_A_NODE
         with ThreadPoolExecutor(len(nodes)) as pool:
             list(pool.map(read, nodes))
         self._recorder.close()
-        return {"keys": keys, "answered": len(answered)}
+        return {"keys": len(reads), "answered": min(len(answered) for _, answered in work.values())}
 
     def _connection(self, node: int) -> ClientThread:
-        return ClientThread(self._client, lambda: read_orders(self._path).nodes[node], self.orders.timeout_s)
+        return ClientThread(
+            self._client, lambda: read_orders(self._path).nodes[node], self.orders.timeout_s, self._workload.perform
+        )
 
     def _perform(self, connection: ClientThread, node: int, call: PluginCall, due_ns: int) -> PluginAnswer:
-        number = self._recorder.invoke(self.orders.nodes[node], *call.recorded(), due_ns=due_ns)
+        number = self._recorder.invoke(
+            self.orders.nodes[node], *call.recorded(), due_ns=due_ns, session=connection.session
+        )
         answer = connection.perform(call)
         self._recorder.complete(number, *answer)
         new = answer.value is None and answer.error not in self._errors
@@ -119,9 +128,16 @@ class PluginDriver:
         return answer
 
 
+def _functions(profile: str, workload: str) -> list[str]:
+    """What a client must support."""
+    if workload in OBJECTS:
+        return [OBJECTS[workload].write, OBJECTS[workload].read]
+    return ["read", "write", "append"] if profile == LISTS else ["read", "write"]
+
+
 def main(mode: str, *arguments: str) -> None:
     if mode == "check":
-        load_client(arguments[0], lists=arguments[1] == LISTS)
+        load_client(arguments[0], _functions(*arguments[1:]))
         return
     orders = Path(os.environ[ORDERS_VARIABLE])
     driver = PluginDriver(orders, mode)

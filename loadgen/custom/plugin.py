@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import importlib.util
+import itertools
 import json
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future, wait
 from functools import partial
 from pathlib import Path
@@ -23,6 +24,7 @@ VALUE_CHARACTERS = 4000
 """More than any value of ours; what is longer is wrong, and stays so when it is cut."""
 HANGING_MAX = 8
 """Calls of one user that may hang at once; each keeps a thread."""
+_sessions = itertools.count(1)
 
 
 class BadClient(Exception):
@@ -50,7 +52,7 @@ class PluginAnswer(NamedTuple):
 
 
 def _defines(client: type[Client], method: str) -> bool:
-    return getattr(client, method) is not getattr(Client, method)
+    return getattr(client, method, None) is not getattr(Client, method, None)
 
 
 def _uses_invoke(client: type[Client]) -> bool:
@@ -62,13 +64,14 @@ def has(client: type[Client], method: str) -> bool:
     return method in client.functions if method != "open" and _uses_invoke(client) else _defines(client, method)
 
 
-def load_client(named: str, *, lists: bool) -> type[Client]:
+def load_client(named: str, functions: Sequence[str] = ("read", "write")) -> type[Client]:
     """Import the client class ``FILE.py:CLASS``, or an installed one. Raises :class:`BadClient`, or import errors."""
     client = _from_file(named) if ":" in named else plug_ins("client", (Client,)).get(named)
     if client is None:
         raise BadClient(f"no client plug-in '{named}' is installed; for a file, write FILE.py:CLASS")
-    if missing := [it for it in ("open", "read", "write", *["append"] * lists) if not has(client, it)]:
-        raise BadClient(f"{client.__name__} lacks the method {', '.join(missing)}")
+    if missing := [it for it in dict.fromkeys(["open", *functions]) if not has(client, it)]:
+        hint = "; list what invoke supports in 'functions'" if _uses_invoke(client) else ""
+        raise BadClient(f"{client.__name__} lacks the method {', '.join(missing)}{hint}")
     return client
 
 
@@ -119,7 +122,16 @@ def _text(value: object, method: str) -> str | None:
 class ClientThread:
     """A client in a thread of its own, which is abandoned if it hangs. ``node`` says where the node is now."""
 
-    def __init__(self, kind: type[Client], node: Callable[[], Node], timeout_s: float) -> None:
+    def __init__(
+        self,
+        kind: type[Client],
+        node: Callable[[], Node],
+        timeout_s: float,
+        perform: Callable[[Client, PluginCall], PluginAnswer] = perform,
+    ) -> None:
+        self.session = next(_sessions)
+        """Changes with the client: a new connection knows nothing of what the old one saw."""
+        self._perform = perform
         self._kind = kind
         self._node = node
         self._timeout_s = timeout_s
@@ -132,7 +144,7 @@ class ClientThread:
         try:
             if self._client is None:
                 self._client = self._open()
-            answer: PluginAnswer = self._in_time(partial(perform, self._client, call))
+            answer: PluginAnswer = self._in_time(partial(self._perform, self._client, call))
             return answer
         except BadClient:
             raise
@@ -142,6 +154,7 @@ class ClientThread:
             return PluginAnswer("unknown" if sent else "fail", error=in_words(error))
 
     def close(self) -> None:
+        self.session = next(_sessions)
         self._calls.put(None)
         self._client, self._calls = None, SimpleQueue()
 

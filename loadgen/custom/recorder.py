@@ -12,6 +12,7 @@ from blackstart import Node
 from loadgen.stats import LoadSecond, OutcomeName
 from reports.rundir.clock import boot_ns, boot_s
 from reports.rundir.history import CONDITION_FAILED, HistoryWriter
+from reports.rundir.records import Promises
 
 TABLE = "load"
 STATISTICS = "own.jsonl"
@@ -34,6 +35,7 @@ class Orders(msgspec.Struct, frozen=True, kw_only=True):
     keys: int = 1
     seed: int = 0
     timeout_s: float = 5.0
+    promises: Promises = Promises()
 
 
 def read_orders(path: Path) -> Orders:
@@ -59,12 +61,22 @@ class Recorder:
         self.began_s = boot_s()
 
     def invoke(
-        self, node: Node, op: str, key: str, value: str | None = None, expect: str | None = None, *, due_ns: int
+        self,
+        node: Node,
+        op: str,
+        key: str,
+        value: str | None = None,
+        expect: str | None = None,
+        *,
+        due_ns: int,
+        session: int = 0,
     ) -> int:
         """Record the start of an operation in the history and return its ID; call it before sending the request."""
         with self._lock:
             place = {"az": node.az, "endpoint": node.name}
-            number = self._history.invoke(op, TABLE, key, value, expect, intended_ns=due_ns, t_ns=None, **place)
+            number = self._history.invoke(
+                op, TABLE, key, value, expect, intended_ns=due_ns, t_ns=None, session=session, **place
+            )
             self._open[number] = (node.az, op, due_ns)
             self._windows[node.az].offered += 1
             self._windows[node.az].sent += 1

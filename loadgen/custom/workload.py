@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import json
 from collections import Counter
+from collections.abc import Iterator
 from random import Random
 
-from loadgen.custom.plugin import PluginAnswer, PluginCall
+from loadgen.custom.plugin import PluginAnswer, PluginCall, perform
 from loadgen.custom.recorder import Orders
 from loadgen.distributions import make
 from loadgen.profiles import profile_named
+from reports.rundir.history import Operation
 
 LISTS = "list-append"
 WRITES_A_KEY = 200
@@ -33,6 +36,8 @@ def mix_of(profile: str) -> Counter[str]:
 class PluginWorkload:
     """Generates random operations for a client plug-in, with a unique value for each write. Not thread-safe."""
 
+    perform = staticmethod(perform)
+
     def __init__(self, orders: Orders, *, conditional: bool) -> None:
         self._orders = orders
         self._conditional = conditional
@@ -43,8 +48,8 @@ class PluginWorkload:
         self._written = 0
         self._seen: dict[str, str | None] = {}
 
-    def next(self) -> PluginCall:
-        (op,) = self._rng.choices(list(self._mix), list(self._mix.values()))
+    def next(self, *, read_only: bool = False) -> PluginCall:
+        (op,) = ["get"] if read_only else self._rng.choices(list(self._mix), list(self._mix.values()))
         slot = f"{'list' if op in ('twrite', 'tread') else 'key'}{self._keys.choose(self._rng)}"
         key = f"{self._orders.prefix}{slot}-{self._writes[slot] // WRITES_A_KEY}"
         if op in ("get", "tread"):
@@ -53,6 +58,11 @@ class PluginWorkload:
         self._written += 1
         expect = self._seen.get(key) if op == "cput" and self._conditional else None
         return PluginCall("put" if op == "cput" and not expect else op, key, f"v{self._written}", expect or None)
+
+    def final_reads(self, change: Operation) -> Iterator[PluginCall]:
+        yield (
+            PluginCall("final", change.key) if change.key else PluginCall("tread", json.loads(str(change.value))[0][1])
+        )
 
     def learn(self, call: PluginCall, answer: PluginAnswer) -> None:
         """Remember a key's last seen value, so that most conditional writes succeed."""

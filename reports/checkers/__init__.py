@@ -12,6 +12,8 @@ import traceback
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from msgspec.structs import replace
+
 from reports.checkers import (
     alarms,
     canaries,
@@ -35,6 +37,7 @@ from reports.checkers.dynamo import (
 )
 from reports.checkers.evidence import History
 from reports.checkers.plug_ins import installed, run_checker
+from reports.checkers.promises import consistency, window
 from reports.rundir import CheckResult, RunDir
 
 __all__ = ["CHECKERS", "History", "check_safely", "run_checks"]
@@ -42,10 +45,11 @@ __all__ = ["CHECKERS", "History", "check_safely", "run_checks"]
 Check = Callable[[RunDir, History], CheckResult]
 
 CHECKERS: dict[str, Check] = {
-    durability.NAME: lambda run, history: durability.check(history),
+    durability.NAME: window.check_run,
     linearizability.NAME: lambda run, history: linearizability.check(history),
     eventual_reads.NAME: lambda run, history: eventual_reads.check(history),
     transactions.NAME: lambda run, history: transactions.check(history),
+    consistency.NAME: consistency.check_run,
     replicas_agree.NAME: replicas_agree.check_run,
     archive_agrees.NAME: archive_agrees.check_run,
     indexes.NAME: indexes.check_run,
@@ -71,15 +75,7 @@ def check_safely(name: str, check: Callable[[], CheckResult]) -> CheckResult:
         where = traceback.extract_tb(error.__traceback__)[-1]
         why = f"the checker itself failed: {type(error).__name__}: {error} ({where.name}, line {where.lineno})"
         result = CheckResult(name=name, result="unknown", why=why)
-    return CheckResult(
-        name=result.name,
-        result=result.result,
-        looked_at=result.looked_at,
-        findings=result.findings,
-        why=result.why,
-        found=result.found,
-        seconds=round(time.perf_counter() - began, 3),
-    )
+    return replace(result, seconds=round(time.perf_counter() - began, 3))
 
 
 def run_checks(run: RunDir, history: History, required: Sequence[str], known: Sequence[str] = ()) -> list[CheckResult]:

@@ -24,6 +24,8 @@ class Anomaly(NamedTuple):
     level: Level = Level.READ_COMMITTED
     """For transactions, the weakest level that forbids it."""
     explanation: tuple[str, ...] = ()
+    edges: tuple[str, ...] = ()
+    """Of a cycle: the kind of dependency from each involved operation to the next."""
 
 
 class Undecided(Exception):

@@ -19,6 +19,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from heapq import heappop, heappush
 from operator import attrgetter
+from typing import NamedTuple
 
 import msgspec
 
@@ -36,8 +37,19 @@ _invoked = attrgetter("invoked_ns")
 _ended = attrgetter("ended_ns")
 
 
+class Losses(NamedTuple):
+    findings: list[Finding]
+    """One for each lost write."""
+    examined: int
+    doubt: str
+
+
 def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
     """Check that every acknowledged write survived or was overwritten; ``steps_max`` bounds the search per item."""
+    return result_of(find_losses(history, steps_max), history)
+
+
+def find_losses(history: History, steps_max: int = STEPS_MAX) -> Losses:
     findings: list[Finding] = []
     unread: list[Item] = []
     undecided: list[Item] = []
@@ -61,6 +73,11 @@ def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
     if unread:
         items = counted(len(unread), "item has", "items have")
         unsure = f"{items} no strong read after the last acknowledged write, {'/'.join(unread[0])} first"
+    return Losses(findings, judged, unsure)
+
+
+def result_of(losses: Losses, history: History) -> CheckResult:
+    findings, judged, unsure = losses
     return conclude(
         NAME,
         history,

@@ -96,6 +96,8 @@ WORDS = {
     "final": "closing read",
     "twrite": "transactional write",
     "tread": "transactional read",
+    "txn": "transaction",
+    "rtxn": "read-only transaction",
 }
 """Display names of the operations that the history abbreviates."""
 

@@ -21,7 +21,7 @@ from reports.dynamo import elections, partitions
 from reports.dynamo.deployments import stories
 from reports.judge import Evidence
 from reports.phrases import counted, latency, percent, seconds, span
-from reports.render import again, chain, charts, ledger, partition_chart
+from reports.render import again, anomaly, chain, charts, ledger, partition_chart
 from reports.render.charts import Axis, LabelledSpan
 from reports.render.review import review
 from reports.render.scrubbed import scrubbed
@@ -44,6 +44,10 @@ CHECK_TITLES = {
         "Strongly consistent operations are linearizable",
         "For each item there is an order of all strong operations, "
         "consistent with real time, that explains every answer.",
+    ),
+    "consistency": (
+        "Clients got the promised consistency",
+        "The model that the target file gives for a node explains what its clients read.",
     ),
     "stream": (
         "The stream has every change",
@@ -172,6 +176,8 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             ledger=ledger.rows(verdict.damage),
             ledger_figure=Markup(ledger.figure(verdict.damage, evidence.seconds)),
             checks=[_check(check) for check in verdict.checks if check.result != "skipped"],
+            models=[model for check in verdict.checks for model in check.models],
+            anomalies=[anomaly.picture(found) for check in verdict.checks if check.models for found in check.findings],
             skipped=skipped,
             routes=wording.has_routes(verdict),
             zone_label=lambda az: _zone_label(az, plan),
@@ -343,11 +349,12 @@ def _tiles(verdict: Verdict, plan: Plan) -> list[Tile]:
     elif durability is not None:
         known = durability.result in ("ok", "failed")
         tone = {"ok": "good", "failed": "bad"}.get(durability.result, "plain")
+        cost = f"; {latency(1000 * durability.lost_s)} of writes" if durability.lost_s else ""
         tiles.append(
             Tile(
                 "Acknowledged writes lost",
                 f"{durability.found:,}" if known else "?",
-                f"of {durability.looked_at:,}" if known else "not known",
+                f"of {durability.looked_at:,}{cost}" if known else "not known",
                 tone,
             )
         )
@@ -379,6 +386,8 @@ def _worst(label: str, note: str, values: Sequence[float | None]) -> Tile:
 def _check(check: CheckResult) -> dict[str, Any]:
     plain = check.name if "." in check.name else check.name.replace("_", " ").capitalize()  # a plug-in has a dot
     title, meaning = CHECK_TITLES.get(check.name, (plain, ""))
+    if check.name == "durability" and check.result == "ok" and check.found:
+        title, meaning = "Losses stayed within the promised window", ""
     return {"it": check, "title": title, "meaning": meaning, "findings": [_finding(f) for f in check.findings]}
 
 
@@ -387,6 +396,8 @@ _SHOWN_FIRST = ("operation", "op", "key", "value", "observed", "outcome", "invok
 
 def _finding(found: Finding) -> dict[str, Any]:
     """A finding as a sentence, its facts, and the facts of related operations."""
+    if "operations" in found and "anomaly" in found:  # it is drawn in a section of its own
+        return {"what": f"{found['anomaly']}: {found['what']}", "facts": []}
     related = found.get("related") or []
     return {"what": found.get("what", ""), "facts": [_facts(found), *(_facts(other) for other in related)]}
 

@@ -7,7 +7,7 @@ File format::
 
 Payloads::
 
-    Invoke    [0, id, t_ns, intended_ns, op, table, key, value|nil, expect|nil, az, endpoint]
+    Invoke    [0, id, t_ns, intended_ns, op, table, key, value|nil, expect|nil, az, endpoint, session?]
     Complete  [1, id, t_ns, outcome, status, error|nil, value|nil]
     End       [2, invoked, completed]                written by close(): the file is whole
     Clock     [3, [measured_ns, ahead_ns, error_ns, drift_ppm]]    first, unless the machine is the controller's
@@ -20,6 +20,8 @@ Payloads::
   a list read, in a ``twrite`` as the condition that it is exactly so; ``["add", key, amount]`` to an account;
   ``["balance", key, first]``, an account read, with what it holds at first. A ``tread`` that succeeded completes with
   the same steps, with what was read in their third places.
+  :data:`FUNCTIONS` are those of Jepsen's workloads, with arguments and results in JSON; ``rtxn`` only reads.
+* ``session`` numbers the connections of a client plug-in, from 1. Each has one operation under way at a time.
 * ``value`` of an Invoke is the unique id the operation writes (nil for reads and deletes).
 * ``expect`` makes a write conditional, whatever its op: the id it expects as its predecessor, :data:`NO_ITEM` ("-") for
   "no item", :data:`ANY_ITEM` ("*") for "some item"; nil for an unconditional write.
@@ -55,9 +57,12 @@ FRAME_BYTES_MAX = 64 * 1024
 READS = frozenset({"get", "eget", "final"})
 WRITES = frozenset({"put", "cput", "update", "delete"})
 TRANSACTIONS = frozenset({"twrite", "tread"})
-CHANGES = WRITES | {"twrite"}
+FUNCTIONS = frozenset({"add", "enqueue", "transfer", "txn", "read", "dequeue", "rtxn"})
+CHANGES = WRITES | {"twrite", "add", "enqueue", "transfer", "txn"}
 OUTCOMES = frozenset({"ok", "fail", "unknown"})
 
+SWEEP = "sweep"
+"""How the names of the closing sweep's writers begin."""
 NO_ITEM = "-"
 ANY_ITEM = "*"
 UNTOLD = "\x00untold"
@@ -99,6 +104,7 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
     status: int
     error: str | None
     observed: str | None
+    session: int = 0
 
     @property
     def name(self) -> str:
@@ -109,6 +115,11 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
     def is_write(self) -> bool:
         """Whether the operation is a write to a single item, whatever its outcome."""
         return self.op in WRITES
+
+    @property
+    def is_final(self) -> bool:
+        """Whether the operation belongs to the closing sweep."""
+        return self.op == "final" or self.writer.startswith(SWEEP)
 
     @property
     def condition_failed(self) -> bool:
@@ -173,6 +184,7 @@ class HistoryWriter:
         *,
         az: str = "",
         endpoint: str = "",
+        session: int = 0,
         intended_ns: int | None = None,
         t_ns: int | None = None,
     ) -> int:
@@ -180,7 +192,8 @@ class HistoryWriter:
         now = boot_ns() if t_ns is None else t_ns
         self._last_id += 1
         intended = now if intended_ns is None else intended_ns
-        self._frame((0, self._last_id, now, intended, op, table, key, value, expect, az, endpoint))
+        record = (0, self._last_id, now, intended, op, table, key, value, expect, az, endpoint)
+        self._frame((*record, session) if session else record)
         return self._last_id
 
     def complete(
@@ -248,6 +261,7 @@ class _Invoke(msgspec.Struct, tag=0, array_like=True, gc=False, frozen=True):
     expect: str | None
     az: str
     endpoint: str
+    session: int = 0
 
 
 class _Complete(msgspec.Struct, tag=1, array_like=True, gc=False, frozen=True):
@@ -392,6 +406,7 @@ def _read_file(file: Path, problems: list[Problem]) -> list[Operation]:
                     record.status,
                     record.error,
                     record.value,
+                    start.session,
                 )
             )
         elif isinstance(record, _Clock):
@@ -404,7 +419,8 @@ def _read_file(file: Path, problems: list[Problem]) -> list[Operation]:
 
 def _unanswered(writer: str, start: _Invoke) -> Operation:
     what = (start.id, start.op, start.table, start.key, start.value, start.expect, start.az, start.endpoint)
-    return Operation(writer, *what, start.intended_ns, start.t_ns, NEVER_NS, NEVER_NS, "unknown", 0, None, None)
+    times = (start.intended_ns, start.t_ns, NEVER_NS, NEVER_NS)
+    return Operation(writer, *what, *times, "unknown", 0, None, None, start.session)
 
 
 def _widened(operation: Operation, offset: Offset) -> Operation:

@@ -11,6 +11,7 @@ CHECKS = (
     "linearizability",
     "eventual_reads",
     "transactions",
+    "consistency",
     "replicas_agree",
     "archive_agrees",
     "indexes",
@@ -27,6 +28,7 @@ CHECKS = (
 )
 """The checks every run requires unless its plan says otherwise, in the order of the report."""
 ON_REQUEST = (
+    "consistency",
     "regions",
     "deployments",
     "stream",
@@ -72,6 +74,17 @@ class LoadPlan(msgspec.Struct, frozen=True, kw_only=True):
     item_bytes: int = 0
 
 
+class Promises(msgspec.Struct, frozen=True, kw_only=True):
+    """What a target file promises. ``consistency`` has the model of each node that clients use; those that are
+    ``lagging`` may serve stale reads. A fault may cost ``loss_window_s`` seconds of acknowledged writes."""
+
+    workload: str = "register"
+    consistency: dict[str, str] = {}
+    read_only: list[str] = []
+    lagging: list[str] = []
+    loss_window_s: float = 0.0
+
+
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
     """``plan.json``: everything decided before anything was touched, and all that judging a stored run needs.
 
@@ -102,6 +115,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     shared: list[str] = []
     not_tested: list[str] = []
     plant: str | None = None
+    promises: Promises | None = None
     extra: dict[str, Any] = {}
 
     @property

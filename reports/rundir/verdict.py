@@ -57,9 +57,23 @@ class FaultRecord(msgspec.Struct, kw_only=True, frozen=True):
     detail: str = ""
 
 
+class ModelResult(msgspec.Struct, kw_only=True, frozen=True):
+    """Whether the clients of some nodes got the promised consistency model, and the strongest models that explain what
+    they saw. ``staleness_s`` is the age of the oldest read."""
+
+    promised: str
+    nodes: list[str]
+    result: Result
+    why: str = ""
+    not_refuted: list[str] = []
+    stale_reads: int | None = None
+    staleness_s: float | None = None
+
+
 class CheckResult(msgspec.Struct, kw_only=True, frozen=True):
     """What one checker says. ``looked_at`` counts what it judged (operations, replicas, things); the list of findings
-    is cut, ``found`` is their full number."""
+    is cut, ``found`` is their full number. Where a target file makes promises, ``consistency`` has ``models``, and
+    ``durability`` has ``lost_s``: the most seconds of writes that one fault cost."""
 
     name: str
     result: Result
@@ -68,6 +82,8 @@ class CheckResult(msgspec.Struct, kw_only=True, frozen=True):
     why: str = ""
     found: int = 0
     seconds: float = 0.0
+    models: list[ModelResult] = []
+    lost_s: float | None = None
 
 
 class Availability(msgspec.Struct, kw_only=True, frozen=True):

@@ -7,9 +7,9 @@ import posixpath
 from collections.abc import Iterable
 from ipaddress import IPv4Address
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
-from pydantic import Field, field_validator, model_validator
+from pydantic import BeforeValidator, Field, WithJsonSchema, field_validator, model_validator
 
 from blackstart.errors import InputError
 from blackstart.machine import MachineNode
@@ -24,6 +24,9 @@ from cluster.documents import source
 from cluster.documents.check import DocumentKind
 from cluster.documents.problems import in_order, nearest, suggest
 from cluster.documents.variables import Variables
+from reports.checkers.promises.losses import TRACEABLE
+from reports.checkers.workloads.model import Model
+from reports.checkers.workloads.registry import WORKLOADS
 
 EXAMPLE = Path(__file__).with_name("example.yaml")
 WORD_PATTERN = r"^[a-z0-9][a-z0-9_.-]{0,62}$"
@@ -31,6 +34,11 @@ NO_DATA = "none"
 NODES_MAX = 200
 
 Word = Annotated[str, Field(pattern=WORD_PATTERN)]
+LossWindow = Annotated[
+    Duration,
+    BeforeValidator(lambda value: "0s" if value == "all" else value),
+    WithJsonSchema({"type": "string", "description": "all, or a duration such as 1s"}),
+]
 
 
 class FilePatterns(Strict):
@@ -66,6 +74,8 @@ class TargetRole(Traits):
     """Settings of a role. With ``leader``, its nodes are a replication group whose majority is protected."""
 
     leader: Question | None = None
+    consistency: str | None = Field(default=None, description="the model for clients of these nodes, if it differs")
+    read_only: bool = Field(default=False, description="whether their clients only read, as on a standby")
 
 
 class TargetNode(Traits):
@@ -100,6 +110,10 @@ class OwnLoad(Strict):
         gt=0,
         description="after this, a client call's outcome is unknown and a Locust request counts as failed",
     )
+    workload: Literal["register", "set", "counter", "queue", "bank", "list-append"] | None = Field(
+        default=None, description="what the client is asked to do; by default, register"
+    )
+    settle: Duration = Field(default=10.0, description="the time that lagging nodes get before the final reads")
 
     def client_from(self, directory: Path) -> str:
         """The ``client`` setting with its file path resolved against ``directory``; empty if it is not set."""
@@ -130,6 +144,12 @@ class TargetFile(Strict):
     roles: dict[Word, TargetRole] = Field(default={})
     nodes: dict[Word, TargetNode] = Field(default={}, max_length=NODES_MAX)
     load: OwnLoad | None = None
+    consistency: str | None = Field(
+        default=None, description="the promised model, such as eventual; by default, the workload's strongest"
+    )
+    durability: LossWindow | None = Field(
+        default=None, description="all (the default), or the time before a fault whose writes may be lost, such as 1s"
+    )
 
     @model_validator(mode="after")
     def names_something(self) -> TargetFile:
@@ -155,8 +175,39 @@ class TargetFile(Strict):
                 raise ValueError(f"{differ}: is one of them misspelt? If not, add '{node.role}' to 'roles'")
         return self
 
+    @model_validator(mode="after")
+    def promises_can_be_checked(self) -> TargetFile:
+        if self.makes_promises and not (self.load and self.load.client):
+            raise ValueError("only a client can check what is promised: add 'load: {client: FILE.py:CLASS}'")
+        known = WORKLOADS[self.workload].models
+        for text in filter(None, [self.consistency, *(role.consistency for role in self.roles.values())]):
+            try:
+                name = Model.parse(text).name
+            except InputError as error:
+                raise ValueError(f"consistency: {error.message}. {error.hint}") from None
+            if name not in known:
+                choose = f"use one of {', '.join(known)}, or another load.workload"
+                raise ValueError(f"consistency: the {self.workload} workload has no model '{text}': {choose}")
+        if self.workload == "queue" and any(role.consistency or role.read_only for role in self.roles.values()):
+            raise ValueError("every client of a queue changes it: remove 'consistency' and 'read-only' from the roles")
+        if self.durability is not None and self.workload not in TRACEABLE:
+            raise ValueError(f"a {self.workload} does not show which write was lost: leave 'durability' out")
+        return self
+
+    @property
+    def workload(self) -> str:
+        return (self.load.workload if self.load else None) or "register"
+
+    @property
+    def makes_promises(self) -> bool:
+        by_role = any(role.consistency or role.read_only for role in self.roles.values())
+        return bool(by_role or self.consistency or self.durability is not None or (self.load and self.load.workload))
+
     def digest(self) -> str:
-        return hashlib.sha256(self.model_dump_json(exclude={"system"}).encode()).hexdigest()
+        """Identifies the file whose faults are to be healed, whatever it promises."""
+        ignored: dict[str, Any] = dict.fromkeys(("system", "consistency", "durability"), True)
+        ignored |= {"load": {"workload", "settle"}, "roles": {"__all__": {"consistency", "read_only"}}}
+        return hashlib.sha256(self.model_dump_json(exclude=ignored).encode()).hexdigest()
 
     @property
     def on_hosts(self) -> bool:

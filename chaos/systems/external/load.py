@@ -34,9 +34,11 @@ from loadgen.custom.driver import SWEPT
 from loadgen.custom.recorder import ORDERS_VARIABLE, STATISTICS, TABLE, Orders
 from loadgen.custom.workload import LISTS, mix_of
 from loadgen.fleet import Credentials, Driver, on_this_host
+from loadgen.profiles import profile_named
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
 from reports.rundir.history import read_history
+from reports.rundir.records import Promises
 from reports.rundir.tail import Tail
 
 DRIVER = (sys.executable, "-m", "loadgen.custom.driver")
@@ -49,7 +51,7 @@ USERS_MAX = 500
 UNDERSTOOD = {"profile", "rate", "users", "floor", "keys"}
 
 
-def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeRef]) -> None:
+def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeRef], promises: Promises | None) -> None:
     """Raise :class:`InputError` for a load that could not start. A client is imported, but not opened."""
     file = own.locustfile or str(own.client).rpartition(":")[0]
     if file and not (beside / file).is_file():
@@ -62,12 +64,16 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
         if importlib.util.find_spec("locust") is None:
             raise InputError("a locustfile needs Locust", hint="pip install 'blackstart[load]'")
         return
+    workload = own.workload or "register"
+    if promises and spec.profile != "mixed" and (workload != "register" or profile_named(spec.profile).workload):
+        hint = "Leave it out of the playbook, and choose with load.workload in the target file."
+        raise InputError(f"load.profile: {spec.profile} is no profile of the {workload} workload", hint=hint)
     if not mix_of(spec.profile):
         raise InputError(f"a client cannot play the load profile {spec.profile}", hint=f"Take mixed or {LISTS}.")
     if spec.users > USERS_MAX:
         raise InputError(f"load.users is {spec.users}; the limit for a client is {USERS_MAX}")
     try:
-        code, said = execute_here([*DRIVER, "check", own.client_from(beside), spec.profile], START_S)
+        code, said = execute_here([*DRIVER, "check", own.client_from(beside), spec.profile, workload], START_S)
     except TimeoutError:
         code, said = 1, f"importing it took more than {START_S:g} s"
     if code:
@@ -77,7 +83,9 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
 class CustomLoad:
     """Runs the user's client or locustfile as the load. Without ``own`` nothing is sent, and probes alone judge."""
 
-    def __init__(self, own: OwnLoad | None, cluster: Machine, prepared: Prepared, records: RunRecords) -> None:
+    def __init__(
+        self, own: OwnLoad | None, cluster: Machine, prepared: Prepared, records: RunRecords, promises: Promises | None
+    ) -> None:
         self.started = False
         self._own, self._cluster, self._emit = own, cluster, records.emit
         self._beside = prepared.topology_path.resolve().parent
@@ -89,6 +97,7 @@ class CustomLoad:
             run=str(records.run.path.resolve()), nodes=[], prefix=f"blackstart-{secrets.token_hex(4)}-",
             client=own.client_from(self._beside) if own else "", timeout_s=own.timeout if own else 0.0,
             profile=spec.profile, rate=spec.rate, users=spec.users, keys=spec.keys, seed=prepared.seed,
+            promises=promises or Promises(),
         )  # fmt: skip
         self._lines: defaultdict[str, list[Line]] = defaultdict(list)
         self._process: Driver | None = None
@@ -187,6 +196,10 @@ class CustomLoad:
         nothing = {"keys": 0, "answered": 0}
         if not self._orders.client or self.in_vain():
             return {**nothing, "problems": []}
+        settled = time.monotonic() + (self._own.settle if self._own and self._orders.promises.lagging else 0.0)
+        while time.monotonic() < settled:
+            check()
+            time.sleep(LOOK_S)
         self._launch([*DRIVER, "sweep", str(limit_s)])
         problems = self._outwait(limit_s, check)
         swept = nothing if problems else json.loads((self._directory / SWEPT).read_bytes())

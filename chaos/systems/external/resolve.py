@@ -34,6 +34,7 @@ from chaos.systems.external import file
 from chaos.systems.external.discovery import discover
 from chaos.systems.external.health import groups_of
 from chaos.systems.external.load import check_load
+from chaos.systems.external.promises import promises_of
 from cluster.documents.source import name_of
 from cluster.documents.variables import Variables, settings
 
@@ -105,7 +106,8 @@ def prepare_external(
     finally:
         release(machine)
     if resolved.targets.load is not None:
-        check_load(resolved.targets.load, path.resolve().parent, playbook.load, nodes)
+        promises = promises_of(resolved.targets, nodes)
+        check_load(resolved.targets.load, path.resolve().parent, playbook.load, nodes, promises)
         check_alarms(playbook, sorted({node.az for node in select(resolved.targets.load.select, nodes)}))
     return prepared
 
@@ -129,6 +131,9 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
     for name, wanted in through_client.items():
         if wanted and not (targets.load and targets.load.client):
             yield f"{name}: needs a client: give the target file 'load: {{client: FILE.py:CLASS}}'"
+    read_only = any(role.read_only for role in targets.roles.values())
+    if wants_canaries(playbook) and (read_only or targets.workload != "register"):
+        yield "canaries: they write a register through every node, which this target file rules out; use a probe"
     for name in [*promised, *(f"recovery.{name}" for name in recovery)]:
         yield f"expect.{name}: only Blackstart's own database shows that; use a probe instead"
     measured = [(it.name, it.query) for it in playbook.steady_state_hypothesis.probes]

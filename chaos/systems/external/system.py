@@ -26,6 +26,7 @@ from chaos.systems.external.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.external.load import CustomLoad
 from chaos.systems.external.locks import occupied, refuse_taken
 from chaos.systems.external.plug_in import call
+from chaos.systems.external.promises import history_checks, promises_of
 from chaos.systems.external.resolve import ResolvedTargets, system_on
 from cluster.runtime import engine
 from cluster.runtime.claims import GAME_DAY
@@ -35,7 +36,6 @@ from reports.rundir import CHECKS, CheckResult, Leftovers, RunDir, read_events, 
 FIRST_ANSWERS_S = 3.0
 HEALTHY_S = 30.0
 RECOVERED = "recovered"
-OF_HISTORIES = {"durability", "linearizability", "transactions"}
 OUTSIDE = "Load and probes came from the controller's machine, which no partition cuts off."
 ONE_MACHINE = "All containers ran on one machine: they shared its kernel, its clocks, its disk and its processor."
 
@@ -76,12 +76,13 @@ class ExternalSystem(InstrumentedSystem):
         self.prepared, self.stop = prepared, stop
         self.targets, self.record = prepared.subject.targets, prepared.subject.record
         refuse_taken(self.record)
-        seen = OF_HISTORIES if self.targets.load and self.targets.load.client else set()
+        seen = history_checks(self.targets)
         seen = seen | {"leftovers"} if self.record.engine else seen
         seen = seen | {"alarms"} if prepared.playbook.canaries.enabled else seen
         shared = [ONE_MACHINE, OUTSIDE] if self.record.engine else [OUTSIDE]
         unmarked: Unmarked = "containers" if self.record.engine else "anywhere"
-        self.about = About(KIND, self.record.id, shared, frozenset(CHECKS) - seen, unmarked)
+        promises = promises_of(self.targets, prepared.plan.nodes)
+        self.about = About(KIND, self.record.id, shared, frozenset(CHECKS) - seen, unmarked, promises)
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
         self._plug_in: System | None = None
@@ -121,7 +122,7 @@ class ExternalSystem(InstrumentedSystem):
         faults = Nemesis(machine, self.prepared.playbook.safety.lease, health)
         self._closing.callback(faults.close)
         faults.hold(lambda text: emit("note", text=text))
-        load = self._load = CustomLoad(self.targets.load, machine, self.prepared, self.records)
+        load = self._load = CustomLoad(self.targets.load, machine, self.prepared, self.records, self.about.promises)
         self._closing.callback(load.close)
         targets = Targets(self.prepared.plan.nodes, health, faults)
         return Parts(targets, load, self._canaries(load), probe_target=partial(probe_target, machine))

@@ -89,8 +89,8 @@ class Dependencies(ABC):
             names = self.txns[source].name, self.txns[target].name
             drawing += f" -{kind}{f' {key}' if key else ''}-> {names[1]}"
             sentences.append(("{0} comes before {1}, because " + _REASONS[kind] + ".").format(*names, key))
-        involved = tuple(step.source for step in cycle.steps)
-        return Anomaly(cycle.anomaly, drawing, involved, cycle.level, tuple(sentences))
+        involved, edges = tuple(step.source for step in cycle.steps), tuple(step.kind for step in cycle.steps)
+        return Anomaly(cycle.anomaly, drawing, involved, cycle.level, tuple(sentences), edges)
 
     def _note_update(self, number: int, key: str, version: Hashable) -> None:
         """Record that a transaction read a version of a key and then wrote to that key."""

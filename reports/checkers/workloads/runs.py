@@ -13,7 +13,7 @@ from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories.calls import pair_events
 from reports.histories.runs import events_of
 from reports.rundir import CheckResult
-from reports.rundir.history import READS, TRANSACTIONS, WRITES, Operation
+from reports.rundir.history import FUNCTIONS, READS, TRANSACTIONS, WRITES, Operation
 
 _OWN_CHECKS: dict[str, Callable[[History], CheckResult]] = {
     LINEARIZABLE: linearizability.check,
@@ -27,15 +27,17 @@ def operations_for(history: History, model: Model) -> list[Operation]:
     kinds = READS | WRITES if model.name in register.MODELS else TRANSACTIONS
     if model.name == LINEARIZABLE:
         kinds -= {"eget"}
-    return [operation for operation in history.operations if operation.op in kinds]
+    return [operation for operation in history.operations if operation.op in kinds or operation.op in FUNCTIONS]
 
 
 def judge_run(history: History, model: Model, named: str | None = None) -> tuple[str | None, CheckResult]:
     """Return the workload of a run and its result."""
     events = enumerate(events_of(operations_for(history, model)), 1)
     workload, result = recognise_and_judge(pair_events(events), model, named, history.problems)
+    if any(operation.session for operation in history.operations):  # Jepsen's form has all that a plug-in records
+        return workload, result
     if result.result == "ok" and (model.name in sessions.MODELS or "session" in model.name):
-        return workload, replace(result, result="unknown", why="a run records no sessions; choose a model without them")
+        return workload, replace(result, result="unknown", why="this run has no sessions; choose a model without them")
     own = _OWN_CHECKS.get(model.name)
     if own and result.result != "failed" and (exact := own(history)).result == "failed":
         return workload, replace(result, result="failed", why=exact.why)

@@ -66,10 +66,13 @@ def _size(example: Example) -> tuple[int, int]:
 
 def _finding(anomaly: Anomaly, calls: list[Call], count: int) -> Finding:
     fields = ("index", "line", "process", "outcome", "f", "key", "value")
+    indexes = {number: call.index for number, call in zip(sorted(set(anomaly.involved)), calls, strict=True)}
+    ring = [indexes[number] for number in anomaly.involved]
     return {
         "anomaly": anomaly.kind,
         "count": count,
         "what": anomaly.what,
         "explanation": list(anomaly.explanation),
+        "cycle": [[ring[n], kind, ring[(n + 1) % len(ring)]] for n, kind in enumerate(anomaly.edges)],
         "operations": [{field: getattr(call, field) for field in fields} for call in calls],
     }

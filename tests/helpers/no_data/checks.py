@@ -8,6 +8,7 @@ from unittest import mock
 from reports.checkers import CHECKERS, History, run_checks
 from reports.judge import gather
 from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
+from reports.rundir.records import Promises
 from tests.helpers.places import DOCS
 from tests.helpers.report_synth import operation, write_history
 
@@ -18,7 +19,7 @@ def registered() -> set[str]:
     return {*CHECKERS, *CHECKS, *PLUG_INS}
 
 
-def requiring_everything(tmp_path: Path) -> RunDir:
+def requiring_everything(name: str, tmp_path: Path) -> RunDir:
     """A run whose plan gives every check something to look for."""
     run = RunDir.create(tmp_path, "p", 1)
     plan = Plan(
@@ -27,6 +28,7 @@ def requiring_everything(tmp_path: Path) -> RunDir:
         faults=[PlannedFault(name=kind, kind=kind, targets=[], at_s=0) for kind in ("bit-rot", "deploy", "restore")],
         load=LoadPlan(profile="indexed"),
         checks=list(CHECKS),
+        promises=Promises(consistency={"": "linearizable"}) if name == "consistency" else None,
         extra={"provisioned": {"t": [10, 10, 1]}, "canaries": True},
     )
     run.write_plan(plan)
@@ -43,12 +45,12 @@ def result_of(name: str, run: RunDir, history: History | None = None) -> str:
 
 
 def empty(name: str, tmp_path: Path) -> str:
-    return result_of(name, requiring_everything(tmp_path))
+    return result_of(name, requiring_everything(name, tmp_path))
 
 
 def truncated(name: str, tmp_path: Path) -> str:
     """Every file is cut short. The history is cut between two records, where only the load's statistics show it."""
-    run = requiring_everything(tmp_path)
+    run = requiring_everything(name, tmp_path)
     for path in (run.scrub, run.indexes, run.restores, run.stream, run.regions, run.leftovers, run.ledger):
         path.write_text('{"schema": 1, "gro')
     good = [operation("put", 1, 0, 1, value="x"), operation("final", 2, 2, 3, observed="x")]
@@ -60,7 +62,7 @@ def truncated(name: str, tmp_path: Path) -> str:
 def unanswered(name: str, tmp_path: Path) -> str:
     kinds = {"put": "x", "get": None, "eget": None, "final": None, "twrite": '[["append", "x", "1"]]'}
     history = History([operation(op, n, n, None, value=value) for n, (op, value) in enumerate(kinds.items())])
-    return result_of(name, requiring_everything(tmp_path), history)
+    return result_of(name, requiring_everything(name, tmp_path), history)
 
 
 def crash(name: str, tmp_path: Path) -> str:

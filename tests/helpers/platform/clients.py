@@ -12,7 +12,7 @@ from tests.helpers.blackstart import wait_until
 
 def keeps_the_contract(named, address, stop):
     """Each operation has its effect. After ``stop()`` has ended the server, none reports success."""
-    kind, key = load_client(named, lists=False), secrets.token_hex(4)
+    kind, key = load_client(named), secrets.token_hex(4)
     with closing(ClientThread(kind, lambda: Node("node", address, "a", "store"), 10)) as client:
 
         def call(op, *values, key=key):

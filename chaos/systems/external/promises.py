@@ -1,0 +1,45 @@
+"""What a target file promises to the clients of each node, and which checks hold the system to it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from blackstart.errors import InputError
+from blackstart.nodes import NodeRef, select
+from chaos.systems.external.file import TargetFile, TargetRole
+from reports.checkers.promises.losses import TRACEABLE
+from reports.checkers.workloads.queue import AT_MOST_ONCE
+from reports.checkers.workloads.registry import WORKLOADS
+from reports.checkers.workloads.strength import STRICT
+from reports.rundir.records import Promises
+
+
+def promises_of(targets: TargetFile, nodes: Sequence[NodeRef]) -> Promises | None:
+    """The promises by node; None if the file leaves everything at its default. Raises :class:`InputError`."""
+    if targets.load is None or not targets.makes_promises:
+        return None
+    roles = {node.name: targets.roles.get(node.role, TargetRole()) for node in select(targets.load.select, nodes)}
+    for name, role in targets.roles.items():
+        if role.consistency and not any(node.role == name and node.name in roles for node in nodes):
+            raise InputError(f"roles.{name}.consistency: no client connects to it", hint="Add it to load.select.")
+    if roles and all(role.read_only for role in roles.values()):
+        raise InputError("load.select: all its nodes are read-only", hint="Add one that takes writes.")
+    default = targets.consistency or next(iter(WORKLOADS[targets.workload].models))
+    models = {node: role.consistency or default for node, role in roles.items()}
+    return Promises(
+        workload=targets.workload,
+        consistency=models,
+        read_only=[node for node, role in roles.items() if role.read_only],
+        lagging=[node for node, role in roles.items() if role.read_only or models[node] not in STRICT],
+        loss_window_s=targets.durability or 0.0,
+    )
+
+
+def history_checks(targets: TargetFile) -> set[str]:
+    """The checks that judge the history of the load."""
+    if not (targets.load and targets.load.client):
+        return set()
+    if not targets.makes_promises:
+        return {"durability", "linearizability", "transactions"}
+    may_lose = targets.consistency == AT_MOST_ONCE and targets.durability is None
+    return {"consistency", "durability"} if targets.workload in TRACEABLE and not may_lose else {"consistency"}

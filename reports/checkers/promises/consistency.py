@@ -1,0 +1,135 @@
+"""Does each node keep the consistency model that is promised to its clients, and which others does it keep?
+
+Nodes with the same promise are judged together: their reads, against the writes through all nodes.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Hashable, Sequence
+
+from msgspec.structs import replace
+
+from reports.checkers.evidence import History, conclude, seconds
+from reports.checkers.promises.staleness import ages_s
+from reports.checkers.promises.window import with_allowed_losses
+from reports.checkers.workloads import sessions
+from reports.checkers.workloads.model import BOUNDED_STALENESS, EVENTUAL, Model
+from reports.checkers.workloads.registry import WORKLOADS, Workload
+from reports.checkers.workloads.strength import strongest
+from reports.checkers.workloads.verdict import judge
+from reports.histories.calls import Call, Recording
+from reports.histories.runs import calls_of
+from reports.phrases import counted, latency, listed, shortened
+from reports.rundir import CheckResult, Operation, RunDir
+from reports.rundir.verdict import ModelResult
+
+NAME = "consistency"
+_SURVEY_BUDGET = 100_000
+"""Of a search for a model that nobody promised."""
+
+Pairs = Sequence[tuple[Operation, Call]]
+
+
+def check_run(run: RunDir, history: History) -> CheckResult:
+    promises = run.read_plan().promises
+    if promises is None:
+        return CheckResult(name=NAME, result="unknown", why="nothing is promised: give the target file 'consistency'")
+    operations = with_allowed_losses(run, history, promises)
+    pairs = list(zip(operations, calls_of(operations), strict=True))
+    models, findings = [], []
+    for promised in dict.fromkeys(promises.consistency.values()):
+        nodes = [node for node, model in promises.consistency.items() if model == promised]
+        result = _judge(pairs, nodes, WORKLOADS[promises.workload], Model.parse(promised))
+        models.append(_survey(pairs, nodes, promises.workload, promised, result))
+        findings += result.findings
+    origins = {call.index: operation for operation, call in pairs}
+    for example in (example for finding in findings for example in finding["operations"]):
+        it = origins[example["index"]]
+        example["node"] = it.endpoint
+        example["invoked_s"], example["ended_s"] = (
+            seconds(at, history.start_ns) for at in (it.invoked_ns, it.ended_ns)
+        )
+
+    def describe(result: str) -> str:
+        return "; ".join(_in_words(model) for model in models if model.result == result)
+
+    result = conclude(
+        NAME, history, len(pairs), findings,
+        unsure=describe("unknown"), fine=describe("ok"), bad=lambda _: describe("failed"),
+    )  # fmt: skip
+    return result if history.problems else replace(result, models=models)
+
+
+def _judge(pairs: Pairs, nodes: list[str], workload: Workload, model: Model) -> CheckResult:
+    calls = _seen_through(pairs, nodes, all_finals=model.name == EVENTUAL)
+    # Refused compare-and-sets need a search, which may give up on an anomaly that is plain without them.
+    plain = [call for call in calls if not call.mismatch]
+    result = judge(Recording(plain, timed=True), workload, model)
+    if result.result == "ok" and len(plain) < len(calls):
+        result = judge(Recording(calls, timed=True), workload, model)
+    if result.result == "ok" and (doubt := _untested(pairs, nodes, workload, model)):
+        return replace(result, result="unknown", why=doubt)
+    return result
+
+
+def _seen_through(pairs: Pairs, nodes: list[str], *, all_finals: bool = False) -> list[Call]:
+    """The calls without what other nodes read. Convergence is about ``all_finals``: they must agree."""
+    calls = []
+    for operation, call in pairs:
+        if operation.endpoint in nodes or (all_finals and call.final) or call.f not in ("read", "txn"):
+            calls.append(call)
+        elif call.f == "txn":
+            calls.append(replace(call, value=tuple(step for step in call.value if step[0] != "r")))
+    return calls
+
+
+def _untested(pairs: Pairs, nodes: list[str], workload: Workload, model: Model) -> str:
+    """Why these nodes had no occasion to break a model; empty if they had."""
+    own = [call for operation, call in pairs if operation.endpoint in nodes and call.outcome == "ok"]
+    if not any(call.f in workload.witnesses for call in own):
+        return "no read succeeded there"
+    if model.name == EVENTUAL:
+        written = {call.key for _, call in pairs if call.f != "read" and call.outcome == "ok"}
+        finals = {(operation.endpoint, call.key) for operation, call in pairs if call.final and call.outcome == "ok"}
+        if unread := [node for node in nodes if any((node, key) not in finals for key in written)]:
+            return f"final reads through {shortened(unread)} are missing, so convergence is not known"
+    if model.name in sessions.MODELS:
+        after_reads = model.name == "monotonic-reads"
+        begun: set[Hashable] = set()
+        for call in own:
+            if call.f == "read" and (call.process, call.key) in begun:
+                return ""
+            if (call.f == "read") == after_reads:
+                begun.add((call.process, call.key))
+        return f"no session read a key that it had {'read' if after_reads else 'written'} before; use fewer keys"
+    return ""
+
+
+def _survey(pairs: Pairs, nodes: list[str], name: str, promised: str, result: CheckResult) -> ModelResult:
+    """Add to the result for the promised model what else the history shows."""
+    workload, ages = WORKLOADS[name], ages_s(name, _seen_through(pairs, nodes))
+    bounded = f"{BOUNDED_STALENESS}({math.floor(max(ages, default=0)) + 1}s)"
+
+    def holds(text: str) -> bool:
+        model = Model.parse(text)._replace(budget=_SURVEY_BUDGET)
+        return (result if text == promised else _judge(pairs, nodes, workload, model)).result == "ok"
+
+    candidates = [bounded if model == BOUNDED_STALENESS else model for model in workload.models]
+    return ModelResult(
+        promised=promised,
+        nodes=nodes,
+        result=result.result,
+        why=result.why,
+        not_refuted=strongest([*candidates, promised], holds),
+        stale_reads=sum(map(bool, ages)) if ages else None,
+        staleness_s=max(ages, default=None),
+    )
+
+
+def _in_words(model: ModelResult) -> str:
+    outcome = {"ok": "holds", "failed": f"does not hold: {model.why}"}.get(model.result, f"is undecided: {model.why}")
+    facts = [f"strongest not refuted: {listed(model.not_refuted) or 'none'}"]
+    if model.stale_reads and model.staleness_s:
+        facts.insert(0, f"{counted(model.stale_reads, 'stale read')}, up to {latency(1000 * model.staleness_s)} old")
+    return f"through {shortened(model.nodes)}, {model.promised} {outcome} ({'; '.join(facts)})"

@@ -1,0 +1,63 @@
+"""Finds the acknowledged writes that a workload lost. A replica that merely lags has lost nothing."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from reports.checkers.anomaly import Undecided
+from reports.checkers.durability import Losses, find_losses
+from reports.checkers.evidence import History, finding
+from reports.checkers.promises.elements import COLLECTIONS, added_by, read_by
+from reports.checkers.workloads import queue
+from reports.checkers.workloads.model import Model
+from reports.histories.runs import calls_of
+from reports.rundir.history import READS, Operation
+from reports.rundir.records import Promises
+
+TRACEABLE = ("register", "queue", *COLLECTIONS)
+"""The workloads in which each write leaves a trace of its own."""
+
+
+def losses_of(history: History, promises: Promises) -> Losses:
+    if promises.workload == "queue":
+        return _messages(history)
+    if promises.workload in COLLECTIONS:
+        return _elements(history, promises)
+    operations = [
+        replace(it, op="eget") if it.op in READS and not _is_current(it, promises) else it for it in history.operations
+    ]
+    return find_losses(History(operations, start_ns=history.start_ns))
+
+
+def _is_current(read: Operation, promises: Promises) -> bool:
+    """Whether a read must show every write. If all nodes may lag, those that take writes have the last word."""
+    if len(promises.lagging) < len(promises.consistency):
+        return read.endpoint not in promises.lagging
+    return read.is_final and read.endpoint not in promises.read_only
+
+
+def _elements(history: History, promises: Promises) -> Losses:
+    pairs = zip(history.operations, calls_of(history.operations), strict=True)
+    done = [(operation, call) for operation, call in pairs if call.outcome == "ok"]
+    finals = [call for operation, call in done if call.final and _is_current(operation, promises)]
+    at_last = {key: elements for call in finals for key, elements in read_by(call).items()}
+    added = [(operation, key, element) for operation, call in done for key, element in added_by(call)]
+    findings = [
+        finding(f"{element!r} was acknowledged, but the final read of {key} lacks it", operation, history.start_ns)
+        for operation, key, element in added
+        if key in at_last and element not in at_last[key]
+    ]
+    doubt = next((f"{key} has no final read" for _, key, _ in added if key not in at_last), "")
+    return Losses(findings, len(added), doubt)
+
+
+def _messages(history: History) -> Losses:
+    findings, doubt = [], ""
+    for (_, key), operations in history.by_item.items():
+        try:
+            anomalies = queue.check(calls_of(operations), Model(queue.AT_LEAST_ONCE))
+        except Undecided as why:
+            anomalies, doubt = [], f"{key}: {why}"
+        for enqueue in (operations[it.involved[0]] for it in anomalies if it.kind == "lost"):
+            findings.append(finding(f"{enqueue.value} was enqueued, but never delivered", enqueue, history.start_ns))
+    return Losses(findings, sum(it.op == "enqueue" and it.outcome == "ok" for it in history.operations), doubt)

@@ -1,0 +1,49 @@
+"""The age of a read: how long before it began the oldest write that it missed had been acknowledged.
+
+Only writes that it certainly missed count, so an age is a lower bound. Values must be unique.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Hashable, Iterator, Sequence
+from operator import attrgetter
+
+from reports.checkers.promises.elements import COLLECTIONS, added_by, read_by
+from reports.histories.calls import Call
+from reports.rundir.history import NEVER_NS
+
+
+def ages_s(workload: str, calls: Sequence[Call]) -> list[float]:
+    """The age of each read, 0 if it was fresh. Empty if the workload's reads do not show which writes they missed."""
+    if workload not in ("register", *COLLECTIONS):
+        return []
+    acknowledged = sorted((call for call in calls if call.outcome == "ok"), key=attrgetter("ended_ns"))
+    outdated = _overwritten if workload == "register" else _incomplete
+    return [max(0, read.invoked_ns - since_ns) / 1e9 for read, since_ns in outdated(acknowledged)]
+
+
+def _overwritten(calls: Sequence[Call]) -> Iterator[tuple[Call, int]]:
+    writes: defaultdict[Hashable, list[Call]] = defaultdict(list)
+    present_ns: dict[Hashable, int] = {None: 0}
+    for call in calls:
+        value = call.value[1] if call.f == "cas" else call.value
+        since_ns = present_ns.setdefault(value, call.ended_ns)
+        if call.f == "read":
+            later = (it for it in writes[call.key] if it.invoked_ns > since_ns or _replaces(it, value))
+            yield call, next((it.ended_ns for it in later), NEVER_NS)
+        else:
+            writes[call.key].append(call)
+
+
+def _replaces(write: Call, value: Hashable) -> bool:
+    return write.f == "cas" and write.value[0] == value
+
+
+def _incomplete(calls: Sequence[Call]) -> Iterator[tuple[Call, int]]:
+    added_ns: defaultdict[Hashable, dict[Hashable, int]] = defaultdict(dict)
+    for call in calls:
+        for key, elements in read_by(call).items():
+            yield call, next((at for element, at in added_ns[key].items() if element not in elements), NEVER_NS)
+        for key, element in added_by(call):
+            added_ns[key][element] = call.ended_ns

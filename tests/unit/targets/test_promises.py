@@ -1,0 +1,145 @@
+"""From the promises of a target file to the verdict, on histories that are written by hand."""
+
+import json
+
+import pytest
+import yaml
+from msgspec.structs import replace
+
+from blackstart.errors import InputError
+from blackstart.nodes import NodeRef
+from chaos.systems.external.file import TargetFile
+from chaos.systems.external.promises import history_checks, promises_of
+from reports.checkers import History
+from reports.judge import gather, judge
+from reports.render.page import render
+from reports.rundir import Plan, RunDir
+from reports.rundir.history import CONDITION_FAILED, UNTOLD
+from tests.helpers.report_synth import operation
+
+NODES = [NodeRef(name, name, name, "", "") for name in ("primary", "standby")]
+
+
+def targets(text):
+    return TargetFile.model_validate({"compose": "p", "load": {"client": "c.py:C"}} | yaml.safe_load(f"{{{text}}}"))
+
+
+def at(second, op, value, node="primary", session=1, **more):
+    """An operation that takes a millisecond."""
+    fields = {"observed": value} if op in ("get", "final") else {"value": value, "observed": UNTOLD}
+    ns = round(second * 1e9)
+    return replace(operation(op, ns, ns, ns + 10**6, endpoint=node, **fields | more), session=session)
+
+
+@pytest.fixture
+def judged(tmp_path):
+    """The evidence and verdict of a run with a fault from 10 s to 12 s."""
+
+    def judged(text, operations):
+        run, file = RunDir.create(tmp_path, "p", 1), targets(text)
+        promises, checks = promises_of(file, NODES), sorted(history_checks(file))
+        run.write_plan(Plan(playbook="p", promises=promises, checks=checks, expect={"data": {"lost": 0}}))
+        fault = {"event": "fault", "name": "f", "kind": "crash", "effect": "confirmed"}
+        states = {"injected": 10, "confirmed": 10, "healing": 12, "healed": 13}
+        run.events.write_text("".join(json.dumps(fault | {"state": it, "t": t}) + "\n" for it, t in states.items()))
+        evidence = gather(run)
+        evidence.history = History(operations)
+        return evidence, judge(evidence, ended="completed")
+
+    return judged
+
+
+def test_a_file_without_promises_keeps_its_checks_and_promises_keep_its_digest():
+    assert promises_of(targets(""), NODES) is None
+    assert history_checks(targets("")) == {"durability", "linearizability", "transactions"}
+    assert targets("consistency: eventual, durability: all").digest() == targets("").digest()
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("consistency: serializable", "register workload has no model"),
+        ("consistency: bounded-staleness", "lacks a valid bound"),
+        ("consistency: eventual, load: null", "only a client"),
+        ("durability: 1s, load: {client: 'c.py:C', workload: bank}", "leave 'durability' out"),
+        ("roles: {standby: {read-only: true}}, load: {client: 'c.py:C', workload: queue}", "every client of a queue"),
+        ("roles: {primary: {read-only: true}, standby: {read-only: true}}", "all its nodes are read-only"),
+        ("roles: {proxy: {consistency: eventual}}", "no client connects"),
+    ],
+)
+def test_a_promise_that_cannot_be_checked_is_refused(text, error):
+    with pytest.raises((ValueError, InputError), match=error):
+        promises_of(targets(text), NODES)
+
+
+LAGGING = [
+    at(1, "put", "a"),
+    at(2, "put", "b"),
+    at(5, "get", "a", "standby", 2),
+    at(6, "put", "c"),
+    at(20, "final", "c"),
+]
+CONVERGED = [*LAGGING, at(21, "final", "c", "standby", 2)]
+
+
+@pytest.mark.parametrize(
+    ("model", "operations", "expected"),
+    [
+        ("linearizable", CONVERGED, "failed"),
+        ("bounded-staleness(2s)", CONVERGED, "failed"),
+        ("bounded-staleness(3s)", CONVERGED, "passed"),
+        ("eventual", CONVERGED, "passed"),
+        ("eventual", LAGGING, "invalid"),
+        ("eventual", [*LAGGING, at(21, "final", "b", "standby", 2)], "failed"),
+        ("monotonic-reads", CONVERGED, "passed"),
+        ("monotonic-reads", [*CONVERGED, at(22, "get", "b", "standby", 2)], "failed"),
+        ("monotonic-reads", [*CONVERGED, at(22, "get", "b", "standby", 3)], "passed"),
+        ("monotonic-reads", LAGGING, "invalid"),
+        ("read-your-writes", CONVERGED, "invalid"),
+        ("bounded-staleness(3s)", [at(1, "cput", "a", observed=None), at(2, "final", "a")], "invalid"),
+    ],
+)
+def test_a_standby_is_held_to_its_own_promise_and_its_lag_is_no_loss(judged, model, operations, expected):
+    _, verdict = judged(f"roles: {{standby: {{read-only: true, consistency: {model}}}}}", operations)
+    assert (verdict.verdict, verdict.checks[1].result) == (expected, "ok")
+
+
+def test_the_verdict_has_the_age_of_stale_reads_and_the_models_not_refuted(judged):
+    primary, standby = judged("roles: {standby: {consistency: eventual}}", CONVERGED)[1].checks[0].models
+    assert (primary.not_refuted, primary.stale_reads) == (["linearizable"], 0)
+    assert standby.not_refuted == ["bounded-staleness(3s)", "monotonic-reads", "eventual"]
+    assert (standby.stale_reads, standby.staleness_s) == (1, 2.999)
+
+
+@pytest.mark.parametrize(("expected", "verdict"), [("a", "failed"), ("z", "passed")])
+def test_a_compare_and_set_is_refused_only_for_another_value(judged, expected, verdict):
+    refused = at(2, "cput", "b", expect=expected, outcome="fail", error=CONDITION_FAILED)
+    assert judged("durability: all", [at(1, "put", "a"), refused, at(3, "final", "a")])[1].verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("window", "lost_at", "expected", "lost_s"),
+    [("1s", 9, "passed", 0.8), ("all", 9, "failed", 0.8), ("1s", 3, "failed", 6.8), ("1s", 15, "failed", None)],
+)
+def test_only_writes_within_the_window_before_a_fault_may_be_lost(judged, window, lost_at, expected, lost_s):
+    kept = [
+        at(1, "put", "a"),
+        at(9.8, "put", "x", key="other"),
+        at(20, "final", "a"),
+        at(21, "final", "x", key="other"),
+    ]
+    operations = sorted([*kept, at(lost_at, "put", "b"), at(lost_at + 0.1, "get", "b")], key=lambda it: it.invoked_ns)
+    _, verdict = judged(f"durability: {window}", operations)
+    consistency, durability = verdict.checks[:2]
+    assert (verdict.verdict, durability.lost_s, consistency.result) == (expected, lost_s, durability.result)
+    assert "1 acknowledged write was lost" in verdict.why[0]
+
+
+def test_the_report_draws_a_cycle(judged):
+    skew = [json.dumps([["r", read, []], ["append", written, "<v>"]]) for read, written in ("xy", "yx")]
+    operations = [at(n, "txn", steps, session=n, key="", observed=steps) for n, steps in enumerate(skew, 1)]
+    evidence, verdict = judged("consistency: serializable, load: {client: 'c.py:C', workload: list-append}", operations)
+    page = render(evidence, verdict)
+    assert page.count(">rw</text>") == 2
+    assert "r x []; append y &lt;v&gt;" in page
+    assert verdict.checks[0].models[0].not_refuted == ["strong-session-snapshot-isolation"]

@@ -1,0 +1,94 @@
+"""Each workload, from a client's ``invoke`` to the checks' results."""
+
+import threading
+from collections import Counter, defaultdict
+from typing import ClassVar
+
+import msgspec
+import pytest
+
+from blackstart import Client, Node
+from loadgen.custom import driver
+from loadgen.custom.objects import OBJECTS
+from loadgen.custom.plugin import BadClient
+from loadgen.custom.recorder import Orders
+from reports.checkers import History, run_checks
+from reports.checkers.promises.losses import TRACEABLE
+from reports.checkers.workloads.model import Model
+from reports.checkers.workloads.registry import WORKLOADS
+from reports.checkers.workloads.verdict import recognise_and_judge
+from reports.histories.files import read_file
+from reports.histories.runs import events_of, export
+from reports.rundir import Plan, RunDir
+from reports.rundir.records import Promises
+
+
+def balances(transfers):
+    accounts = Counter()
+    for it in transfers:
+        accounts.update({it["from"]: -it["amount"], it["to"]: it["amount"]})
+    return dict(accounts)
+
+
+VIEWS = {"register": lambda log: log[-1] if log else None, "set": list, "counter": sum, "bank": balances}
+
+
+def played(tmp_path, monkeypatch, workload, *, forgets):
+    """A run of 60 operations by one user, so that the seed decides everything."""
+
+    class Store(Client):
+        logs: ClassVar = defaultdict(list)
+        lock, calls = threading.Lock(), 0
+
+        def open(self, node):
+            pass
+
+        def invoke(self, operation):
+            with self.lock:
+                Store.calls += 1
+                if Store.calls == 60:
+                    load.stopping.set()
+                return self.apply(*operation[:3])
+
+        def apply(self, function, key, value):
+            log = self.logs[key]
+            if function == "txn":
+                return [read for step in value if (read := self.apply(*step)) is not None]
+            if function == "dequeue":
+                return log.pop(0) if log else None
+            return VIEWS.get(workload, list)(log) if value is None else log.append(value)
+
+    monkeypatch.setattr(driver, "load_client", lambda *_: Store)
+    monkeypatch.setattr(driver, "TICK_S", 0.002)
+    run = RunDir.create(tmp_path, "p", 1)
+    promises = Promises(workload=workload, consistency={"n": next(iter(WORKLOADS[workload].models))})
+    run.write_plan(Plan(playbook="p", promises=promises))
+    orders = Orders(run=str(run.path), nodes=[Node("n", "127.0.0.1", "a", "r")], rate=5000, keys=2, promises=promises)
+    (path := run.load / "orders.json").write_bytes(msgspec.json.encode(orders))
+    load = driver.PluginDriver(path, "load")
+    load.load()
+    if forgets:
+        Store.logs.clear()
+    driver.PluginDriver(path, "sweep").sweep(30.0)
+    return run, History.read(run.history)
+
+
+@pytest.mark.parametrize(("forgets", "expected"), [(False, "ok"), (True, "failed")])
+@pytest.mark.parametrize("workload", ["register", *OBJECTS])
+def test_a_store_passes_unless_it_forgets_and_so_does_its_export(tmp_path, monkeypatch, workload, forgets, expected):
+    run, history = played(tmp_path, monkeypatch, workload, forgets=forgets)
+    checks = run_checks(run, history, ["consistency", "durability"] if workload in TRACEABLE else ["consistency"])
+    assert {check.result for check in checks} == {expected, "skipped"}
+    assert len({it.session for it in history.operations if not it.is_final} - {0}) == 1
+    export(events_of(history.operations), file := tmp_path / "history.edn")
+    name, result = recognise_and_judge(read_file(file), Model(checks[0].models[0].promised))
+    assert (name, result.result) == (workload, expected)
+
+
+@pytest.mark.parametrize(
+    ("workload", "answer"), [("set", "v1"), ("counter", "1"), ("queue", 1), ("bank", []), ("list-append", [])]
+)
+def test_an_answer_of_the_wrong_form_ends_the_load(workload, answer):
+    it = OBJECTS[workload](Orders(run="", nodes=[]))
+    with pytest.raises(BadClient, match="returned"):
+        it.perform(type("Wrong", (Client,), {"invoke": lambda *_: answer})(), it.next(read_only=True))

@@ -91,9 +91,8 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
 def load_text(prepared: Prepared) -> str:
     load, subject = prepared.playbook.load, prepared.subject
     floor = f" (invalid below {load.floor:g})" if load.floor else ""
-    offered = (
-        f"{load.profile}, {load.rate:g} operations/s offered{floor}, at most {load.users} in flight, {load.keys} keys"
-    )
+    mix = subject.workload if isinstance(subject, ExternalTarget) and subject.workload else load.profile
+    offered = f"{mix}, {load.rate:g} operations/s offered{floor}, at most {load.users} in flight, {load.keys} keys"
     if not isinstance(subject, ExternalTarget):
         return f"{offered} of {load.item_bytes} bytes"
     if subject.locustfile:

@@ -41,6 +41,8 @@ class ExternalTarget:
     locustfile: str | None
     system: str | None
     """The name of the plug-in that sets it up and tears it down."""
+    workload: str | None
+    """What the client does in place of the playbook's load profile."""
 
 
 @dataclass(frozen=True, slots=True)

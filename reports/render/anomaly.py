@@ -40,7 +40,8 @@ def picture(finding: Finding) -> dict[str, Any]:
         for source, kind, target in finding["cycle"]
     ]
     axis = {"left": LEFT, "right": RIGHT, "y": ROW * len(rows) + 8, "from_s": from_s, "to_s": to_s}
-    return {**finding, "rows": rows, "arrows": arrows, "axis": axis}
+    what, *explanation = (_KEY_PREFIX.sub("", text) for text in (finding["what"], *finding["explanation"]))
+    return {**finding, "what": what, "explanation": explanation, "rows": rows, "arrows": arrows, "axis": axis}
 
 
 def _label(it: dict[str, Any]) -> str:

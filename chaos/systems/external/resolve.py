@@ -73,6 +73,7 @@ def find(path: Path, variables: Variables) -> ResolvedTargets:
         own.client if own else None,
         own.locustfile if own else None,
         targets.system,
+        None if targets.workload == "register" else targets.workload,
         targets,
         record,
     )

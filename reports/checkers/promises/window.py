@@ -68,18 +68,20 @@ def _costs(run: RunDir, history: History, lost: list[Finding]) -> Iterator[Cost]
         (it.ended_ns - history.start_ns) / 1e9 for it in history.operations if it.op in CHANGES and it.outcome == "ok"
     ]
     lost_s = sorted(it["ended_s"] or it["invoked_s"] for it in lost)
-    for injected_s, ended_s in _faults(run):
+    for began_s, injected_s, ended_s in _faults(run):
         own = [at for at in lost_s if at <= ended_s]
         del lost_s[: len(own)]
-        to_s = max([*own, *(at for at in written_s if at <= injected_s)], default=injected_s)
+        to_s = max([*own, *(at for at in written_s if at <= began_s)], default=began_s)
         yield Cost(len(own), min(own, default=to_s), to_s, injected_s)
 
 
-def _faults(run: RunDir) -> Iterator[tuple[float, float]]:
-    """When each fault was injected and when its healing began, in the order of the latter."""
-    active: dict[str, float] = {}
+def _faults(run: RunDir) -> Iterator[tuple[float, float, float]]:
+    """For each fault, in the order of healing: the two times between which it struck, and when its healing began."""
+    times: dict[tuple[str, str], float] = {}
     for event in read_events(run.events)[0]:
-        if event["event"] == "fault" and event["state"] == "injected":
-            active[event["name"]] = event["t"]
-        elif event["event"] == "fault" and event["state"] in ("healing", "healed") and event["name"] in active:
-            yield active.pop(event["name"]), event["t"]
+        if event["event"] == "fault":
+            name, state = event["name"], event["state"]
+            times[name, state] = event["t"]
+            if state in ("healing", "healed") and (name, "injected") in times:
+                injected_s = times.pop((name, "injected"))
+                yield times.get((name, "injecting"), injected_s), injected_s, event["t"]

@@ -13,7 +13,7 @@ from reports.checkers import CHECKERS, check_safely, eventual_reads, leftovers, 
 from reports.checkers.dynamo import replicas_agree
 from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.rundir import CheckResult, Leftovers, Operation, RunDir, Scrub, ScrubGroup, ScrubReplica
-from reports.rundir.records import CHECKS
+from reports.rundir.records import CHECKS, ON_REQUEST
 from tests.helpers.report_runs import Shape, make_run
 from tests.helpers.report_synth import Mix, operation, simulate
 
@@ -123,7 +123,7 @@ def test_damaged_scrub_is_unknown_not_a_crash(tmp_path: Path) -> None:
     assert results["replicas_agree"].result == "unknown"
 
 
-ELSEWHERE = ("deployments", "stream", "restores", "regions", "dependencies", "fair_share", "transactions", "indexes")
+ELSEWHERE = (*ON_REQUEST, "transactions", "indexes")
 """Checks whose evidence these made-up runs do not have: modules of their own show that they can fail."""
 
 

@@ -40,7 +40,7 @@ def judged(tmp_path):
         promises, checks = promises_of(file, NODES), sorted(history_checks(file))
         run.write_plan(Plan(playbook="p", promises=promises, checks=checks, expect={"data": {"lost": 0}}))
         fault = {"event": "fault", "name": "f", "kind": "crash", "effect": "confirmed"}
-        states = {"injected": 10, "confirmed": 10, "healing": 12, "healed": 13}
+        states = {"injecting": 10, "injected": 11, "confirmed": 11, "healing": 12, "healed": 13}
         run.events.write_text("".join(json.dumps(fault | {"state": it, "t": t}) + "\n" for it, t in states.items()))
         evidence = gather(run)
         evidence.history = History(operations)
@@ -124,7 +124,8 @@ def test_a_compare_and_set_is_refused_only_for_another_value(judged, expected, v
 def test_only_writes_within_the_window_before_a_fault_may_be_lost(judged, window, lost_at, expected, lost_s):
     kept = [
         at(1, "put", "a"),
-        at(9.8, "put", "x", key="other"),
+        at(9.8, "put", "w", key="other"),
+        at(10.5, "put", "x", key="other"),
         at(20, "final", "a"),
         at(21, "final", "x", key="other"),
     ]

@@ -15,6 +15,7 @@ from reports.checkers.promises.staleness import ages_s
 from reports.checkers.promises.window import with_allowed_losses
 from reports.checkers.workloads import sessions
 from reports.checkers.workloads.model import BOUNDED_STALENESS, EVENTUAL, Model
+from reports.checkers.workloads.queue import AT_MOST_ONCE
 from reports.checkers.workloads.registry import WORKLOADS, Workload
 from reports.checkers.workloads.strength import strongest
 from reports.checkers.workloads.verdict import judge
@@ -89,8 +90,11 @@ def _untested(pairs: Pairs, nodes: list[str], workload: Workload, model: Model) 
     own = [call for operation, call in pairs if operation.endpoint in nodes and call.outcome == "ok"]
     if not any(call.f in workload.witnesses for call in own):
         return "no read succeeded there"
+    written = {call.key for _, call in pairs if call.f not in ("read", "dequeue") and call.outcome == "ok"}
+    must_deliver = "dequeue" in workload.values and model.name != AT_MOST_ONCE
+    if must_deliver and written - {call.key for call in own if call.final and call.value is None}:
+        return "a queue was not drained at the end"
     if model.name == EVENTUAL:
-        written = {call.key for _, call in pairs if call.f != "read" and call.outcome == "ok"}
         finals = {(operation.endpoint, call.key) for operation, call in pairs if call.final and call.outcome == "ok"}
         if unread := [node for node in nodes if any((node, key) not in finals for key in written)]:
             return f"final reads through {shortened(unread)} are missing, so convergence is not known"

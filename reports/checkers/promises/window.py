@@ -41,7 +41,7 @@ def check_run(run: RunDir, history: History) -> CheckResult:
     if unexplained := result.found - sum(cost.writes for cost in costs):
         return replace(result, why=f"{result.why}; no fault explains {unexplained:,} of them")
     lost_s, window_s = round(max(cost.to_s - cost.from_s for cost in costs), 3), promises.loss_window_s
-    summary = f"a fault cost {lost_s:g} s of writes" + (f", where {window_s:g} s are allowed" if window_s else "")
+    summary = f"a fault cost {lost_s:g} s of writes" + (f"; the limit is {window_s:g} s" if window_s else "")
     if not window_s or lost_s > window_s:
         return replace(result, lost_s=lost_s, why=f"{result.why}; {summary}")
     why = losses.doubt or f"{counted(result.found, 'acknowledged write was', 'acknowledged writes were')} lost"

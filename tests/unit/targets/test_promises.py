@@ -136,6 +136,13 @@ def test_only_writes_within_the_window_before_a_fault_may_be_lost(judged, window
     assert "1 acknowledged write was lost" in verdict.why[0]
 
 
+def test_a_queue_that_was_not_drained_shows_only_that_nothing_came_twice(judged):
+    operations = [at(n, "enqueue", f'"{n}"', observed=None) for n in (1, 2)] + [at(3, "dequeue", None, observed='"1"')]
+    consistency, durability = judged("load: {client: 'c.py:C', workload: queue}", operations)[1].checks[:2]
+    assert consistency.result == durability.result == "unknown"
+    assert consistency.models[0].not_refuted == ["at-most-once"]
+
+
 def test_the_report_draws_a_cycle(judged):
     skew = [json.dumps([["r", read, []], ["append", written, "<v>"]]) for read, written in ("xy", "yx")]
     operations = [at(n, "txn", steps, session=n, key="", observed=steps) for n, steps in enumerate(skew, 1)]

@@ -1,12 +1,9 @@
-"""Debian's etcd and Redis in Compose projects, on images made of this machine's own programs."""
+"""Debian's servers in Compose projects, on images made of this machine's own programs."""
 
 from __future__ import annotations
 
-import os
 import secrets
-import shutil
 import subprocess
-import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,24 +12,16 @@ from typing import Any
 import pytest
 
 from cluster.runtime import engine, hostops
-from cluster.runtime.local_base import import_image, pack_programs
-from tests.helpers.blackstart import Blackstart
+from tests.e2e.systems.images import image_of
+from tests.helpers.blackstart import Blackstart, wait_until
 
 PROGRAMS = ("etcd", "redis-server", "redis-cli", "date")
 
 
 @pytest.fixture(scope="session")
 def image() -> Iterator[str]:
-    if os.geteuid() != 0 or engine.missing():
-        pytest.skip("needs root and a Docker engine")
-    files = {f"/usr/bin/{name}": Path(path) for name in PROGRAMS if (path := shutil.which(name))}
-    files |= {f"/usr/lib/{path.name}": path for path in Path("/usr/lib").glob("*/faketime/libfaketime*.so.1")}
-    name = f"targets-systems:{secrets.token_hex(4)}"
-    with engine.connect() as api, tempfile.TemporaryFile() as tar:
-        pack_programs(tar, files)
-        import_image(api, tar, name)
-        yield name
-        api.remove_image(name)
+    faketime = Path("/usr/lib").glob("*/faketime/libfaketime*.so.1")
+    yield from image_of(PROGRAMS, {f"/usr/lib/{path.name}": path for path in faketime})
 
 
 @dataclass
@@ -57,6 +46,17 @@ class Project:
 
     def call(self, *words: str) -> tuple[int, dict[str, Any]]:
         return self.blackstart.call(*words, "--targets", "targets.yaml", "--json")
+
+    def checks(self, playbook: str, code: int, **variables: str) -> dict[str, Any]:
+        """The checks of a game day that must end with this exit code, by name."""
+        ended, verdict = self.call("run", playbook, *(f"--set={name}={value}" for name, value in variables.items()))
+        assert ended == code, (verdict.get("why"), self.blackstart.said())
+        return {check["name"]: check for check in verdict["checks"]}
+
+    def await_output(self, text: str, service: str) -> None:
+        container = self.inspect(service)["Id"]
+        with engine.connect() as api:
+            wait_until(lambda: text.encode() in api.logs(container), 90, lambda: self.compose("logs"))
 
     def records(self) -> list[Path]:
         return list(self.blackstart.home.glob("state/blackstart/targets/*"))

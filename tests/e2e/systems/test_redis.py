@@ -27,6 +27,14 @@ def test_default_persistence_loses_acknowledged_writes(project: Any, turn: int) 
     assert project.inspect("bystander")["State"] == bystander
 
 
+@pytest.mark.parametrize(("window", "code"), [("1s", 1), ("60s", 0)])
+def test_that_loss_is_measured_against_the_promised_window(project: Any, window: str, code: int) -> None:
+    start(project)
+    with (project.folder / "targets.yaml").open("a") as targets:
+        targets.write(f"durability: {window}\n")
+    assert project.checks("power-cut.yaml", code)["durability"]["lost_s"] > 1
+
+
 @three_times
 def test_nothing_is_lost_where_every_write_is_synced(project: Any, turn: int) -> None:
     start(project, PERSISTENCE=DURABLE)

@@ -1,0 +1,11 @@
+compose: ${COMPOSE_PROJECT_NAME}
+consistency: at-least-once
+nodes:
+  mq1: {role: broker}
+  mq2: {role: broker}
+  mq3: {role: broker}
+roles:
+  broker: {data: /data, health: {tcp: 5672}}
+load:
+  client: rabbitmq_client.py:${QUEUE}
+  workload: queue

@@ -81,6 +81,7 @@ def without(*paths: str) -> str:
 
 
 SYSTEMS = ("tests/e2e/systems", "tests/integration/hosts")
+PROMISES = tuple(f"tests/e2e/systems/test_{name}.py" for name in ("isolation", "postgresql", "rabbitmq"))
 SELFTEST = "tests/integration/chaos/test_selftest.py"
 ENGINES, RELEASES, PLANTS = "tests/e2e/engines", "tests/e2e/test_releases.py", "tests/e2e/test_plants.py"
 REAL = ("tests/e2e", "tests/integration")
@@ -98,7 +99,8 @@ STEPS = (
     Step("days-embedded", f"{PYTHON} .ci/gamedays.py --runtime embedded", DAYS, 700),
     Step("days-docker-simulated", f"{PYTHON} .ci/gamedays.py --runtime docker --runtime simulated", DAYS, 900),
     Step("days-local", f"{PYTHON} .ci/gamedays.py --runtime local", DAYS, 800),
-    slow("external-systems", f"-n 4 --dist loadfile {' '.join(SYSTEMS)}", 400),
+    slow("external-systems", f"-n 4 --dist loadfile {' '.join(SYSTEMS)} {without(*PROMISES)}", 400),
+    slow("promises", " ".join(PROMISES), 700),
     slow("killed-controller", SELFTEST, 300),
     Step("more-seeds", ".venv/bin/blackstart explore --start 100 --seeds 200", EXPLORER, 250),
     Step("contract", f"{PYTHON} .ci/contract.py", (*SERVED, "tests/contract", ".ci/contract.py"), 150),

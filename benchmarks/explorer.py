@@ -18,7 +18,7 @@ from statistics import geometric_mean, median
 from types import ModuleType
 
 from chaos.explore.feedback import Corpus
-from chaos.explore.scenario import Scenario
+from chaos.explore.scenario import Scenario, to_yaml
 from chaos.explore.workers import MUTANTS, Run, play_safely, runs
 from chaos.plants import DIRECTORY, Planted, load_plant
 
@@ -41,7 +41,7 @@ def together(bugs: Iterable[str]) -> Planted:
 def culprits(scenario: Scenario, suspects: list[str]) -> list[str]:
     """The bugs that alone make a scenario fail."""
     if finding := play_safely(Run(scenario), together([])).finding:
-        print(f"a run from seed {scenario.seed} breaks {finding.prop} without a seeded bug", file=sys.stderr)
+        print(f"this scenario breaks {finding.prop} without a seeded bug:\n{to_yaml(scenario)}", file=sys.stderr)
         return []
     return [bug for bug in suspects if play_safely(Run(scenario), together([bug])).finding]
 

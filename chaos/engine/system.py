@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from chaos.engine.host_sampler import Unmarked
     from chaos.engine.probes.asking import ProbeTarget
     from chaos.engine.view import View
+    from reports.rundir import CheckResult, RunDir
     from reports.rundir.records import Promises
-from reports.rundir import CheckResult, RunDir
 
 Ask = Callable[[str, float], str | None]
 """``ask(prompt, timeout_s)``: a person's answer, or None without one in time."""

@@ -27,7 +27,7 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 import apsw
 
 from cluster.store.digest import Digest, Digester
-from cluster.store.image import BESIDE, POSITION, Image, image_names, remove_image, replace_image, settle
+from cluster.store.image import BESIDE, POSITION, Image, drop_caches, image_names, remove_image, replace_image, settle
 from cluster.store.page_vfs import ImageDamaged, PageCorrupt, PageVFS, Prove
 from cluster.store.snapshot import TreeView
 from cluster.world import DiskFailed, PageFiles
@@ -159,6 +159,7 @@ class Tree:
         """
         replica = cls(pool, name)
         settle(pool.files, name)
+        drop_caches(pool.files, name)
         replica.check()
         return replica
 

@@ -100,6 +100,17 @@ def drop_cache(file: PageFile, offset: int = 0, length: int = 0) -> None:
         file.drop_cache(offset, length)
 
 
+def drop_caches(files: PageFiles, name: str) -> None:
+    """Evict the files of a B-tree from the cache, which may still hold what a failed sync has lost.
+
+    A restarted process would build on those pages, and find the tree damaged once they are evicted.
+    """
+    for suffix in (LABEL_SUFFIX, MAIN_SUFFIX, MAIN_SUFFIX + WAL_SUFFIX):
+        if files.exists(name + suffix):
+            with closing(files.open(name + suffix, create=False)) as file:
+                drop_cache(file)
+
+
 class Image:
     """A replica's open SQLite database: applied up to ``position``, durable in the main file up to ``checkpointed``."""
 

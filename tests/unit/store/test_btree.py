@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import itertools
 from collections.abc import Callable, Iterator
 from random import Random
 
@@ -299,3 +300,32 @@ def test_a_checkpoint_may_follow_any_read(pool: Pool, read: Callable[[Tree], byt
     replica.apply(1, [(b"k", b"v")], {"note": b"v"})
     assert read(replica) == b"v"
     assert replica.checkpoint() == 1
+
+
+@pytest.mark.parametrize("then", ["scrub", "power-off"])
+@pytest.mark.parametrize("failing", range(5))
+def test_what_a_failed_sync_left_in_the_cache_is_not_trusted_after_a_restart(disk, failing, then):
+    rows = items(60, 400)
+    tree = Tree.open(Pool(disk.pages), "g")
+    tree.apply(1, rows[:20])
+    tree.checkpoint()
+    tree.apply(2, rows[20:40])
+    syncs = itertools.count()
+    disk.sync_fails = lambda: next(syncs) == failing
+    with pytest.raises(DiskFailed):
+        tree.checkpoint()
+    close_all(disk.pages)
+
+    tree = Tree.open(Pool(disk.pages), "g")
+    tree.apply(3, rows[20:])
+    if then == "power-off":
+        disk.sync_fails = lambda: disk.syncs > before + 1  # once the label relies on the -wal
+        before = disk.syncs
+        with pytest.raises(DiskFailed):
+            tree.checkpoint()
+        del disk.sync_fails
+        disk.crash()
+        close_all(disk.pages)
+        tree = Tree.open(Pool(disk.pages), "g")
+    assert (tree.scrub_some(0, 1000), tree.scan()) == (([], None), rows)
+    close_all(disk.pages)

@@ -20,7 +20,7 @@ from chaos.explore.subjects import balancing, encryption, releases, splits
 from chaos.faults.registry import faults as fault_types
 from cluster.api import OPERATIONS
 from cluster.core.placement import Candidate, replacement
-from cluster.node.control.catalog import GroupRecord, Placed, Swap
+from cluster.node.control.catalog import Catalog, GroupRecord, Placed, Swap
 from cluster.node.control.state import ControlState, NotActing
 from cluster.sim.network import LinkProfile
 from loadgen.schema import later_body
@@ -168,7 +168,7 @@ def _move(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
     if record is None or record.swap is not None:
         raise Skipped
     leaving = record.members[int(action.with_["pick"]) % len(record.members)]
-    chosen = _spare(admin, record, leaving)
+    chosen = _spare(admin, admin.catalog, record, leaving)
     if chosen is None:
         raise Skipped
     add = Placed(record.next_replica, chosen.node, chosen.az, chosen.rack, chosen.disk)
@@ -210,12 +210,12 @@ async def _ask(admin: ControlState, before: GroupRecord, after: GroupRecord) -> 
         return  # as any request to a control plane that is just being replaced
 
 
-def _spare(admin: ControlState, record: GroupRecord, leaving: Placed) -> Candidate | None:
+def _spare(admin: ControlState, catalog: Catalog, record: GroupRecord, leaving: Placed) -> Candidate | None:
     """Choose a node in the same zone to take over the ``leaving`` replica, as the control plane would."""
     keep = [member.candidate for member in record.members if member is not leaving]
     taken = [member.node for member in record.members]
     open_ = [candidate for candidate in admin.candidates() if candidate.node not in taken]
-    return replacement(open_, admin.acting().load(), keep, leaving.candidate)
+    return replacement(open_, catalog.load(), keep, leaving.candidate)
 
 
 def _burst(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:

@@ -6,12 +6,13 @@ and records of replication groups by tag. They refuse an array that is longer th
 
 from __future__ import annotations
 
+from random import Random
 from typing import Any
 
 import msgspec
 
 from chaos.explore.cluster import ExploredCluster
-from chaos.explore.features import widen
+from chaos.explore.features import FEATURES
 from chaos.explore.play import play
 from chaos.explore.scenario import Action, Scenario
 from cluster.core.formats import OLDEST
@@ -70,9 +71,9 @@ def test_the_first_release_reads_what_nodes_send_and_log_before_the_activation()
     method = [Action("power-off", 1.0, 5.0, ["storage-b1"], {"unsynced": "lose"}),
               Action("disk-loss", 7.0, 0.5, ["storage-c1"])]  # fmt: skip
     plain = Scenario(seed=12, storage=4, clients=2, safety_s=9.0, small_limits=True, method=method)
-    scenario = msgspec.structs.replace(
-        widen(plain, ["transactions", "indexes", "archive"]), method=method, upgrade=True, format=OLDEST, older=[]
-    )
+    for name in ("transactions", "indexes", "archive"):
+        plain = FEATURES[name](plain, Random(f"12/explore/{name}"))
+    scenario = msgspec.structs.replace(plain, method=method, upgrade=True, format=OLDEST, older=[])
 
     def begin(cluster: ExploredCluster) -> None:
         reader.attach(cluster)

@@ -99,8 +99,13 @@ def sse_status(scene: Guarded) -> str | None:
 def plain_rows(scene: Guarded) -> int:
     leaders = [replica for replica in scene.held() if replica.serving and replica.spec.table.startswith("vault")]
     assert len({replica.spec.table for replica in leaders}) == 2
-    pages = [scene.sim.run(read_rows(replica.host, replica, END, b"")) for replica in leaders]
-    return sum(SECRET.encode() in image for page in pages for _, image in page[0])
+    plain = 0
+    for replica in leaders:
+        start = END
+        while start is not None:
+            rows, start = scene.sim.run(read_rows(replica.host, replica, start, b""))
+            plain += sum(SECRET.encode() in image for _, image in rows)
+    return plain
 
 
 @pytest.mark.parametrize(("format", "created_with_it"), [(3, True), (3, False), (4, False), (NEWEST, False)])

@@ -17,6 +17,7 @@ from cluster.core.items import item_size, pack_image
 from cluster.core.keys import below, encode_hash, encode_value, local_number
 from cluster.core.ranges import ITEMS, RangePage, RangeRead
 from cluster.core.side import META, OUTBOX
+from cluster.node.config import Limits
 from cluster.node.replicas.codec import ReplicaSpec
 from cluster.node.replicas.rows import Rows
 from cluster.node.rpc import RpcError
@@ -61,6 +62,7 @@ class Store:
         self.caught_up = self.serving = True
         self.group = SimpleNamespace(leader_node="")
         self.trees = self
+        self.config = SimpleNamespace(limits=Limits())
 
     @property
     def readable(self) -> bool:

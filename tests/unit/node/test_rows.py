@@ -38,6 +38,7 @@ def test_the_cache_is_bounded_and_forgets_the_oldest() -> None:
     for n in range(100):
         rows.will_load(b"%d" % n)
         rows.load(b"%d" % n, bytes(100))
+    rows.evict()
     assert rows.get(b"99") == bytes(100)
     assert rows.get(b"0") is MISS
     assert rows._cache_bytes <= 2_000

@@ -15,6 +15,7 @@ from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition
 from cluster.documents.units import format_duration
 from reports.rundir import Verdict
+from reports.rundir.records import Promises
 
 NARROW = 100
 
@@ -53,6 +54,7 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
         ),
         *([("system", f"{system} is set up on these nodes, and torn down afterwards")] if system else []),
         ("load", load_text(prepared)),
+        *([("promises", promise_text(prepared.promises))] if prepared.promises else []),
         ("canaries", canary_text(playbook.canaries, foreign=isinstance(prepared.subject, ExternalTarget))),
         (
             "budget",
@@ -98,6 +100,16 @@ def load_text(prepared: Prepared) -> str:
     if subject.locustfile:
         return f"{subject.locustfile} with {load.users} users"
     return f"{subject.client}: {offered}" if subject.client else "none"
+
+
+def promise_text(promises: Promises) -> str:
+    nodes: dict[str, list[str]] = {}
+    for node, model in promises.consistency.items():
+        nodes.setdefault(model, []).append(f"{node} (read-only)" if node in promises.read_only else node)
+    parts = [f"{model} on {', '.join(names)}" for model, names in nodes.items()]
+    if promises.loss_window_s:
+        parts.append(f"a fault may lose {format_duration(promises.loss_window_s)} of writes")
+    return "; ".join(parts)
 
 
 def stop_text(condition: StopCondition) -> str:

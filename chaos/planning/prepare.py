@@ -30,6 +30,7 @@ from cluster.documents.units import format_duration
 from cluster.documents.variables import Variables, settings
 from cluster.topology import Topology
 from reports.checkers.plug_ins import installed
+from reports.rundir.records import Promises
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +64,8 @@ class Prepared:
     """The values substituted into the playbook and topology."""
     unworkable: tuple[str, ...] = ()
     """Reasons why the run could never be valid. If any, it does not start."""
+    promises: Promises | None = None
+    """What the target file promises."""
 
     @property
     def topology(self) -> Topology:

@@ -71,6 +71,7 @@ def load_client(named: str, functions: Sequence[str] = ("read", "write")) -> typ
         raise BadClient(f"no client plug-in '{named}' is installed; for a file, write FILE.py:CLASS")
     if missing := [it for it in dict.fromkeys(["open", *functions]) if not has(client, it)]:
         hint = "; list what invoke supports in 'functions'" if _uses_invoke(client) else ""
+        hint += "; load.workload in the target file decides which are needed" if missing != ["open"] else ""
         raise BadClient(f"{client.__name__} lacks the method {', '.join(missing)}{hint}")
     return client
 

@@ -123,6 +123,8 @@ def _complete(call: Call, line: int, event: dict[str, Any], now: int) -> None:
     call.outcome = _OUTCOMES[event["type"]]
     if call.outcome != "unknown":
         call.ended_ns = now
+    if call.outcome == "ok" and call.f in OBSERVING and "value" not in event:
+        raise Unreadable(line, f"expected the result of this {call.f} in the field value, even if it is nil")
     if call.outcome == "ok" and (call.f in OBSERVING or call.value is None):
         call.value, call.line = event.get("value"), line
     call.mismatch = call.outcome == "fail" and call.f == "cas" and event.get("error") == MISMATCH

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 
@@ -106,11 +106,11 @@ def prepare_external(
         refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None)
     finally:
         release(machine)
+    promises = promises_of(resolved.targets, nodes)
     if resolved.targets.load is not None:
-        promises = promises_of(resolved.targets, nodes)
         check_load(resolved.targets.load, path.resolve().parent, playbook.load, nodes, promises)
         check_alarms(playbook, sorted({node.az for node in select(resolved.targets.load.select, nodes)}))
-    return prepared
+    return replace(prepared, promises=promises)
 
 
 def wants_canaries(playbook: Playbook) -> bool:

@@ -75,7 +75,9 @@ class _Queue:
         if model.name == LINEARIZABLE:
             return anomalies or self._out_of_order(model.budget)
         if missing and not anomalies:
-            where = "may still be queued, or taken by an unanswered dequeue; end the history with a drain"
+            where = "may still be queued; end the history with a drain"
+            if self.unanswered:
+                where = "may still be queued, or taken by an unanswered dequeue or drain"
             raise Undecided(f"{counted(len(missing), 'message')} {where}")
         return anomalies
 

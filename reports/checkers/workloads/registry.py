@@ -23,6 +23,10 @@ class Workload(NamedTuple):
     witnesses: Collection[str]
     """The functions whose results can refute a model. A history in which none succeeded proves nothing."""
 
+    def can_refute(self, call: Call) -> bool:
+        answered = (call.outcome == "ok" or call.mismatch) and call.f in self.witnesses
+        return answered and (call.f != "txn" or any(step[0] in ("r", "read") for step in call.value))
+
     def misfit(self, call: Call) -> str:
         """Why a call does not belong to this workload; empty if it does."""
         if call.f not in self.values:

@@ -29,15 +29,15 @@ def recognise_and_judge(
 def judge(recording: Recording, workload: Workload, model: Model, damage: Sequence[Problem] = ()) -> CheckResult:
     """Check a history against a model. There is one finding for each kind of anomaly."""
     if model.name == BOUNDED_STALENESS and not recording.timed:
-        return CheckResult(name=model.name, result="unknown", why="give every operation a :time, in nanoseconds")
+        return CheckResult(name=model.name, result="unknown", why="give every operation a :time, in whole nanoseconds")
     by_key: dict[Hashable, list[Call]] = {}
     for call in recording.calls:
         by_key.setdefault(call.key, []).append(call)
     examples: dict[str, list[Example]] = {}
-    examined, doubt = 0, ""
+    examined, doubt = 0, _too_short(recording.calls, model)
     for key, calls in by_key.items():
         try:
-            if not any((call.outcome == "ok" or call.mismatch) and call.f in workload.witnesses for call in calls):
+            if not any(map(workload.can_refute, calls)):
                 if model.name in _NEED_EVERY_KEY and any(call.outcome == "ok" for call in calls):
                     raise Undecided("what was written is never read; end the history with a final read or a drain")
                 continue
@@ -57,6 +57,12 @@ def judge(recording: Recording, workload: Workload, model: Model, damage: Sequen
         fine=f"the model explains {counted(examined, 'operation')}",
         bad=lambda _: f"found {listed(sorted(examples))}",
     )
+
+
+def _too_short(calls: Sequence[Call], model: Model) -> str:
+    if model.name == BOUNDED_STALENESS and calls and calls[-1].invoked_ns - calls[0].invoked_ns < model.staleness_ns:
+        return "the history is shorter than the bound, so no read can be too stale (:time is in nanoseconds)"
+    return ""
 
 
 def _size(example: Example) -> tuple[int, int]:

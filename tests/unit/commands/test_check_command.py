@@ -69,7 +69,19 @@ def test_a_history_without_answers_is_unknown(check, text):
     assert check(text)[0] == 3
 
 
+def test_transactions_that_read_nothing_prove_nothing(check):
+    assert check("{:process 0, :type :ok, :f :txn, :value [[:append :x 1]]}", "serializable")[0] == 3
+
+
+@pytest.mark.parametrize(("per_second", "code"), [(10**9, 1), (10**3, 3)])
+def test_times_in_the_wrong_unit_do_not_excuse_a_stale_read(check, per_second, code):
+    events = [event | {"time": 60 * n * per_second} for n, event in enumerate(EVENTS)]
+    events[-1]["value"] = None
+    assert check(json.dumps(events), "bounded-staleness(5s)")[0] == code
+
+
 UNREADABLE = {
+    "line 5: expected the result of this read": EDN.replace(":value", ":val"),
     "line 5: this { is never closed": EDN[:-3],
     "line 6: unexpected ]": EDN + "]",
     "line 6: a map has a key without a value": EDN + "{:type}",

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef
+from chaos.commands.show import promise_text
 from chaos.systems.external.file import TargetFile
 from chaos.systems.external.promises import history_checks, promises_of
 from reports.checkers import History
@@ -151,3 +152,9 @@ def test_the_report_draws_a_cycle(judged):
     assert page.count(">rw</text>") == 2
     assert "r x []; append y &lt;v&gt;" in page
     assert verdict.checks[0].models[0].not_refuted == ["strong-session-snapshot-isolation"]
+
+
+def test_the_plan_shows_how_promises_were_understood():
+    file = targets("durability: 1, roles: {standby: {read-only: true, consistency: eventual}}")
+    expected = "linearizable on primary; eventual on standby (read-only); a fault may lose 1s of writes"
+    assert promise_text(promises_of(file, NODES)) == expected

@@ -23,8 +23,8 @@ HAND_OVER_S: Final = 3.5
 TELL_S: Final = 0.5
 AVOID_FORMAT: Final = 4
 OLD_ROUTER_SETTLE_S: Final = 2.0
-"""Routers of releases before :data:`AVOID_FORMAT` lack the call ``avoid``. They learn of a new leader only through a
-request to its partition, so the previous leader has to keep answering for longer."""
+"""Routers of releases before :data:`AVOID_FORMAT` lack the call ``avoid``. They learn of a leader only through a
+request to its partition, which after their own restart may go to any replica. So these must answer for longer."""
 AVOID_S: Final = 60.0
 """Routers ask the nodes again after so long, should the deployer die."""
 
@@ -45,11 +45,11 @@ class Restarts:
         leaving = [node.name for node in fleet.nodes if node.role == "router" and node.name in nodes]
         fleet.divert({router: staying[at % len(staying)] for at, router in enumerate(leaving) if staying})
         old = any((health.said[router] or {}).get("reads_format", OLDEST) < AVOID_FORMAT for router in staying)
-        leading = any(leader in nodes for leader, _ in health.leaders().values())
+        serving = any(node in nodes for node, _ in health.replicas())
         for _ in range(ROUNDS):
             self.hand_over(nodes, health)
             self._avoid(staying, nodes)
-            fleet.pause(OLD_ROUTER_SETTLE_S if old and leading else SETTLE_S)
+            fleet.pause(OLD_ROUTER_SETTLE_S if old and serving else SETTLE_S)
             health = self._look()
             if not any(leader in nodes for leader, _ in health.leaders().values()):
                 break

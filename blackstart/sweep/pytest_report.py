@@ -75,5 +75,6 @@ class Summary:
         terminalreporter.section("blackstart sweep")
         gaps = [f"Not fully swept: {name}: {test['gap']}" for name, test in self._tests.items() if test["gap"]]
         accepted = [f"Accepted by markers: {count}."] if (count := self._total("accepted")) else []
-        for line in (*gaps, *accepted, verdict(self._total("tried"), self._total("findings"), not gaps)):
+        advice = [f"To exempt a test, mark it with @pytest.mark.{NAME}(skip=True)."] if gaps else []
+        for line in (*advice, *gaps, *accepted, verdict(self._total("tried"), self._total("findings"), not gaps)):
             terminalreporter.line(line)

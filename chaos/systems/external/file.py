@@ -33,10 +33,17 @@ WORD_PATTERN = r"^[a-z0-9][a-z0-9_.-]{0,62}$"
 NO_DATA = "none"
 NODES_MAX = 200
 
+
+def _loss_window(value: object) -> object:
+    if isinstance(value, str) and value.isalpha() and value != "all":
+        raise ValueError("write all, or the time before a fault whose writes may be lost, such as 1s")
+    return "0s" if value == "all" else value
+
+
 Word = Annotated[str, Field(pattern=WORD_PATTERN)]
 LossWindow = Annotated[
     Duration,
-    BeforeValidator(lambda value: "0s" if value == "all" else value),
+    BeforeValidator(_loss_window),
     WithJsonSchema({"type": "string", "description": "all, or a duration such as 1s"}),
 ]
 
@@ -180,18 +187,23 @@ class TargetFile(Strict):
         if self.makes_promises and not (self.load and self.load.client):
             raise ValueError("only a client can check what is promised: add 'load: {client: FILE.py:CLASS}'")
         known = WORKLOADS[self.workload].models
-        for text in filter(None, [self.consistency, *(role.consistency for role in self.roles.values())]):
+        by_role = {f"roles.{name}.consistency": role.consistency for name, role in self.roles.items()}
+        for field, text in {"consistency": self.consistency, **by_role}.items():
+            if not text:
+                continue
             try:
                 name = Model.parse(text).name
             except InputError as error:
-                raise ValueError(f"consistency: {error.message}. {error.hint}") from None
+                raise ValueError(f"{field}: {error.message}. {error.hint}") from None
             if name not in known:
                 choose = f"use one of {', '.join(known)}, or another load.workload"
-                raise ValueError(f"consistency: the {self.workload} workload has no model '{text}': {choose}")
+                raise ValueError(f"{field}: the {self.workload} workload has no model '{text}': {choose}")
         if self.workload == "queue" and any(role.consistency or role.read_only for role in self.roles.values()):
-            raise ValueError("every client of a queue changes it: remove 'consistency' and 'read-only' from the roles")
+            raise ValueError("roles: every client of a queue changes it: remove 'consistency' and 'read-only'")
         if self.durability is not None and self.workload not in TRACEABLE:
-            raise ValueError(f"a {self.workload} does not show which write was lost: leave 'durability' out")
+            raise ValueError(
+                f"durability: a {self.workload} does not show which write was lost: leave 'durability' out"
+            )
         return self
 
     @property
@@ -259,6 +271,7 @@ KIND = DocumentKind(
         "rack": _WORD,
         "role": _WORD,
     },
+    elsewhere={"workload": "write load: {workload: NAME}"},
     others={"method": "a playbook", "zones": "a topology", "services": "a Compose file"},
 )
 

@@ -6,6 +6,7 @@ differ in how old a version a read may return.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Hashable, Sequence
 
 from reports.checkers.anomaly import Anomaly, Undecided
@@ -59,10 +60,20 @@ def _linearize(calls: Sequence[Call], budget: int) -> list[Anomaly]:
     if result.gave_up:
         raise Undecided(GAVE_UP)
     numbers = {id(operation): number for number, operation in enumerate(operations)}
-    return [
-        Anomaly("no-order", what, tuple(numbers[id(each)] for each in (operation, *related)))
-        for what, operation, related in result.contradictions
-    ]
+    anomalies = []
+    for what, operation, related in result.contradictions:
+        involved = tuple(numbers[id(each)] for each in (operation, *related))
+        anomalies.append(Anomaly("no-order", _reworded(what, [calls[number] for number in involved]), involved))
+    return anomalies
+
+
+def _reworded(what: str, calls: Sequence[Call]) -> str:
+    """Replace DynamoDB's terms in a message by those of the history."""
+    functions = {call.name: call.f for call in calls}
+    what = re.sub(
+        r"(strong get|conditional put|put|delete) (#\d+)", lambda it: f"{functions.get(it[2], it[1])} {it[2]}", what
+    )
+    return what.replace("no item", "nil").replace("the item's chain", "the order of writes")
 
 
 def _operation(call: Call) -> Operation:

@@ -144,3 +144,8 @@ def test_a_stale_read_is_found_among_many_unanswered_writes():
     model = Model("linearizable", budget=20_000)
     assert judged(model, *history, "0 ok read 9").result == "failed"
     assert judged(model, *history).result == "ok"
+
+
+def test_a_registers_findings_use_the_words_of_its_history():
+    (finding,) = judged("linearizable", "0 ok write 1", "0 ok cas [1 2]", "1 ok read 1").findings
+    assert finding["what"].startswith("read #4 found '1' although cas #2")

@@ -61,6 +61,8 @@ def test_a_file_without_promises_keeps_its_checks_and_promises_keep_its_digest()
     [
         ("consistency: serializable", "register workload has no model"),
         ("consistency: bounded-staleness", "lacks a valid bound"),
+        ("roles: {standby: {consistency: strong}}", "roles.standby.consistency: the register"),
+        ("durability: none", "write all, or"),
         ("consistency: eventual, load: null", "only a client"),
         ("durability: 1s, load: {client: 'c.py:C', workload: bank}", "leave 'durability' out"),
         ("roles: {standby: {read-only: true}}, load: {client: 'c.py:C', workload: queue}", "every client of a queue"),

@@ -13,6 +13,7 @@ from blackstart.change import Effect, Step
 from blackstart.fault import FaultDescription, OptionsT
 from chaos.machines.linux import Victim
 from chaos.machines.mechanism import Mechanism
+from cluster.runtime.host import Host
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation
@@ -29,6 +30,11 @@ class Kind(FaultDescription[OptionsT]):
     """Base class of single-node faults, with one instance per target. Planning calls only :meth:`undo`."""
 
     needs: ClassVar[tuple[Mechanism, ...]] = ()
+
+    @classmethod
+    def missing_on(cls, host: Host) -> str | None:
+        """What the host lacks for this fault, found by trying its mechanisms."""
+        return next(filter(None, (mechanism.missing_on(host) for mechanism in cls.needs)), None)
 
     @abstractmethod
     def undo(self, victim: Victim) -> list[Step]:

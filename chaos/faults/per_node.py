@@ -62,9 +62,8 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
             return
         for host, nodes in machine.by_host(spec.targets or machine.nodes).items():
             with self._refusing(nodes[0]):
-                for mechanism in self.kind.needs:
-                    if why := mechanism.missing_on(host):
-                        raise FaultRefused(why)
+                if why := self.kind.missing_on(host):
+                    raise FaultRefused(why)
         for node in spec.targets:
             self._resolve(machine, spec, Lease("preflight", 0.0), node)
 
@@ -75,7 +74,6 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
         for node, target in self._targets.items():
             if target.victim.peers is not None and not target.victim.peers:
                 raise FaultRefused(f"{node} cannot have {self.name}: none of its peers has an address")
-        renewals = {node: target.kind.renewal(target.victim) for node, target in self._targets.items()}
         self._each(lambda target: target.kind.baseline(target.victim))
 
         def inject() -> str:
@@ -87,7 +85,7 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
             if self._has_escaped(target.victim):
                 raise PlatformError(f"{target.victim.name} ended or restarted, and no longer has the fault")
             # After the undo, these steps could restore a fault that the host would not revert again.
-            if (steps := renewals[target.victim.name]) and machine.extend(lease, target.victim.name):
+            if (steps := target.kind.renewal(target.victim)) and machine.extend(lease, target.victim.name):
                 carry_out(target.victim.host, steps, lease_s=lease.seconds)
 
         undo = [step("on_nodes", steps={node: target.undo for node, target in self._targets.items()})]

@@ -60,6 +60,8 @@ class Victim:
     """Running peers that may be probed: address, and a port that it listens on, or 0."""
     spared: tuple[str, int] | None = None
     """The controller's address and the port of sshd, between which no packet may be harmed."""
+    also_spared: Sequence[str] = ()
+    """The networks and port numbers that carry that connection, such as a VPN's."""
     service: Mapping[str, Any] | None = None
     """On a host: its unit, or its pidfile and start command."""
     clock_file: str = ""

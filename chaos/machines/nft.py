@@ -150,12 +150,14 @@ def node_filter(
     rules: Mapping[str, Sequence[str]],
     addresses: Sequence[str] | None,
     spared: tuple[str, int] | None,
+    also_spared: Sequence[str] = (),
     *,
     loopback: bool = False,
 ) -> str:
     """A table (``FAMILY NAME``) for a node's own network, whose ``rules`` apply only while its lease is renewed.
 
-    They see the traffic with ``addresses``, or all traffic if that is None, but never the SSH connection ``spared``.
+    They see the traffic with ``addresses``, or all traffic if that is None, but never the SSH connection ``spared``
+    or the networks and ports ``also_spared``.
     """
     lines = [f"table {table} {{", "set lease { typeof meta l4proto; flags timeout; }"]
     lines += ["counter seen { }", "counter hit { }"]
@@ -168,6 +170,11 @@ def node_filter(
         if spared is not None and (table.startswith("inet ") or ":" not in spared[0]):
             address, port = spared
             lines.append(f"{'ip6' if ':' in address else 'ip'} {far} {address} tcp {near} {port} accept")
+        for it in also_spared:
+            if it.isdecimal():
+                lines += [f"meta l4proto {{ tcp, udp }} th {end} {it} accept" for end in ("sport", "dport")]
+            elif table.startswith("inet ") or ":" not in it:
+                lines.append(f"{'ip6' if ':' in it else 'ip'} {far} {it} accept")
         whom = "" if addresses is None else f"ip {far} {{ {', '.join(addresses)} }} "
         lines += [f"{whom}meta l4proto @lease jump {hook}_fault", "}"]
     return "\n".join([*lines, "}", ""])

@@ -62,9 +62,8 @@ def missing(fault: type[AnyFault]) -> str | None:
     """
     if os.geteuid() != 0:
         return None
-    for mechanism in fault.kind.needs if issubclass(fault, PerNode) else ():
-        if why := mechanism.missing_on(DirectHost()):
-            return why
+    if issubclass(fault, PerNode) and (why := fault.kind.missing_on(DirectHost())):
+        return why
     power = Power in fault.requires
     needed = {nft: power or Network in fault.requires, disks: power or fault.needs_disk, freezer: power}
     return next((why for check in needed if needed[check] and (why := check())), None)

@@ -11,8 +11,10 @@ from blackstart.change import Effect
 from blackstart.fault import Harm
 from chaos.faults.kind import Simulated
 from chaos.faults.network.links import PROBE, UNWITNESSED, Between, worsen
+from chaos.faults.network.netem import Netem
 from chaos.faults.network.queued import Queued
 from chaos.machines.linux import Victim
+from cluster.runtime.victimops.queue import BACKLOG_MAX_S
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation
@@ -26,7 +28,7 @@ class BandwidthOptions(Between):
     mbit: float = Field(default=1, ge=0.05, le=100, description="megabits a second that each target can send")
 
 
-class Bandwidth(Queued[BandwidthOptions]):
+class Bandwidth(Netem[BandwidthOptions], Queued[BandwidthOptions]):
     """The targets' outgoing bandwidth is limited."""
 
     name = "bandwidth"
@@ -40,13 +42,17 @@ class Bandwidth(Queued[BandwidthOptions]):
     def link(self) -> dict[str, float]:
         return {"bytes_per_s": self.options.mbit * 125_000}
 
+    def netem(self) -> str:
+        packets = max(16, round(self.options.mbit * 125 * BACKLOG_MAX_S))  # of 1,000 bytes
+        return f"rate {round(self.options.mbit * 1e6)}bit limit {packets}"
+
     @property
     def burst(self) -> int:
         return int(self.options.mbit * 125 * BURST_S) * 1000
 
-    def judge(self, seconds: float) -> Effect:
+    def judge(self, seconds: float, through: str = "") -> Effect:
         mbit = self.burst / max(seconds, 1e-6) / 125_000
-        return Effect.of(mbit <= 1.1 * self.options.mbit, f"{self.burst:,} bytes left at {mbit:.2f} Mbit/s")
+        return Effect.of(mbit <= 1.1 * self.options.mbit, f"{self.burst:,} bytes left at {mbit:.2f} Mbit/s{through}")
 
     def verify(self, victim: Victim) -> Effect:
         if self.witness is None:
@@ -54,7 +60,7 @@ class Bandwidth(Queued[BandwidthOptions]):
         heard = self.reach(victim, behind=self.burst, timeout_s=8.0)
         if heard["result"] == "silent":
             return Effect("not-confirmed", f"nothing gets through to {self.witness[0]}")
-        return self.judge(heard["seconds"])
+        return self.judge(heard["seconds"], f" through {self.mechanism}")
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
         heal = worsen(sim, [(node, peer) for peer in (*peers, PROBE)], byte_s=1 / self.link()["bytes_per_s"])

@@ -12,8 +12,10 @@ from blackstart.fault import Harm
 from chaos.faults.fields import Duration
 from chaos.faults.kind import Simulated
 from chaos.faults.network.links import PROBE, UNWITNESSED, Between, worsen
+from chaos.faults.network.netem import Netem
 from chaos.faults.network.queued import Queued
 from chaos.machines.linux import Victim
+from cluster.runtime.victimops.queue import PACKETS_MAX
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation
@@ -26,7 +28,7 @@ class LatencyOptions(Between):
     jitter: Duration = Field(default=0.0, le=10, description="maximum extra delay; packets keep their order")
 
 
-class Latency(Queued[LatencyOptions]):
+class Latency(Netem[LatencyOptions], Queued[LatencyOptions]):
     """Packets from the targets are delayed."""
 
     name = "latency"
@@ -40,13 +42,18 @@ class Latency(Queued[LatencyOptions]):
     def link(self) -> dict[str, float]:
         return {"delay_s": self.options.delay, "jitter_s": self.options.jitter}
 
+    def netem(self) -> str:
+        """Its jitter goes both ways, and keeps packets in order only if there is a rate."""
+        jitter_us = round(self.options.jitter * 500_000)
+        return f"delay {round(self.options.delay * 1e6) + jitter_us}us {jitter_us}us rate 100gbit limit {PACKETS_MAX}"
+
     def verify(self, victim: Victim) -> Effect:
         if self.witness is None:
             return UNWITNESSED
         heard = self.reach(victim, timeout_s=2 * (self.options.delay + self.options.jitter) + 4)
         if heard["result"] == "silent":
             return Effect("not-confirmed", f"{self.witness[0]} does not answer any more")
-        told = f"a round trip to {self.witness[0]} takes {heard['seconds'] * 1000:.0f} ms"
+        told = f"a round trip to {self.witness[0]} takes {heard['seconds'] * 1000:.0f} ms through {self.mechanism}"
         return Effect.of(heard["seconds"] >= self.options.delay, told)
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:

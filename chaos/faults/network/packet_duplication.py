@@ -1,4 +1,4 @@
-"""Duplicated packets. Verification counts the copies as they leave, not the decisions to make them. IPv4 only."""
+"""Duplicated packets. Verification counts the copies as they leave, not the decisions to make them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from pydantic import Field
 from blackstart.change import Effect
 from blackstart.fault import Harm
 from chaos.faults.kind import Simulated
-from chaos.faults.network.links import PROBE, Between, plausible, sample_size, worsen
+from chaos.faults.network.links import PROBE, UNWITNESSED, Between, plausible, sample_size, worsen
+from chaos.faults.network.netem import Netem
 from chaos.faults.network.rules import Filter, by_chance
 from chaos.machines.linux import Victim
 from chaos.machines.nft import nftables
@@ -28,13 +29,14 @@ class PacketDuplicationOptions(Between):
     percent: float = Field(default=10, ge=0.5, le=100, description="of the packets that a target sends")
 
 
-class PacketDuplication(Filter[PacketDuplicationOptions]):
+class PacketDuplication(Netem[PacketDuplicationOptions], Filter[PacketDuplicationOptions]):
     """Some packets from the targets arrive twice."""
 
     name = "packet-duplication"
     takes = PacketDuplicationOptions
     verb = "sent packets twice"
     family = "ip"
+    mechanism = "nftables"
     needs = (nftables(f"{by_chance(1)} dup to ip daddr", "that can duplicate"),)
 
     def harm(self) -> Harm:
@@ -49,8 +51,18 @@ class PacketDuplication(Filter[PacketDuplicationOptions]):
             ]
         }
 
+    def netem(self) -> str:
+        return f"duplicate {self.options.percent}%"
+
     def verify(self, victim: Victim) -> Effect:
-        return self.sampled(victim, self.options.percent, "sent twice")
+        percent, what = self.options.percent, f"sent twice by {self.mechanism}"
+        if self.mechanism != "netem":
+            return self.sampled(victim, percent, what)
+        if not victim.others:
+            return UNWITNESSED
+        address, times = (self.witness or victim.others[0])[0], sample_size(percent)
+        copies, packets = victim.host.call("count_copies", network=victim.network, address=address, times=times)
+        return plausible(copies, packets, percent, what)
 
     def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
         percent, before = self.options.percent, sim.network.counters.duplicated

@@ -21,8 +21,9 @@ NFQUEUE = Mechanism(
 class Queued(LinkFault[OptionsT]):
     """Base class of faults that delay packets in an NFQUEUE. Subclasses implement :meth:`link` and ``verify``."""
 
-    undone = "delete its iptables chain and end the program that holds packets (without which they pass, too)"
+    undone = "delete its firewall rules and its packet queue (which lapse by themselves, too)"
     needs = (NFQUEUE,)
+    mechanism = "NFQUEUE"
     place: ClassVar[tuple[str, str]]
     """Table and chain of iptables. A packet that leaves a queue skips the rest of the table: each kind has its own."""
 
@@ -45,6 +46,12 @@ class Queued(LinkFault[OptionsT]):
         rules = [f"-N {tag}"]
         if victim.spared is not None and ":" not in victim.spared[0]:
             rules.append(f"-A {tag} -d {victim.spared[0]} -p tcp --sport {victim.spared[1]} -j RETURN")
+        for spared in victim.also_spared:
+            if spared.isdecimal():
+                ends = ("tcp --sport", "tcp --dport", "udp --sport", "udp --dport")
+                rules += [f"-A {tag} -p {end} {spared} -j RETURN" for end in ends]
+            elif ":" not in spared:
+                rules.append(f"-A {tag} -d {spared} -j RETURN")
         whom = "" if victim.peers is None else f"-d {','.join(victim.peers)}"
         rules.append(f"-A {tag} ! -o lo {whom} -j NFQUEUE --queue-num {number} --queue-bypass")
         for rule in [*rules, f"-A {self.place[1]} -j {tag}"]:

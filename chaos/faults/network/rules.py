@@ -56,7 +56,12 @@ class Filter(LinkFault[OptionsT]):
 
     def text(self, victim: Victim) -> str:
         return node_filter(
-            self.table(victim), self.rules(), self.addresses(victim), victim.spared, loopback=self.loopback
+            self.table(victim),
+            self.rules(),
+            self.addresses(victim),
+            victim.spared,
+            victim.also_spared,
+            loopback=self.loopback,
         )
 
     def counters(self, victim: Victim) -> Mapping[str, int]:

@@ -41,7 +41,7 @@ class CpuPressure(Limited[CpuPressureOptions]):
         quota = PERIOD_US * self.options.left_percent // 100
         if self.group["v1"]:
             return {"cpu.cfs_quota_us": (str(quota), "-1")}
-        return {"cpu.max": (f"{quota} {PERIOD_US}", self.setting(victim, "cpu.max"))}
+        return {"cpu.max": (f"{quota} {PERIOD_US}", self.setting(victim, "cpu.max") or "max")}
 
     def verify(self, victim: Victim) -> Effect:
         got = victim.host.call("apart", call="try_cpu", process=victim.process, seconds=PROBE_S)

@@ -6,6 +6,7 @@ from blackstart.change import Step, step
 from blackstart.fault import NoOptions
 from chaos.faults.node.broken_disk import BrokenDisk
 from chaos.machines.linux import Victim
+from cluster.runtime.host import Host, HostError
 
 
 class DiskReadOnly(BrokenDisk[NoOptions]):
@@ -14,6 +15,16 @@ class DiskReadOnly(BrokenDisk[NoOptions]):
     name = "disk-read-only"
     verb = "had its disk turn read-only"
     errors = ("EROFS",)
+
+    @classmethod
+    def missing_on(cls, host: Host) -> str | None:
+        try:
+            error = host.call("try_abort")
+        except HostError:  # only the trial needs a loop device; the fault itself is still verified
+            return None
+        if error in cls.errors:
+            return None
+        return f"this kernel's ext4 fails with {error or 'no error'} instead of turning read-only; use disk-error"
 
     def switch(self) -> str:
         return "read_only"

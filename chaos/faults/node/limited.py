@@ -17,6 +17,7 @@ class Limited(Kind[OptionsT]):
     undone = "take the limit off the targets' control groups"
     controller: ClassVar[str]
     group: dict[str, Any]
+    _unit = ""
 
     @abstractmethod
     def limits(self, victim: Victim) -> dict[str, tuple[str, str]]:
@@ -26,12 +27,21 @@ class Limited(Kind[OptionsT]):
         return str(victim.host.call("read_setting", path=self.group["path"], name=name))
 
     def undo(self, victim: Victim) -> list[Step]:
+        # Only with cgroup v2 does a unit have a group of its own.
+        self._unit = victim.service.get("unit", "") if victim.service and victim.cgroup else ""
+        own = {"own": victim.cgroup} | ({"unit": self._unit} if self._unit else {})
         self.group = victim.host.call(
-            "group_for", process=victim.process, own=victim.cgroup, controller=self.controller, tag=victim.tag
+            "group_for", process=victim.process, controller=self.controller, tag=victim.tag, **own
         )
         before = {name: old for name, (_, old) in self.limits(victim).items()}
+        if self._unit:
+            created = victim.host.call("new_drop_ins", unit=self._unit, files=list(before))
+            return [step("limit_unit", unit=self._unit, settings=before, remove=created)]
         return [step("release", **self.group, settings=before)]
 
     def inject(self, victim: Victim) -> None:
         wanted = {name: new for name, (new, _) in self.limits(victim).items()}
-        victim.host.call("confine", process=victim.process, **self.group, settings=wanted)
+        if self._unit:
+            victim.host.call("limit_unit", unit=self._unit, settings=wanted)
+        else:
+            victim.host.call("confine", process=victim.process, **self.group, settings=wanted)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pydantic import Field
 
 from blackstart.change import Effect
+from blackstart.errors import FaultRefused
 from blackstart.options import Strict
 from chaos.faults.node.limited import Limited
 from chaos.machines.linux import Victim
@@ -28,9 +29,14 @@ class MemoryPressure(Limited[MemoryPressureOptions]):
     def limits(self, victim: Victim) -> dict[str, tuple[str, str]]:
         left = self.options.left_mib << 20
         if self.group["v1"]:  # current usage stays charged to its previous cgroup
-            return {"memory.limit_in_bytes": (str(left), "-1")}
-        before, limit = self.setting(victim, "memory.max"), int(self.setting(victim, "memory.current")) + left
-        return {"memory.max": (str(limit if before == "max" else min(limit, int(before))), before)}
+            return {"memory.limit_in_bytes": (str(left), "-1"), "memory.swappiness": ("0", "0")}
+        if not (used := self.setting(victim, "memory.current")):
+            raise FaultRefused("its memory is not accounted for", hint="Give its unit MemoryAccounting=yes.")
+        before, limit = self.setting(victim, "memory.max"), int(used) + left
+        limits = {"memory.max": (str(limit if before == "max" else min(limit, int(before))), before)}
+        if swap := self.setting(victim, "memory.swap.max"):  # or it would swap and never run out
+            limits["memory.swap.max"] = ("0", swap)
+        return limits
 
     def verify(self, victim: Victim) -> Effect:
         mib = self.options.left_mib + 8

@@ -10,10 +10,18 @@ import os
 import re
 import socket
 import subprocess
-from collections.abc import Iterator
+from base64 import b64encode
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import paramiko
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.serialization import (
+    Encoding,
+    PublicFormat,
+    SSHCertificate,
+    load_ssh_public_identity,
+)
 from paramiko.agent import AgentSSH
 from paramiko.pkey import UnknownKeyType
 
@@ -89,18 +97,51 @@ class KeyAgent(AgentSSH):
 
 
 def identities(settings: SshSettings) -> Iterator[paramiko.PKey]:
-    """Yield the keys to log in with: the SSH agent's, then those in identity files without a passphrase."""
+    """Yield the keys to log in with, certificates first. The order matters, because sshd allows only six tries."""
     files = [settings.expand(file) for file in settings.all("identityfile")]
-    public = [Path(f"{file.removesuffix('.pub')}.pub") for file in files]
-    named = "".join(path.read_text() for path in public if path.exists())
+    certificates = [*map(settings.expand, settings.all("certificatefile"))] or [f"{file}-cert.pub" for file in files]
     agent = settings["identityagent"] or "SSH_AUTH_SOCK"
     with socket.socket(socket.AF_UNIX) as connection:
-        if agent != "none" and not connection.connect_ex(os.environ.get(agent.lstrip("$"), settings.expand(agent))):
-            keys = KeyAgent(connection).get_keys()
-            yield from (key for key in keys if settings["identitiesonly"] != "yes" or key.get_base64() in named)
+        running = agent != "none" and not connection.connect_ex(
+            os.environ.get(agent.lstrip("$"), settings.expand(agent))
+        )
+        keys = _in_order(files, KeyAgent(connection).get_keys() if running else (), settings["identitiesonly"] == "yes")
+        for certificate in certificates:
+            if key := keys.get(_public_key(certificate)):
+                key.load_certificate(certificate)
+                yield key
+        for key in keys.values():
+            key.public_blob = None
+            yield key
+
+
+def _in_order(
+    files: Sequence[str], in_agent: Sequence[paramiko.AgentKey], only_files: bool
+) -> dict[str, paramiko.PKey]:
+    """Keys by their base64: the configured ones, the agent's others, then files that ssh reads by default."""
+    held: dict[str, paramiko.PKey] = {b64encode(key.blob).decode(): key for key in in_agent}
+    first: dict[str, paramiko.PKey] = {}
+    last: dict[str, paramiko.PKey] = {}
+    by_default = sum(Path(file).name in ("id_rsa", "id_ecdsa", "id_ed25519") for file in files) == 3
     for file in files:
+        if (public := _public_key(f"{file.removesuffix('.pub')}.pub")) in held:
+            first[public] = held[public]
+            continue
         with contextlib.suppress(OSError, ValueError, TypeError, paramiko.SSHException, UnknownKeyType):
-            yield paramiko.PKey.from_path(Path(file))
+            key = paramiko.PKey.from_path(Path(file))
+            (last if by_default else first)[key.get_base64()] = key
+    return first | ({} if only_files else held) | last
+
+
+def _public_key(file: str) -> str:
+    """The base64 of the key in a public key file or a certificate; empty if it is unreadable."""
+    try:
+        text = Path(file).read_bytes().strip()
+        if b"-cert-" in text and isinstance(found := load_ssh_public_identity(text), SSHCertificate):
+            text = found.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH)
+        return text.split()[1].decode()
+    except (OSError, ValueError, IndexError, UnsupportedAlgorithm):
+        return ""
 
 
 def connect(settings: SshSettings) -> paramiko.Transport:

@@ -23,6 +23,7 @@ from chaos.machines.ssh.session import SshHost
 from cluster.runtime.base import Process, RuntimeFailed
 from cluster.runtime.host import HostError
 from cluster.runtime.hostops import EXT4_GOING_FLAGS_NOLOGFLUSH
+from cluster.runtime.victimops.units import STOP_TIMEOUT_S
 
 EXPIRED = "{} reverted the fault early: the connection was lost, or silent for longer than the lease"
 DROP = "counter name hit drop"
@@ -66,14 +67,15 @@ class SshMachine(Linux):
         self.on_nodes(self._by_node([step("start", nodes=nodes)]))
 
     def stop(self, nodes: Sequence[str]) -> None:
-        self.on_nodes({node: [step("stop_service", service=self.service(node))] for node in nodes})
+        self.on_nodes({it: [step("stop_service", service=self.service(it), timeout_s=STOP_TIMEOUT_S)] for it in nodes})
 
     def kill(self, nodes: Sequence[str]) -> None:
         self.on_nodes({node: self._kill(node, process) for node in nodes if (process := self.identity(node))})
 
     def _kill(self, node: str, process: Sequence[int]) -> list[Step]:
-        """The steps that kill a node's processes and stop its unit, which systemd would otherwise restart at once."""
-        return [step("kill_family", process=process), step("stop_service", service=self.service(node))]
+        if unit := self.service(node).get("unit"):
+            return [step("crash_unit", unit=unit, process=process, timeout_s=STOP_TIMEOUT_S)]
+        return [step("kill_family", process=process)]
 
     def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
         try:
@@ -88,13 +90,17 @@ class SshMachine(Linux):
         session = self.host_of(node).session()
         return session.controller, session.port
 
+    def _also_spared(self, node: str) -> list[str]:
+        return list(self.nodes[node].settings.get("spare", ()))
+
     def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
         victim, service = super().victim(lease, node, peers, everybody=everybody), self.service(node)
         spared = controller, ssh_port = self._ssh_connection(node)
         # If the service's port is unknown, sshd answers, and firewalls let its port through.
         others = [(address, port or ssh_port) for address, port in victim.others] or [(controller, 0)] * everybody
         cgroup = victim.host.call("service_cgroup", service=service)
-        return replace(victim, network=None, cgroup=cgroup, others=others, spared=spared, service=service)
+        victim = replace(victim, spared=spared, also_spared=self._also_spared(node))
+        return replace(victim, network=None, cgroup=cgroup, others=others, service=service)
 
     # The undo on the hosts.
 
@@ -174,7 +180,7 @@ class SshMachine(Linux):
         load, renew, undo = {}, {}, {}
         for node, addresses in peers.items():
             table = f"inet {self.tag(lease, node)}{suffix}"
-            text = nft.node_filter(table, rules, addresses, self._ssh_connection(node))
+            text = nft.node_filter(table, rules, addresses, self._ssh_connection(node), self._also_spared(node))
             renew[node] = [step("renew_table", network=None, table=table, lease_s=lease.seconds)]
             load[node] = [step("run_in", network=None, argv=["nft", "-f", "-"], stdin=text), *renew[node]]
             undo[node] = [step("delete_table", network=None, table=table)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import posixpath
 from collections.abc import Iterable
-from ipaddress import IPv4Address
+from ipaddress import IPv4Address, ip_network
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
@@ -40,6 +40,14 @@ def _loss_window(value: object) -> object:
     return "0s" if value == "all" else value
 
 
+def _spared(value: object) -> str:
+    try:
+        return str(int(text) if (text := str(value)).isdecimal() and 0 < int(text) < 65536 else ip_network(text, False))
+    except ValueError:
+        raise ValueError("write a port such as 443, or an address or network such as 10.8.0.0/24") from None
+
+
+Spared = Annotated[str, BeforeValidator(_spared), WithJsonSchema({"anyOf": [{"type": "string"}, {"type": "integer"}]})]
 Word = Annotated[str, Field(pattern=WORD_PATTERN)]
 LossWindow = Annotated[
     Duration,
@@ -144,6 +152,9 @@ class TargetFile(Strict):
     compose: str | None = Field(default=None, min_length=1, description="only containers of this Compose project")
     labels: dict[str, str] = Field(default={}, description="only containers with all these labels")
     ssh_config: str | None = Field(default=None, description="for hosts: a file to use instead of ~/.ssh/config")
+    spare: list[Spared] = Field(
+        default=[], description="for hosts: ports and networks that network faults spare, such as a VPN's"
+    )
     machine: str | None = Field(default=None, pattern=NAME_PATTERN, description="a plug-in that runs the nodes")
     system: str | None = Field(
         default=None, pattern=NAME_PATTERN, description="a plug-in that sets the system up and tears it down"
@@ -164,6 +175,8 @@ class TargetFile(Strict):
             raise ValueError("it names nothing: give 'compose', 'labels' or 'nodes'")
         if self.machine and not self.nodes:
             raise ValueError("'machine' needs 'nodes'")
+        if self.spare and not self.on_hosts:
+            raise ValueError("spare: it belongs to hosts, with 'ssh'")
         for name, node in self.nodes.items():
             container = self.compose or self.labels or node.service or node.container or node.labels
             if self.machine and (container or node.ssh):
@@ -217,7 +230,7 @@ class TargetFile(Strict):
 
     def digest(self) -> str:
         """Identifies the file whose faults are to be healed, whatever it promises."""
-        ignored: dict[str, Any] = dict.fromkeys(("system", "consistency", "durability"), True)
+        ignored: dict[str, Any] = dict.fromkeys(("system", "spare", "consistency", "durability"), True)
         ignored |= {"load": {"workload", "settle"}, "roles": {"__all__": {"consistency", "read_only"}}}
         return hashlib.sha256(self.model_dump_json(exclude=ignored).encode()).hexdigest()
 

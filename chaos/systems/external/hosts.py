@@ -40,7 +40,7 @@ def _as_written(targets: TargetFile, name: str, spec: TargetNode, config: str) -
     spec = targets.traits(spec, node.role)
     if (bool(spec.unit), bool(spec.pidfile), bool(spec.start)) not in ((True, False, False), (False, True, True)):
         raise InputError(f"nodes.{name}: say what runs there: either 'unit', or 'pidfile' and 'start'")
-    return replace(node, settings=node.settings | {"ssh_config": config})
+    return replace(node, settings=node.settings | {"ssh_config": config, "spare": targets.spare})
 
 
 def _as_found(hosts: SshMachine, name: str) -> MachineNode:

@@ -26,8 +26,13 @@ def find(name: str, engines: Mapping[str, Any], *, internal: bool) -> Overlay:
 
     Raises :class:`RuntimeUnusable` with the commands that are missing.
     """
-    swarms = {place: api.info()["Swarm"] for place, api in engines.items()}
+    infos = {place: api.info() for place, api in engines.items()}
+    swarms = {place: info["Swarm"] for place, info in infos.items()}
     members = {place: it["NodeID"] for place, it in swarms.items() if it["LocalNodeState"] == "active"}
+    for place, info in infos.items():
+        if place not in members and (info.get("FirewallBackend") or {}).get("Driver", "").startswith("nftables"):
+            remedy = 'set "firewall-backend": "iptables" in its daemon.json, and restart it'
+            raise RuntimeUnusable(f"{place} cannot join a Swarm with Docker's nftables backend: {remedy}")
     manager = next((place for place in members if swarms[place]["ControlAvailable"]), None)
     if twice := [place for place, node in members.items() if list(members.values()).count(node) > 1]:
         raise RuntimeUnusable(f"{' and '.join(twice)} are one engine: write it the same way for each of its zones")

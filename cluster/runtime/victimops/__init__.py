@@ -7,6 +7,18 @@ A victim is a process, ``[pid, start time]``. Whatever an operation makes bears 
 it. Operations that undo are idempotent, and do nothing where the victim is gone.
 """
 
-from cluster.runtime.victimops import agent, clocks, disks, inside, limits, network, programs, queue, services
+from cluster.runtime.victimops import (
+    agent,
+    clocks,
+    disks,
+    inside,
+    limits,
+    netem,
+    network,
+    programs,
+    queue,
+    services,
+    units,
+)
 
-__all__ = ["agent", "clocks", "disks", "inside", "limits", "network", "programs", "queue", "services"]
+__all__ = ["agent", "clocks", "disks", "inside", "limits", "netem", "network", "programs", "queue", "services", "units"]

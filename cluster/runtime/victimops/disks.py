@@ -8,14 +8,15 @@ import fcntl
 import os
 import re
 import struct
+import tempfile
 from pathlib import Path
 from typing import Any
 
-from cluster.runtime.hostops import EXT4_IOC_SHUTDOWN, OPS, OpFailed, op
+from cluster.runtime.hostops import EXT4_IOC_SHUTDOWN, OPS, OpFailed, make_disks, op, release_disks
 from cluster.runtime.victimops.inside import Process, enter, in_thread, libc, pid_of
 
 LOOP_SET_STATUS64, LOOP_GET_STATUS64, LOOP_INFO_BYTES, LO_SIZELIMIT_AT = 0x4C04, 0x4C05, 232, 32
-MS_REMOUNT = 32
+MS_REMOUNT, MS_PRIVATE_TREE, CLONE_NEWNS = 32, 0x44000, 0x20000
 SYSTEM = {
     "/", "/boot", "/etc", "/home", "/opt", "/root", "/srv", "/tmp", "/usr", "/var", "/var/lib", "/var/lib/docker",
     "/var/log", "/var/tmp",
@@ -74,6 +75,28 @@ def abort_disk(process: Process, path: str) -> None:
         libc("mount", None, path.encode(), None, MS_REMOUNT | kept, b"abort")
 
     in_thread(remount)
+
+
+@op
+def try_abort() -> str:
+    """The error that writes get after :func:`abort_disk`, tried on a scratch file system that no other thread sees."""
+
+    def attempt(device: str, path: str) -> str:
+        libc("unshare", CLONE_NEWNS)
+        libc("mount", None, b"/", None, MS_PRIVATE_TREE, None)
+        libc("mount", device.encode(), path.encode(), b"ext4", 0, b"errors=remount-ro")
+        try:
+            libc("mount", None, path.encode(), None, MS_REMOUNT, b"abort")
+            return write_and_sync(path)
+        finally:
+            libc("umount", path.encode())
+
+    with tempfile.TemporaryDirectory(prefix="blackstart-trial-") as directory:
+        try:
+            (device,) = make_disks([{"image": f"{directory}/trial.img", "size": 32 << 20, "owner": [0, 0]}]).values()
+            return in_thread(lambda: attempt(device, directory))
+        finally:
+            release_disks(directory)
 
 
 @op

@@ -27,9 +27,9 @@ def groups_of(pid: int) -> dict[str, str]:
 
 
 @op
-def group_for(process: Process, own: str | None, controller: str, tag: str) -> dict[str, Any]:
+def group_for(process: Process, own: str | None, controller: str, tag: str, unit: str = "") -> dict[str, Any]:
     """Choose the cgroup in which to limit a target's cpu, memory or io; return its ``path`` and ``v1``. ``own`` is the
-    cgroup that holds only the target, if there is one. Sets no limit yet."""
+    cgroup that holds only the target, if there is one. Sets no limit yet. A ``unit`` gets controllers on demand."""
     groups, old_name = groups_of(pid_of(process)), controller.replace("io", "blkio")
     if old_name in groups:
         return {"path": str(Path(f"{CGROUPS}/{old_name}{groups[old_name]}", tag)), "v1": True}
@@ -39,15 +39,15 @@ def group_for(process: Process, own: str | None, controller: str, tag: str) -> d
         for above in (Path(own).parent.parent, Path(own).parent):
             with contextlib.suppress(OSError):
                 (above / "cgroup.subtree_control").write_text(f"+{controller}")
-    if not Path(own, f"{controller}.max").exists():
+    if not (unit or Path(own, f"{controller}.max").exists()):
         raise OpFailed(f"its control group lacks {controller}: add it to cgroup.subtree_control above {own}")
     return {"path": own, "v1": False}
 
 
 @op
 def read_setting(path: str, name: str) -> str:
-    """Read a setting from a cgroup's control file."""
-    return Path(path, name).read_text().strip()
+    """Read a setting from a cgroup's control file; empty if its controller is not enabled."""
+    return Path(path, name).read_text().strip() if name in os.listdir(path) else ""
 
 
 def move(pids: list[int], group: Path) -> None:

@@ -26,7 +26,7 @@ for name, source in sources.items():
     exec(compile(source, name, "exec"), vars(module))
 sys.modules["cluster.runtime.victimops.programs"].main(request)
 """
-OURS = ("inside", "programs", "network", "queue", "disks", "limits", "clocks", "services", "agent")
+OURS = ("inside", "programs", "network", "queue", "netem", "disks", "limits", "clocks", "units", "services", "agent")
 MODULES = ("cluster.runtime.hostops", *(f"cluster.runtime.victimops.{name}" for name in OURS))
 """Each after those that it imports."""
 ANSWER_TIMEOUT_S = 40.0

@@ -17,14 +17,11 @@ from typing import Any
 from cluster.runtime.hostops import CGROUPS, OpFailed, boot_clock, command, kill, op, start_time, wait_unmounted
 from cluster.runtime.victimops.disks import mounts, own_disk, write_and_sync
 from cluster.runtime.victimops.inside import Process, alive, family, kill_family, pids, status, wait_until
+from cluster.runtime.victimops.units import shown, stop_unit
 
 Service = Mapping[str, Any]
 START_TIMEOUT_S = 20.0
 CLOCK_SLACK_S = 2.0
-
-
-def shown(unit: str, name: str) -> str:
-    return command(["systemctl", "show", "--value", f"--property={name}", "--", unit]).strip()
 
 
 @op
@@ -94,9 +91,9 @@ def execute(argv: Sequence[str], timeout_s: float) -> tuple[int, str] | None:
 
 @op
 def stop_service(service: Service, timeout_s: float = 30.0) -> None:
-    """Stop a service gracefully. A systemd unit stays stopped, whatever its ``Restart=`` says."""
+    """Stop a service gracefully, within ``timeout_s``."""
     if "unit" in service:
-        command(["systemctl", "stop", "--", service["unit"]], timeout_s=timeout_s)
+        stop_unit(service["unit"], timeout_s)
     elif (process := service_process(service)) is not None:
         kill([process], signal.SIGTERM)
         if not wait_until(lambda: not alive(process), timeout_s):
@@ -109,6 +106,8 @@ def revive(service: Service, disk: Mapping[str, str] | None = None) -> None:
     lock = os.open("/run", os.O_RDONLY)  # this host's reaper and a controller may come at the same moment
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)
+        if "unit" in service and shown(service["unit"], "ActiveState") == "deactivating":
+            stop_service(service)  # it still has a process, but would end up stopped
         process = service_process(service)
         if disk is not None and (process is None or write_and_sync(disk["path"]) in ("EIO", "EROFS")):
             if process is not None:

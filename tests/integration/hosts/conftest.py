@@ -44,6 +44,7 @@ class Lab:
         store = {"pidfile": "/run/service.pid", "start": START, "data": "/run/data", "health": {"tcp": 7000}}
         written = {
             "ssh-config": "ssh",
+            "spare": [8443, "203.0.113.0/24", "fd00::1"],
             "roles": {"store": store | role},
             "nodes": {name: {"ssh": name, "role": "store"} for name in self.nodes},
             "load": {"client": f"{HERE}/store_client.py:Store", "select": "node=a"},

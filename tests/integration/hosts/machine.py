@@ -20,6 +20,7 @@ Path("/run/sshd_config").write_text(
     ListenAddress {config["listen"]}:2222
     HostKey {keys}/host
     AuthorizedKeysFile {keys}/user.pub
+    TrustedUserCAKeys {keys}/user.pub
     AuthenticationMethods publickey
     StrictModes no
     PermitUserRC no

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, contextmanager
 from dataclasses import astuple
 from pathlib import Path
 
@@ -228,18 +228,46 @@ def test_a_jump_host_is_used(lab, tmp_path):
     assert log_in(lab, tmp_path, "Host a\nProxyJump c") == lab.nodes["c"].address
 
 
-def test_keys_come_from_the_agent_unless_it_is_told_otherwise(lab, tmp_path):
+@contextmanager
+def agent_with(lab, *keys):
+    """Yields the line of the SSH configuration that names it."""
     path = lab.keys / "agent"
     with subprocess.Popen(["ssh-agent", "-Da", path], stdout=subprocess.PIPE) as agent:
         try:
             agent.stdout.readline()
-            subprocess.run(["ssh-add", "-q", lab.keys / "user"], env={"SSH_AUTH_SOCK": str(path)}, check=True)
-            settings = f"IdentityAgent {path}\nIdentityFile {lab.keys}/stranger"
-            assert log_in(lab, tmp_path, settings)
-            with pytest.raises(RuntimeUnusable, match="none of your keys"):
-                log_in(lab, tmp_path, f"{settings}\nIdentitiesOnly yes")
+            subprocess.run(["ssh-add", "-qk", *keys], env={"SSH_AUTH_SOCK": str(path)}, check=True)
+            yield f"IdentityAgent {path}\n"
         finally:
             agent.terminate()
+
+
+def test_keys_come_from_the_agent_unless_it_is_told_otherwise(lab, tmp_path):
+    with agent_with(lab, lab.keys / "user") as agent:
+        settings = f"{agent}IdentityFile {lab.keys}/stranger"
+        assert log_in(lab, tmp_path, settings)
+        with pytest.raises(RuntimeUnusable, match="none of your keys"):
+            log_in(lab, tmp_path, f"{settings}\nIdentitiesOnly yes")
+
+
+def test_certificates_and_configured_keys_come_before_a_full_agent(lab, tmp_path):
+    keys = [tmp_path / str(number) for number in range(8)]
+    for key in keys:
+        subprocess.run(["ssh-keygen", "-qt", "ed25519", "-N", "", "-f", key], check=True)
+    subprocess.run(["ssh-keygen", "-qs", lab.keys / "user", "-I", "id", "-n", "root", keys[-1]], check=True)
+    with agent_with(lab, *keys) as agent:
+        assert log_in(lab, tmp_path, agent)
+        assert log_in(lab, tmp_path, f"{agent}IdentityFile {keys[0]}\nCertificateFile {keys[-1]}-cert.pub")
+    assert log_in(lab, tmp_path, f"IdentityFile {keys[-1]}")
+
+
+@pytest.mark.parametrize(
+    ("kind", "options"), slow_except([("partition", {}), ("latency", {"delay": 3})], ("partition", {}))
+)
+def test_what_the_target_file_spares_gets_through(lab, hosts, kind, options):
+    fault, to = bring_in(hosts, kind, options), {"network": None, "address": lab.nodes["b"].address}
+    heard = [hosts.host_of("a").call("reach", port=port, **to)["result"] for port in (8443, 8444)]
+    fault.heal()
+    assert heard == ["refused", "silent"]
 
 
 @pytest.mark.slow

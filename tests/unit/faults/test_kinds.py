@@ -120,3 +120,10 @@ def test_a_plug_in_is_an_action_and_a_broken_one_is_left_out(tmp_path):
     assert (action["options"], action["undo"]) == ({"size": 600}, "put the MTU back")
     assert "acme_mtu:Thief is left out: its name" in done.stderr
     assert "acme_mtu:Empty is left out: it lacks" in done.stderr
+
+
+def test_a_kernel_whose_disks_do_not_turn_read_only_is_named_by_the_plan(tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    monkeypatch.setitem(hostops.OPS, "try_abort", lambda: "EIO")
+    assert cli.run(["plan", day(tmp_path, "disk-read-only"), "--runtime", "local"]) == 2
+    assert "fails with EIO instead of turning read-only" in said(capsys)

@@ -96,6 +96,7 @@ def test_a_unit_is_started_once(monkeypatch):
         return f"{ME[0] if 'start' in asked else 0}\n"
 
     monkeypatch.setattr(services, "command", systemctl)
+    monkeypatch.setattr("cluster.runtime.victimops.units.command", systemctl)
     for _ in range(2):
         services.revive({"unit": "db"})
     assert [verb for verb in asked if verb != "show"] == ["reset-failed", "start"]
@@ -107,6 +108,7 @@ def test_a_unit_is_started_once(monkeypatch):
         ("cpu-pressure", "cpu.max", "50000 100000", "10000 100000"),
         ("memory-pressure", "memory.max", "max", str(17 << 20)),
         ("memory-pressure", "memory.max", "2000000", "2000000"),
+        ("memory-pressure", "memory.swap.max", "max", "0"),
         ("slow-disk", "io.max", "7:1 wiops=900", "7:1 wiops=20"),
     ],
 )
@@ -114,6 +116,7 @@ def test_with_cgroup_v2_the_limit_from_before_comes_back(tmp_path, monkeypatch, 
     monkeypatch.setattr(limits, "groups_of", lambda pid: {"": "/unit"})
     monkeypatch.setitem(OPS, "own_disk", lambda **_: {"number": "7:1", "partition": False})
     (tmp_path / "memory.current").write_text(str(1 << 20))
+    (tmp_path / "memory.max").write_text("max")
     (tmp_path / file).write_text(before)
     kind = faults()[name].kind({})
     victim = Victim(host=DirectHost(), name="a", tag="t", process=ME, network=ME, cgroup=str(tmp_path))

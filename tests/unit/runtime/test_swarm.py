@@ -50,11 +50,11 @@ def test_engines_are_not_silently_replaced_by_this_machine() -> None:
         choose("local", spread({"a": "one", "b": "two"}))
 
 
-def engine(node: str, **network: Any) -> SimpleNamespace:
+def engine(node: str, firewall: str = "iptables", **network: Any) -> SimpleNamespace:
     """It can only be asked, not changed. ``m`` manages a Swarm of itself and ``w``."""
     swarm = {"NodeID": node, "LocalNodeState": "active" if node else "inactive", "ControlAvailable": node == "m"}
     return SimpleNamespace(
-        info=lambda: {"Swarm": swarm},
+        info=lambda: {"Swarm": swarm, "FirewallBackend": {"Driver": firewall}},
         nodes=lambda: [{"ID": "m"}, {"ID": "w"}],
         networks=lambda names: [NETWORK | {"IPAM": {"Config": [POOL]}} | network],
     )
@@ -70,6 +70,7 @@ def test_the_overlay_gives_the_addresses() -> None:
         (engine(""), engine(""), r"run:\n.*one swarm init.*\n.*two swarm join.*\n.*one network create.*$"),
         (engine("m"), engine(""), r"run:\n.*two swarm join.*$"),
         (engine("m", Name="n2"), engine("w"), r"run:\n.*one network create.*$"),
+        (engine("m"), engine("", "nftables+firewalld"), "two cannot join a Swarm"),
         (engine("m"), engine("m"), "are one engine"),
         (engine("m"), engine("x"), "different Swarms"),
         (engine("w"), engine("x"), "node promote w"),

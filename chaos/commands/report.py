@@ -19,6 +19,7 @@ from chaos.commands.which_run import HELP, game_day
 from reports.conclude import publish, stored_verdict, unrepeatable
 from reports.figures import NOT_RECORDED
 from reports.judge import gather, judge
+from reports.render.markdown import markdown
 from reports.rundir import Verdict
 
 app = typer.Typer(add_completion=False)
@@ -35,9 +36,14 @@ def report(
         typer.Argument(metavar="RUN | compare A B", help=f"{HELP} Or 'compare' and two of them."),
     ],
     as_json: Annotated[bool, typer.Option("--json", help="Print the verdict, or the comparison, on stdout.")] = False,
+    as_markdown: Annotated[bool, typer.Option("--markdown", help="Only print a summary in Markdown.")] = False,
 ) -> None:
     """Render the report of a stored run again, or compare two runs. The verdict does not change."""
-    if arguments[0] == "compare":
+    if as_markdown:
+        if as_json or len(arguments) > 1:
+            raise InputError("--markdown takes one run, and no --json", hint="blackstart report latest --markdown")
+        print(markdown(stored_verdict(game_day(arguments[0]))))
+    elif arguments[0] == "compare":
         if len(arguments) != 3:
             raise InputError("compare takes two run directories: blackstart report compare A B")
         _compare(arguments[1], arguments[2], as_json)

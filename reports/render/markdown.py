@@ -1,0 +1,37 @@
+"""A verdict in GitHub's Markdown, for the summary of a CI job."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from reports.rundir import Verdict
+
+
+def markdown(verdict: Verdict) -> str:
+    verdict = verdict.for_display()
+    headline, *reasons = verdict.why or [""]
+    faults = [(it.name, it.kind, ", ".join(it.targets), it.effect) for it in verdict.faults]
+    checks = [(it.name, it.result, it.why) for it in verdict.checks]
+    expectations = [(it.name, it.result, it.expected, it.measured or it.why) for it in verdict.expect]
+    parts = [
+        f"## {verdict.verdict.upper()}: {_text(verdict.title or verdict.playbook)}",
+        _text(headline),
+        "\n".join(f"- {_text(reason)}" for reason in reasons),
+        _table(("Fault", "Kind", "Targets", "Effect"), faults),
+        _table(("Check", "Result", "Why"), checks),
+        _table(("Expectation", "Result", "Expected", "Measured"), expectations),
+        _text(f"Playbook {verdict.playbook}, runtime {verdict.runtime}, seed {verdict.seed}, {verdict.seconds:.0f} s."),
+    ]
+    return "\n\n".join(filter(None, parts))
+
+
+def _table(titles: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    lines = (titles, ["---"] * len(titles), *(map(_text, row) for row in rows))
+    return "\n".join(f"| {' | '.join(cells)} |" for cells in lines) if rows else ""
+
+
+def _text(text: str) -> str:
+    """Keep a user's text on one line, and keep it from becoming markup."""
+    line = "".join(character if character.isprintable() else " " for character in text).strip()
+    return re.sub(r"[][\\`*_<>|&~#$]|^[-+=]", r"\\\g<0>", line)

@@ -106,6 +106,7 @@ STEPS = (
     Step("contract", f"{PYTHON} .ci/contract.py", (*SERVED, "tests/contract", ".ci/contract.py"), 150),
     Step("clients", f"{PYTHON} .ci/clients.py", (*SERVED, ".ci/clients.py", ".ci/real_clients"), 200),
     Step("lowest-versions", ".ci/lowest.sh", (*LIBRARY_USERS, ".ci/lowest.sh"), 60),
+    Step("platforms", ".ci/platforms.sh", (*PRODUCT, ".ci/platforms.sh"), 60),
     Step("newest-python", f"{PYTHON} .ci/newest.py", (*EXPLORER, ".ci/newest.py"), 90),
     slow("engines", ENGINES, 300),
     slow("slow-on-real-nodes", f"{' '.join(REAL)} {without(*SYSTEMS, SELFTEST, ENGINES, RELEASES, PLANTS)}", 600),

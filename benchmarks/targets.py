@@ -174,7 +174,7 @@ def _reachable(cluster: Any) -> list[str]:
     try:
         for url in direct:
             address = Address.of(url)
-            socket.create_connection((address.ip, address.port), timeout=1).close()
+            socket.create_connection((address.host, address.port), timeout=1).close()
     except OSError:
         return [url for _, url in sorted(cluster.endpoints.items())]
     return direct

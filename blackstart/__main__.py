@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 PACKAGE = Path(__file__).resolve().parent
+NEEDS_WSL = "on Windows, Blackstart runs in WSL: run 'wsl --install', and install it there"
 
 
 def home() -> Path:
@@ -20,12 +21,18 @@ def home() -> Path:
 
 def main() -> None:
     """Run the ``blackstart`` command, after putting the internal packages on the import path."""
+    if sys.platform == "win32":
+        print(f"error: {NEEDS_WSL}", file=sys.stderr)
+        sys.exit(2)
     place = str(home())
     sys.path.insert(0, place)
     inherited = os.environ.get("PYTHONPATH")
     os.environ["PYTHONPATH"] = os.pathsep.join([place, inherited] if inherited else [place])
     # Otherwise `python -m` would search the working directory first.
     os.environ["PYTHONSAFEPATH"] = "1"
+    from cluster.real.open_files import raise_open_files_limit
+
+    raise_open_files_limit()
     if sys.argv[1:2] == ["serve"]:
         from chaos.commands.serving import plainly, serve
         from chaos.exits import exit_code_of

@@ -16,6 +16,7 @@ import math
 import os
 import signal
 import sys
+import time
 from collections import Counter, defaultdict
 from pathlib import Path
 
@@ -38,6 +39,7 @@ from canaries.config import (
 )
 from canaries.plan import Judged, Round, Rounds
 from canaries.sources.counts import REFUSALS, result_of
+from cluster.real.open_files import raise_open_files_limit
 from cluster.wire.sigv4 import Signer
 from loadgen.address import Address
 from loadgen.client import LoadClient, MaybeSent, NotSent, Stopwatch
@@ -71,7 +73,7 @@ class Canary:
         """One series of rounds through all endpoints; or one for each, where they are databases of their own."""
         self.sent = 0
         self.good = 0
-        self.failure: OSError | None = None
+        self.failure: Exception | None = None
         self.farewell = ""
         """Why the canary stopped without being asked."""
         self._addresses = tuple(Address.parse(endpoint.url) for endpoint in config.endpoints)
@@ -156,7 +158,7 @@ class Canary:
                 self._probe(client, current, current.operation(op))
                 if self._stopped.is_set():
                     break
-        except OSError as error:
+        except Exception as error:
             # A canary whose probes leave no record must not go on.
             self.failure = self.failure or error
             self.stop()
@@ -201,6 +203,10 @@ class Canary:
         try:
             with gevent.Timeout(self.config.overdue_s, MaybeSent(OVERDUE)):
                 response = client.call(endpoint, API[operation.op], body, stopwatch.lap)
+                # A wrong clock on this machine is no outage. In our own clusters it is an injected fault.
+                answer = (response.status, response.body, response.headers.get("date", ""))
+                if self.config.apart and self._signers[endpoint].adopt_clock(*answer, time.time()):
+                    response = client.call(endpoint, API[operation.op], body, stopwatch.lap)
         except NotSent as error:
             return RecordedOutcome("fail", 0, str(error), None)
         except MaybeSent as error:
@@ -254,6 +260,7 @@ def main(argv: list[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
+    raise_open_files_limit()
     # Leave without unwinding greenlets: everything is written with plain writes.
     code = main()
     sys.stderr.flush()

@@ -7,15 +7,19 @@ import json
 import re
 import socket
 import time
+from base64 import b64encode
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from itertools import chain, zip_longest
 from pathlib import Path
 from typing import Any, Final
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 PORTS: Final = {"http": 80, "https": 443}
-_AWS = re.compile(r"\.(amazonaws\.com(\.cn)?|api\.aws|api\.amazonwebservices\.com\.cn)$")
-_REGION = re.compile(r"[a-z]{2,4}(-[a-z]+)+-\d")
+_DYNAMODB = re.compile(
+    r"(?:^|\.)(?:dynamodb|ddb)(?:-fips)?\.([a-z]{2,4}(?:-[a-z]+)+-\d+)(?:\.vpce)?"
+    r"\.(?:amazonaws\.(?:com|com\.cn|eu)|api\.aws|api\.amazonwebservices\.(?:com\.cn|eu))\.?$"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,14 +36,13 @@ class Timeouts:
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """A parsed endpoint URL. Without an ``ip``, its host name is resolved for each connection."""
+    """A parsed endpoint URL. Without ``ips``, its host name is resolved for each connection."""
 
     url: str
     host: str
     port: int
     tls: bool = False
-    ip: str = ""
-    family: int = 0
+    ips: tuple[str, ...] = ()
 
     @classmethod
     def parse(cls, url: str) -> Address:
@@ -56,16 +59,16 @@ class Address:
             raise ValueError(f"{wanted}, and nothing else")
         address = cls(url, parts.hostname, port or PORTS[parts.scheme], parts.scheme == "https")
         try:
-            version = ipaddress.ip_address(parts.hostname).version
+            ipaddress.ip_address(parts.hostname)
         except ValueError:
             return address
-        return replace(address, ip=parts.hostname, family=int(socket.AF_INET6 if version == 6 else socket.AF_INET))
+        return replace(address, ips=(parts.hostname,))
 
     @classmethod
     def of(cls, url: str) -> Address:
         """Parse a URL and resolve its host once, so that no operation waits for DNS. Raises :class:`ValueError`."""
         address = cls.parse(url)
-        if address.ip:
+        if proxy_for(address) or address.ips:
             return address
         try:
             return address.at(socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM))
@@ -73,15 +76,46 @@ class Address:
             raise ValueError(f"endpoint {url!r}: cannot resolve {address.host}: {error}") from error
 
     def at(self, found: Sequence[tuple[Any, ...]]) -> Address:
-        """A copy of this endpoint address with the first IP address of a DNS lookup's results."""
-        family, _, _, _, place = found[0]
-        return replace(self, ip=str(place[0]), family=int(family))
+        """A copy of this endpoint address with the results of a DNS lookup, IPv6 and IPv4 in turn (RFC 8305)."""
+        families: dict[int, list[str]] = {}
+        for family, *_, place in found:
+            families.setdefault(family, []).append(place[0])
+        return replace(self, ips=tuple(dict.fromkeys(filter(None, chain(*zip_longest(*families.values()))))))
 
     @property
     def host_header(self) -> str:
         """The Host header: with the port unless it is the scheme's own."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         return host if self.port == PORTS["https" if self.tls else "http"] else f"{host}:{self.port}"
+
+
+@dataclass(frozen=True, slots=True)
+class Proxy:
+    address: Address
+    headers: str = field(repr=False)
+    """With the password, if there is one."""
+
+
+def proxy_for(address: Address) -> Proxy | None:
+    """The proxy that AWS's tools would use. Raises :class:`ValueError` if its URL is invalid.
+
+    Plain HTTP to an IP address or to localhost is never proxied, because that is how our own clusters are reached.
+    """
+    if not address.tls and address.host in (*address.ips, "localhost"):
+        return None
+    import urllib.request
+
+    scheme = "https" if address.tls else "http"
+    url = urllib.request.getproxies().get(scheme)
+    if not url or urllib.request.proxy_bypass(address.host_header):
+        return None
+    try:
+        parts = urlsplit(url if "://" in url else f"http://{url}")
+        login, _, place = parts.netloc.rpartition("@")
+        header = f"proxy-authorization: Basic {b64encode(unquote(login).encode()).decode()}\r\n"
+        return Proxy(Address.parse(f"{parts.scheme}://{place}"), header if login else "")
+    except ValueError:  # its message may hold a part of the password
+        raise ValueError(f"{scheme.upper()}_PROXY: expected http://[USER:PASSWORD@]HOST:PORT, or https://") from None
 
 
 class Diversions:
@@ -107,11 +141,10 @@ class Diversions:
 
 
 def on_aws(host: str) -> bool:
-    """Whether a host is one of AWS's."""
-    return _AWS.search(host.lower()) is not None
+    """Whether a host is AWS's DynamoDB. Load balancers and machines have names in the same domains."""
+    return bool(region_of(host))
 
 
 def region_of(host: str) -> str:
     """The region in the name of an AWS endpoint; empty for any other host."""
-    labels = host.lower().split(".") if on_aws(host) else ()
-    return next((label for label in labels if _REGION.fullmatch(label)), "")
+    return found[1] if (found := _DYNAMODB.search(host.lower())) else ""

@@ -18,8 +18,9 @@ import gevent.socket
 from cluster.wire.http_client import BadResponse, Response, ResponseParser
 from cluster.wire.sigv4 import Signer
 from loadgen.address import Address, Diversions, Timeouts
+from loadgen.route import ProxyRefused, Route
 from loadgen.stream import SocketStream
-from loadgen.tls import TlsStream
+from loadgen.tls import Bytes
 
 _diversions = Diversions(path) if (path := os.environ.get("BLACKSTART_DIVERSIONS")) else None
 
@@ -55,13 +56,13 @@ Lap = Callable[[str], None]
 class Connection:
     """One keep-alive connection to one endpoint; opened on first use, dropped on any trouble."""
 
-    __slots__ = ("_ip", "_parser", "_stream", "address", "timeouts")
+    __slots__ = ("_ips", "_parser", "_route", "_stream", "timeouts")
 
     def __init__(self, address: Address, timeouts: Timeouts) -> None:
-        self.address = address
+        self._route = Route(address)
         self.timeouts = timeouts
-        self._ip = address.ip
-        self._stream: SocketStream | TlsStream | None = None
+        self._ips = self._route.first_hop.ips
+        self._stream: Bytes | None = None
         self._parser = ResponseParser()
 
     def exchange(self, request: bytes, lap: Lap = _untimed) -> Response:
@@ -69,7 +70,7 @@ class Connection:
         stream = self._ready(lap)
         timeout_s = self.timeouts.answer_s
         try:
-            stream.send(request, timeout_s)
+            stream.send(self._route.addressed(request), timeout_s)
             first = stream.receive(timeout_s)
             if first:
                 lap("first_byte")
@@ -94,7 +95,7 @@ class Connection:
             self.close()
         return _checked(response)
 
-    def _read_on(self, stream: SocketStream | TlsStream, deadline: float) -> list[Response]:
+    def _read_on(self, stream: Bytes, deadline: float) -> list[Response]:
         """Read the rest of a partly received HTTP response; ``deadline`` bounds all reads together."""
         while True:
             left = deadline - time.monotonic()
@@ -112,10 +113,11 @@ class Connection:
             raise ConnectionResetError("closed without an answer")
         return [last]
 
-    def _ready(self, lap: Lap) -> SocketStream | TlsStream:
+    def _ready(self, lap: Lap) -> Bytes:
         """Return an open connection, reconnecting if the peer closed it; nothing was sent yet, so this is no retry."""
-        if _diversions is not None and (ip := _diversions.ip_for(self.address.ip)) != self._ip:
-            self._ip = ip
+        route = self._route
+        if _diversions is not None and (ips := tuple(map(_diversions.ip_for, route.first_hop.ips))) != self._ips:
+            self._ips = ips
             self.close()
         stream = self._stream
         if stream is not None:
@@ -124,18 +126,18 @@ class Connection:
             self.close()
         # One bound for all that comes before the request.
         deadline = time.monotonic() + self.timeouts.connect_s
-        address = self.address
-        if not address.ip:
-            address = _looked_up(address, self.timeouts.connect_s)
+        ips = self._ips
+        if not ips:
+            ips = _looked_up(route.first_hop, self.timeouts.connect_s).ips
             lap("lookup")
         try:
-            stream = SocketStream(
-                address.family, self._ip or address.ip, address.port, max(deadline - time.monotonic(), 0.001)
-            )
+            stream = route.connect(SocketStream, ips, deadline)
             lap("connect")
-            if address.tls:
-                stream = TlsStream(stream, address.host, deadline - time.monotonic())
+            stream = route.secure(stream, deadline)
+            if route.endpoint.tls:
                 lap("tls")
+        except ProxyRefused:
+            raise NotSent("ProxyRefused") from None
         except TimeoutError:
             raise NotSent("ConnectTimeout") from None
         except ssl.SSLCertVerificationError:

@@ -19,6 +19,7 @@ from typing import Any
 
 import msgspec
 
+from cluster.real.open_files import raise_open_files_limit
 from loadgen.config import LoadConfig, load
 from loadgen.seconds import (
     EXIT_CONFIG,
@@ -116,6 +117,7 @@ def main(argv: list[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
+    raise_open_files_limit()
     # Leave without unwinding greenlets and threads of Locust's; everything of ours is written with plain writes.
     code = main()
     wait_out_error()  # the closing sweep, which begins once we have ended, has to come after every write

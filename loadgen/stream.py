@@ -24,10 +24,10 @@ class SocketStream:
 
     __slots__ = ("_fd", "_hub", "_readable", "_socket", "_timer", "_timer_s")
 
-    def __init__(self, family: int, ip: str, port: int, timeout_s: float) -> None:
+    def __init__(self, ip: str, port: int, timeout_s: float) -> None:
         """Open a TCP connection. Raises :class:`TimeoutError` or another :class:`OSError`; nothing was sent then."""
         self._hub = get_hub()
-        self._socket = _socket.socket(family, _socket.SOCK_STREAM | _socket.SOCK_CLOEXEC)
+        self._socket = _socket.socket(_socket.AF_INET6 if ":" in ip else _socket.AF_INET, _socket.SOCK_STREAM)
         self._socket.setblocking(False)
         self._socket.setsockopt(_socket.IPPROTO_TCP, _socket.TCP_NODELAY, 1)
         self._fd = self._socket.fileno()

@@ -8,8 +8,7 @@ from __future__ import annotations
 import socket
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
-from types import MappingProxyType
+from contextlib import closing
 from typing import Any
 
 import msgspec
@@ -19,8 +18,8 @@ from cluster.wire.sigv4 import Signer
 from loadgen.address import Address
 from loadgen.plan import PlannedOperation, key_name
 from loadgen.profiles import profile_named
+from loadgen.route import Route
 from loadgen.schema import later_body, table_body
-from loadgen.tls import context
 from loadgen.translate import body_of
 
 CALL_TIMEOUT_S = 5.0
@@ -46,6 +45,8 @@ class Admin:
         ]
         self._region = region
         self._next = 0
+        self.clock_offset_s = 0.0
+        """How far an endpoint's clock is ahead, once it has refused a request for that."""
 
     def call(self, operation: str, body: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Make one API call, trying each endpoint in turn; return the status and decoded body. Raises
@@ -53,36 +54,64 @@ class Admin:
         raw, problems = msgspec.json.encode(body), []
         for _ in self.addresses:
             address, signer = self.addresses[self._next], self._signers[self._next]
+            route = Route(address)
+            where = address.url + (f" through {route.first_hop.url}" if route.proxy else "")
             try:
-                response = _exchange(address, signer.request(operation, raw, time.time()))
+                response = _exchange(route, signer.request(operation, raw, time.time()))
+                if signer.adopt_clock(response.status, response.body, response.headers.get("date", ""), time.time()):
+                    self.clock_offset_s = signer.clock_offset_s
+                    response = _exchange(route, signer.request(operation, raw, time.time()))
                 return response.status, msgspec.json.decode(response.body, type=dict[str, Any]) if response.body else {}
             except msgspec.MsgspecError:
                 asked = f"; does it know the region {self._region}?" if response.status >= 500 else ""
-                problems.append(f"{address.url}: HTTP {response.status} is not a DynamoDB response{asked}")
+                problems.append(f"{where}: HTTP {response.status} is not a DynamoDB response{asked}")
             except (OSError, BadResponse) as error:
-                problems.append(f"{address.url}: {error}")
+                problems.append(f"{where}: {error}")
             self._next = (self._next + 1) % len(self.addresses)
         raise TableFailed("no endpoint answered: " + "; ".join(problems))
 
 
-def _exchange(address: Address, request: bytes) -> Response:
-    parser = ResponseParser()
-    with ExitStack() as stack:
-        connection = stack.enter_context(socket.create_connection((address.ip, address.port), timeout=CALL_TIMEOUT_S))
-        if address.tls:
-            connection = stack.enter_context(context().wrap_socket(connection, server_hostname=address.host))
-        connection.sendall(request)
-        while True:
-            data = connection.recv(65536)
-            if data:
-                responses = parser.feed(data)
-            else:
-                last = parser.eof()
-                if last is None:
-                    raise ConnectionError("closed without an answer")
-                responses = [last]
-            if responses:
+class _BlockingStream:
+    """A :class:`loadgen.tls.Bytes` for a single request."""
+
+    def __init__(self, host: str, port: int, timeout_s: float) -> None:
+        self._socket = socket.create_connection((host, port), timeout_s)
+
+    def send(self, data: bytes, timeout_s: float) -> None:
+        self._socket.settimeout(timeout_s)
+        self._socket.sendall(data)
+
+    def receive(self, timeout_s: float) -> bytes:
+        self._socket.settimeout(timeout_s)
+        return self._socket.recv(65536)
+
+    def is_idle(self) -> bool:
+        return False
+
+    def close(self) -> None:
+        self._socket.close()
+
+
+def _exchange(route: Route, request: bytes) -> Response:
+    parser, hop, deadline = ResponseParser(), route.first_hop, time.monotonic() + CALL_TIMEOUT_S
+    with closing(route.secure(route.connect(_BlockingStream, hop.ips or [hop.host], deadline), deadline)) as stream:
+        stream.send(route.addressed(request), CALL_TIMEOUT_S)
+        while data := stream.receive(CALL_TIMEOUT_S):
+            if responses := parser.feed(data):
                 return responses[0]
+    if (last := parser.eof()) is None:
+        raise ConnectionError("closed without an answer")
+    return last
+
+
+def error_of(answer: Mapping[str, Any]) -> str:
+    return str(answer.get("__type", "")).rpartition("#")[2]
+
+
+def described(status: int, answer: Mapping[str, Any]) -> str:
+    """An answer for a message: its error and the server's explanation."""
+    text = answer.get("message") or answer.get("Message") or answer.get("Table", {}).get("TableStatus") or ""
+    return f"{error_of(answer) or f'HTTP {status}'}{': ' if text else ''}{text}"
 
 
 def ensure_table(
@@ -93,27 +122,25 @@ def ensure_table(
     units: tuple[int, int] | None = None,
     limit_s: float = 30.0,
     profile: str = "mixed",
-    tags: Mapping[str, str] = MappingProxyType({}),
-) -> bool:
-    """Create ``table`` as ``profile`` needs it unless it exists; return once it is active and every partition answers a
-    strong read (as far as :data:`PROBES` keys tell). True where this call created it, with ``tags``.
+) -> None:
+    """Create ``table`` as ``profile`` needs it unless it exists, and wait until it serves.
 
     Raises :class:`TableFailed` at the limit, or at once where the answer says that waiting will not help.
     """
     deadline = time.monotonic() + limit_s
+    body = table_body(profile_named(profile), table, partitions, units)
+    _until(admin, "CreateTable", body, deadline, lambda status, answer: status == 200 or _is(answer, "ResourceInUse"))
+    await_table(admin, table, deadline, profile)
+
+
+def await_table(admin: Admin, table: str, deadline: float, profile: str = "mixed") -> None:
+    """Wait until a table is active and every partition answers a strong read, as far as :data:`PROBES` keys tell."""
     chosen = profile_named(profile)
-    body = table_body(chosen, table, partitions, units)
-    if tags:
-        body["Tags"] = [*body.get("Tags", ()), *({"Key": key, "Value": value} for key, value in tags.items())]
-    made = _until(
-        admin, "CreateTable", body, deadline, lambda status, answer: status == 200 or _is(answer, "ResourceInUse")
-    )
     _until(admin, "DescribeTable", {"TableName": table}, deadline, _active)
     for index in range(PROBES):
         probe = PlannedOperation("get", table, key_name(index), None, None)
         read = msgspec.json.decode(body_of(probe, chosen.item_bytes, indexed=chosen.indexed))
         _until(admin, "GetItem", read, deadline, lambda status, answer: status == 200)
-    return made == 200
 
 
 def add_index(admin: Admin, table: str, profile: str, limit_s: float = 60.0) -> bool:
@@ -132,15 +159,15 @@ def add_index(admin: Admin, table: str, profile: str, limit_s: float = 60.0) -> 
 
 
 def _is(answer: dict[str, Any], name: str) -> bool:
-    return name in str(answer.get("__type", ""))
+    return name in error_of(answer)
 
 
 def _active(status: int, answer: dict[str, Any]) -> bool:
     return status == 200 and answer.get("Table", {}).get("TableStatus") == "ACTIVE"
 
 
-def _until(admin: Admin, operation: str, body: dict[str, Any], deadline: float, done: Any) -> int:
-    """Retry an API call until ``done`` accepts the response; return its status. A permanent error raises at once."""
+def _until(admin: Admin, operation: str, body: dict[str, Any], deadline: float, done: Any) -> None:
+    """Retry an API call until ``done`` accepts the response. A permanent error raises at once."""
     while True:
         try:
             status, answer = admin.call(operation, body)
@@ -148,8 +175,8 @@ def _until(admin: Admin, operation: str, body: dict[str, Any], deadline: float, 
             last = str(error)
         else:
             if done(status, answer):
-                return status
-            last = f"{status} {answer}"
+                return
+            last = described(status, answer)
             if status == 400 and not any(_is(answer, name) for name in NOT_YET):
                 raise TableFailed(f"{operation} {body['TableName']}: {last}")
         if time.monotonic() >= deadline:

@@ -1,6 +1,6 @@
 """TLS over any stream of bytes, so that the caller chooses how to wait for I/O.
 
-Certificates are checked against the machine's authorities, or those in ``AWS_CA_BUNDLE``, as AWS's tools do it.
+Certificates are checked against the machine's authorities, or the bundle that AWS's tools would use.
 """
 
 from __future__ import annotations
@@ -10,6 +10,8 @@ import ssl
 import time
 from functools import cache
 from typing import Final, Protocol
+
+from cluster.aws_profile import current_profile
 
 READ_BYTES: Final = 65536
 
@@ -25,8 +27,12 @@ class Bytes(Protocol):
 
 @cache
 def context() -> ssl.SSLContext:
-    """TLS context with the trusted CAs. Raises :class:`OSError` if ``AWS_CA_BUNDLE`` cannot be read."""
-    made = ssl.create_default_context(cafile=os.environ.get("AWS_CA_BUNDLE") or None)
+    """TLS context with the trusted CAs. Raises :class:`OSError` if their bundle cannot be read."""
+    bundle = os.getenv("AWS_CA_BUNDLE") or current_profile().get("ca_bundle") or os.getenv("REQUESTS_CA_BUNDLE")
+    try:
+        made = ssl.create_default_context(cafile=os.path.expanduser(bundle) if bundle else None)
+    except OSError as error:
+        raise OSError(f"the CA bundle {bundle} cannot be read: {error.strerror}") from error
     # Early releases of Python 3.11 take a connection that was cut for one that was closed.
     made.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
     return made
@@ -82,7 +88,7 @@ class TlsStream:
     def _await(self, deadline: float) -> None:
         """Send pending TLS records, then wait for input."""
         self._flush(deadline)
-        data = self._stream.receive(_left(deadline))
+        data = self._stream.receive(seconds_left(deadline))
         if data:
             self._incoming.write(data)
         else:
@@ -90,10 +96,10 @@ class TlsStream:
 
     def _flush(self, deadline: float) -> None:
         if self._outgoing.pending:
-            self._stream.send(self._outgoing.read(), _left(deadline))
+            self._stream.send(self._outgoing.read(), seconds_left(deadline))
 
 
-def _left(deadline: float) -> float:
+def seconds_left(deadline: float) -> float:
     left = deadline - time.monotonic()
     if left <= 0:
         raise TimeoutError("no answer in time")

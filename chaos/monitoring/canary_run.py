@@ -102,6 +102,8 @@ class CanaryRun:
 
     def __init__(self, watched: MonitorTarget, out: Path, again: str = "") -> None:
         self.watched = watched
+        self.owns_tables = False
+        """Whether the directory records tables that these canaries created and that still exist."""
         self.fresh = False
         """Whether the directory was just created."""
         self.run = self._directory(out)
@@ -150,7 +152,7 @@ class CanaryRun:
     def discard(self) -> None:
         """Close after a failed start, and remove the directory if it was just created."""
         self.close("error")
-        if self.fresh:
+        if self.fresh and not self.owns_tables:
             shutil.rmtree(self.run.path, ignore_errors=True)
 
     def _directory(self, out: Path) -> RunDir:

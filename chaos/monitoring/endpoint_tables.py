@@ -21,9 +21,11 @@ from canaries.fleet import CanaryFleet
 from canaries.plan import Key, Round
 from chaos.monitoring.canary_run import CanaryRun
 from loadgen.aws_credentials import KeyChain, NoCredentials
-from loadgen.profiles import OpName
-from loadgen.table import Admin, TableFailed, ensure_table
+from loadgen.profiles import OpName, profile_named
+from loadgen.schema import table_body
+from loadgen.table import Admin, TableFailed, await_table, described, error_of
 from loadgen.translate import API, body_of
+from reports.phrases import span
 from reports.rundir import Probe
 
 TAG: Final = "blackstart:made-by"
@@ -35,6 +37,7 @@ RENEW_EVERY_S: Final = 30.0
 TOGETHER: Final = 8
 PAUSE_S: Final = 0.3
 MISSING: Final = "ResourceNotFoundException"
+IN_USE: Final = "ResourceInUseException"
 DENIED: Final = "AccessDenied"
 """Prefix of the error types for a missing permission."""
 LACKING: Final = ("UnknownOperationException", "ValidationException")
@@ -46,7 +49,7 @@ class KnownEndpoint(msgspec.Struct):
     """The state of an endpoint that is kept across restarts."""
 
     made: tuple[str, ...] = ()
-    """Tables that these canaries made there."""
+    """Tables that these canaries made there, or may have."""
     lacks: tuple[OpName, ...] = ()
     denied: tuple[OpName, ...] = ()
     """Those of ``lacks`` that the credentials are not allowed to use."""
@@ -71,7 +74,7 @@ class EndpointTables:
         self.say = say
         self._tables: dict[str, str] = {}
         self._emit = canary_run.emit
-        self._first = canary_run.first
+        self._run = canary_run
         self._credentials = canary_run.watched.credentials
         self._file = canary_run.run.canaries / "endpoints.json"
         self._writing = threading.Lock()
@@ -90,7 +93,7 @@ class EndpointTables:
         work = {name: self._pool.submit(self._settle, name, TABLE_LIMIT_S) for name in self.endpoints}
         errors = {name: error for name, future in work.items() if (error := future.exception()) is not None}
         for name, error in errors.items():
-            if self._first or not isinstance(error, TableFailed):
+            if self._run.first or not isinstance(error, TableFailed):
                 raise _for_users(name, error)
             self._note(f"endpoint {name} does not answer: {error}")
         for name, known in self._known.items():
@@ -125,6 +128,7 @@ class EndpointTables:
         for name in () if self.keep else self.endpoints:
             for table in self._known[name].made:
                 self._remove(name, table)
+        self._run.owns_tables = any(known.made for known in self._known.values())
 
     def _settle(self, name: str, limit_s: float) -> None:
         """Ensure that the table exists, and detect unsupported operations. Raises :class:`TableFailed` if the endpoint
@@ -133,29 +137,44 @@ class EndpointTables:
         deadline = time.monotonic() + limit_s
         while True:
             status, answer = admin.call("DescribeTable", {"TableName": table})
-            described = answer.get("Table", {})
-            if status == 200 and described.get("TableStatus") in ("ACTIVE", "UPDATING"):
-                self._check_keys(name, described)
+            found = answer.get("Table", {})
+            if status == 200 and found.get("TableStatus") in ("ACTIVE", "UPDATING"):
+                self._check_keys(name, found)
                 break
-            if _error(answer) == MISSING:
-                tags = {TAG: "canaries"}
-                if ensure_table(admin, table, limit_s=max(1.0, deadline - time.monotonic()), tags=tags):
-                    known.made = tuple({*known.made, table})
-                    self._store()
-                break
-            if _error(answer).startswith(DENIED):
+            if error_of(answer) == MISSING:
+                status, answer = self._create(admin, known, table)
+                if status == 200 or error_of(answer) == IN_USE:
+                    await_table(admin, table, max(deadline, time.monotonic() + 1))
+                    break
+                if error_of(answer).startswith(DENIED):
+                    raise TableFailed(f"CreateTable {table}: {described(status, answer)}")
+            elif error_of(answer).startswith(DENIED):
                 break  # the table may be usable without DescribeTable: the trial checks that
-            if 400 <= status < 500 and "Thrott" not in _error(answer):
-                raise InputError(f"endpoint {name} refuses: {_said(status, answer)}", hint=_advice(answer))
+            if 400 <= status < 500 and "Thrott" not in error_of(answer):
+                raise InputError(f"endpoint {name} refuses: {described(status, answer)}", hint=_advice(answer))
             if time.monotonic() > deadline or self._closed:
-                raise TableFailed(f"its table {table} is not ready: {_said(status, answer)}")
+                raise TableFailed(f"its table {table} is not ready: {described(status, answer)}")
             time.sleep(PAUSE_S)
         known.lacks, known.denied = self._lacking(name, admin)
         self._store()
+        if offset_s := round(admin.clock_offset_s):
+            differs = f"{span(abs(offset_s))} {'behind' if offset_s > 0 else 'ahead of'} that of endpoint {name}"
+            self._note(f"this machine's clock is {differs}; requests are signed with the endpoint's time")
 
-    def _check_keys(self, name: str, described: dict[str, Any]) -> None:
+    def _create(self, admin: Admin, known: KnownEndpoint, table: str) -> tuple[int, dict[str, Any]]:
+        """Request the table. It is recorded first, because the request may succeed without our hearing of it."""
+        before, known.made = known.made, tuple({*known.made, table})
+        self._store()
+        body = table_body(profile_named("mixed"), table, None, None) | {"Tags": [{"Key": TAG, "Value": "canaries"}]}
+        status, answer = admin.call("CreateTable", body)
+        if 400 <= status < 500:
+            known.made = before
+            self._store()
+        return status, answer
+
+    def _check_keys(self, name: str, found: dict[str, Any]) -> None:
         """Reject an existing table with an incompatible key schema."""
-        keys = [(key.get("AttributeName"), key.get("KeyType")) for key in described.get("KeySchema", ())]
+        keys = [(key.get("AttributeName"), key.get("KeyType")) for key in found.get("KeySchema", ())]
         if keys and keys != [("pk", "HASH")]:
             raise InputError(
                 f"endpoint {name} has a table {self._tables[name]} with other keys than the canaries'",
@@ -171,10 +190,10 @@ class EndpointTables:
         for op in self.operations:
             operation = trial.operation(op)
             status, answer = admin.call(API[op], msgspec.json.decode(body_of(operation, ITEM_BYTES)))
-            if _error(answer).startswith(DENIED):
+            if error_of(answer).startswith(DENIED):
                 denied.append(op)
-            if op in denied or status == 501 or (status == 400 and _error(answer) in LACKING):
-                refused[op] = _said(status, answer)
+            if op in denied or status == 501 or (status == 400 and error_of(answer) in LACKING):
+                refused[op] = described(status, answer)
         if len(denied) == len(self.operations):
             raise InputError(
                 f"not allowed to use the table {self._tables[name]} at endpoint {name}: {refused[denied[0]]}",
@@ -205,8 +224,13 @@ class EndpointTables:
 
     def _remove(self, name: str, table: str) -> None:
         try:
-            status, answer = self._admin(name).call("DeleteTable", {"TableName": table})
-            problem = "" if status == 200 or _error(answer) == MISSING else _said(status, answer)
+            deadline = time.monotonic() + AGAIN_LIMIT_S
+            while True:  # a table cannot be deleted while it is being created
+                status, answer = self._admin(name).call("DeleteTable", {"TableName": table})
+                if error_of(answer) != IN_USE or time.monotonic() > deadline:
+                    break
+                time.sleep(PAUSE_S)
+            problem = "" if status == 200 or error_of(answer) == MISSING else described(status, answer)
         except (TableFailed, NoCredentials) as error:
             problem = str(error)
         if problem:
@@ -239,18 +263,9 @@ class EndpointTables:
             draft.replace(self._file)
 
 
-def _error(answer: dict[str, Any]) -> str:
-    return str(answer.get("__type", "")).rpartition("#")[2]
-
-
-def _said(status: int, answer: dict[str, Any]) -> str:
-    text = answer.get("message") or answer.get("Message") or ""
-    return f"{_error(answer) or f'HTTP {status}'}{': ' if text else ''}{text}"
-
-
 def _advice(answer: dict[str, Any]) -> str | None:
     about_keys = ("UnrecognizedClient", "InvalidSignature", "ExpiredToken", "MissingAuthentication", "IncompleteSig")
-    if not _error(answer).startswith(about_keys):
+    if not error_of(answer).startswith(about_keys):
         return None
     return "Credentials and region are those of the environment: AWS_ACCESS_KEY_ID, AWS_PROFILE, AWS_REGION."
 
@@ -259,6 +274,6 @@ def _for_users(name: str, error: BaseException) -> BaseException:
     if not isinstance(error, TableFailed):
         return error
     if DENIED in str(error):
-        hint = "Grant that to the canaries' credentials, or name an existing table with --table."
+        hint = "Grant the policy that --print-policy prints, or name an existing table with --table."
         return InputError(f"not allowed to set up the table at endpoint {name}: {error}", hint=hint)
     return InputError(f"endpoint {name} cannot be watched: {error}")

@@ -10,9 +10,11 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import subprocess
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -45,9 +47,15 @@ class JournalEntry:
         return self.boot_id != host_boot_id() or now_boot_s >= self.expires_boot_s
 
 
+@cache
 def host_boot_id() -> str:
-    """An id that changes with each boot."""
-    return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+    """An id that changes with each boot on Linux and macOS; elsewhere it is empty."""
+    with suppress(FileNotFoundError):
+        return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+    with suppress(FileNotFoundError):
+        argv = ["/usr/sbin/sysctl", "-n", "kern.bootsessionuuid"]
+        return subprocess.run(argv, capture_output=True, text=True, check=False).stdout.strip()
+    return ""
 
 
 class Journal:

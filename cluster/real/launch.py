@@ -17,6 +17,7 @@ from typing import Any
 from cluster.node.config import NodeConfig, load
 from cluster.node.metrics import NodeMetrics
 from cluster.node.process import Node
+from cluster.real.open_files import raise_open_files_limit
 from cluster.real.scheduling import BatchScheduling
 from cluster.real.world import RealWorld
 
@@ -90,6 +91,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m cluster.node", description="one node of a Blackstart cluster")
     parser.add_argument("--config", required=True, help="the node's configuration, JSON")
     arguments = parser.parse_args()
+    raise_open_files_limit()
     try:
         config = load(Path(arguments.config).read_bytes())
     except (OSError, ValueError) as error:

@@ -96,10 +96,10 @@ def tune_socket(sock: socket.socket, silence_timeout_s: float) -> None:
     """Set TCP options that send without delay and detect a dead peer quickly, on busy and idle connections."""
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 5)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 2)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(silence_timeout_s * 1000))
+    timers = {"TCP_KEEPIDLE": 5, "TCP_KEEPINTVL": 2, "TCP_KEEPCNT": 3, "TCP_USER_TIMEOUT": silence_timeout_s * 1000}
+    for name, value in timers.items():
+        if hasattr(socket, name):  # embedded clusters also run on macOS, which lacks some
+            sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), int(value))
 
 
 class SendQueue:

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import os
 import re
-from pathlib import Path
 from urllib.parse import urlsplit
 
+from cluster.aws_profile import current_profile
 from cluster.store.objects import directory_of
 from cluster.topology import ArchiveSpec
 
-AWS_HOST = re.compile(r"s3[.-](?:dualstack\.)?([a-z]{2}(?:-[a-z]+)+-\d)\.amazonaws\.com(?:\.cn)?")
+AWS_HOST = re.compile(r"s3[.-](?:dualstack\.)?([a-z]{2,4}(?:-[a-z]+)+-\d)\.amazonaws\.(?:com|com\.cn|eu)")
 DEFAULT_REGION = "us-east-1"
 KEYS = {
     "access_key": "aws_access_key_id",
@@ -32,7 +32,7 @@ def settings(spec: ArchiveSpec) -> dict[str, str]:
     if spec.url.startswith("file:"):
         directory_of(spec.url).mkdir(parents=True, exist_ok=True)
         return {"url": spec.url}
-    profile = _profile()
+    profile = current_profile()
     named = AWS_HOST.fullmatch(urlsplit(spec.url).hostname or "")
     region = (
         spec.region
@@ -48,7 +48,7 @@ def settings(spec: ArchiveSpec) -> dict[str, str]:
     from_profile = {name: profile.get(key, "") for name, key in KEYS.items()}
     keys = from_environment if from_environment["access_key"] else from_profile
     host = urlsplit(url).hostname or ""
-    if not keys["access_key"] and host.endswith((".amazonaws.com", ".amazonaws.com.cn")):
+    if not keys["access_key"] and host.endswith((".amazonaws.com", ".amazonaws.com.cn", ".amazonaws.eu")):
         raise ValueError(
             f"there are no keys for the archive {spec.url}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or "
             "AWS_PROFILE; 'aws configure export-credentials --format env' prints those of a login"
@@ -59,12 +59,12 @@ def settings(spec: ArchiveSpec) -> dict[str, str]:
 def _located(spec: ArchiveSpec, region: str) -> str:
     """Convert ``s3://bucket`` to the bucket's HTTP URL at its S3 endpoint."""
     bucket = spec.url.removeprefix("s3://").strip("/")
-    suffix = ".cn" if region.startswith("cn-") else ""
+    suffix = {"cn": "com.cn", "eusc": "eu"}.get(region.partition("-")[0], "com")
     endpoint = (
         spec.endpoint
         or os.environ.get("AWS_ENDPOINT_URL_S3")
         or os.environ.get("AWS_ENDPOINT_URL")
-        or f"https://s3.{region}.amazonaws.com{suffix}"
+        or f"https://s3.{region}.amazonaws.{suffix}"
     )
     return f"{endpoint.rstrip('/')}/{bucket}"
 
@@ -79,22 +79,18 @@ def _proxy(url: str, host: str) -> str:
     return proxies.get(urlsplit(url).scheme) or proxies.get("all") or ""
 
 
-def _profile() -> dict[str, str]:
-    """The settings of the current profile in the files that AWS's tools share; empty where there are none."""
-    import configparser
+def region_of_bucket(url: str) -> str:
+    """The region that S3 names for a bucket, even when it refuses or redirects the request; empty if it names none."""
+    import http.client
+    import urllib.error
+    import urllib.request
 
-    name = os.environ.get("AWS_PROFILE") or "default"
-    home = Path.home() / ".aws"
-    found: dict[str, str] = {}
-    for variable, file, section in (
-        ("AWS_CONFIG_FILE", "config", name if name == "default" else f"profile {name}"),
-        ("AWS_SHARED_CREDENTIALS_FILE", "credentials", name),
-    ):
-        parser = configparser.RawConfigParser(default_section="no section gives its settings to others")
-        try:
-            parser.read(os.environ.get(variable) or home / file)
-        except (configparser.Error, UnicodeDecodeError):
-            continue
-        if parser.has_section(section):
-            found |= dict(parser.items(section))
-    return found
+    try:
+        response = urllib.request.urlopen(urllib.request.Request(url, method="HEAD"), timeout=10)
+    except urllib.error.HTTPError as refusal:
+        response = refusal
+    except (OSError, http.client.HTTPException):
+        return ""  # the next request reports the cause
+    with response:
+        region = str(response.headers.get("x-amz-bucket-region", ""))
+    return region if re.fullmatch("[a-z0-9-]+", region) else ""

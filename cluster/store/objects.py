@@ -18,14 +18,24 @@ import re
 from contextlib import suppress
 from datetime import timedelta
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import SplitResult, unquote, urlsplit
 
 from cluster.world import ObjectFailed
 
-CONNECT_TIMEOUT = "2s"
-ANSWER_TIMEOUT = "8s"
 REASON_MAX = 500
+
+
+class RequestLimits(NamedTuple):
+    connect_s: int
+    whole_s: int
+    retries: int
+
+
+ARCHIVING = RequestLimits(2, 8, 0)
+"""A node retries by itself, and must know of each failure."""
+COPYING = RequestLimits(30, 3600, 5)
+"""For a user's files, which may be large and far away."""
 
 Names = list[str]
 
@@ -43,6 +53,7 @@ class Objects:
         *,
         token: str = "",
         proxy: str = "",
+        limits: RequestLimits = ARCHIVING,
     ) -> None:
         """Configure the object store client without connecting. Raises ValueError for an invalid store URL.
 
@@ -55,7 +66,7 @@ class Objects:
 
             self._store: Any = LocalStore(directory_of(url), mkdir=True)
         else:
-            self._store = _bucket(url, parts, _credentials(access_key, secret_key, token), region, proxy)
+            self._store = _bucket(url, parts, _credentials(access_key, secret_key, token), region, proxy, limits)
 
     async def put(self, name: str, data: bytes) -> None:
         import obstore
@@ -149,7 +160,7 @@ def _credentials(access_key: str, secret_key: str, token: str) -> Any:
     return lambda: keys
 
 
-def _bucket(url: str, parts: SplitResult, credentials: Any, region: str, proxy: str) -> Any:
+def _bucket(url: str, parts: SplitResult, credentials: Any, region: str, proxy: str, limits: RequestLimits) -> Any:
     bucket = parts.path.strip("/")
     if parts.scheme not in ("http", "https") or not parts.hostname or not bucket or "/" in bucket:
         raise ValueError(f"{url!r} is no object store: write http(s)://host/bucket or file:///directory")
@@ -176,13 +187,12 @@ def _bucket(url: str, parts: SplitResult, credentials: Any, region: str, proxy: 
         "allow_http": parts.scheme == "http",
         # Without TLS there are none; asked to check them, the library insists on authorities being installed.
         "allow_invalid_certificates": parts.scheme == "http",
-        "connect_timeout": CONNECT_TIMEOUT,
-        "timeout": ANSWER_TIMEOUT,
+        "connect_timeout": f"{limits.connect_s}s",
+        "timeout": f"{limits.whole_s}s",
     }
     return S3Store(
         bucket,
         **options,
         client_options=client | proxies,
-        # Whoever archives tries again by itself, and wants to know of each failure.
-        retry_config={"max_retries": 0, "retry_timeout": timedelta(seconds=1)},
+        retry_config={"max_retries": limits.retries, "retry_timeout": timedelta(minutes=3)},
     )

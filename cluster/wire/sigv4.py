@@ -446,6 +446,7 @@ class Signer:
         self._region = region
         self._service = service
         self._host = host
+        self.clock_offset_s = 0.0
         self._second = -1
         self._stamp = ""
         self._key = b""
@@ -455,13 +456,25 @@ class Signer:
 
     def request(self, operation: str, body: bytes, now: float) -> bytes:
         """Encode a signed ``POST /`` for an operation such as ``PutItem``, or a full target; ``now`` is wall time."""
-        second = int(now)
+        second = int(now + self.clock_offset_s)
         if second != self._second:
             self._new_second(second)
         canonical, head = self._made.get(operation) or self._make(operation)
         digest = _sha256(canonical + _sha256(body).hexdigest().encode()).hexdigest()
         signature = _mac(self._key, self._prefix + digest.encode()).encode()
         return b"%b%d%b%b\r\n\r\n%b" % (head, len(body), self._authorization, signature, body)
+
+    def adopt_clock(self, status: int, body: bytes, date: str, now: float) -> bool:
+        """If a response refuses the time of a signature, sign by its ``Date`` from now on, and return True."""
+        if status not in (400, 403) or not (b"Signature expired" in body or b"Signature not yet current" in body):
+            return False
+        from email.utils import parsedate_to_datetime
+
+        try:
+            self.clock_offset_s = parsedate_to_datetime(date).timestamp() - now
+        except ValueError:
+            return False
+        return True
 
     def _make(self, operation: str) -> tuple[bytes, bytes]:
         target = operation if "." in operation else f"DynamoDB_20120810.{operation}"

@@ -11,6 +11,7 @@ import contextlib
 import fcntl
 import os
 import signal
+import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -33,7 +34,7 @@ def played(path: Path) -> Iterator[None]:
 
 def is_played(path: Path) -> bool:
     """Whether the run in ``path`` is in progress."""
-    return _refused(path, _share) or (hasattr(fcntl, "F_SETLEASE") and _refused(path / "events.jsonl", _lease))
+    return _refused(path, _share) or (hasattr(fcntl, "F_SETSIG") and _refused(path / "events.jsonl", _lease))
 
 
 @contextlib.contextmanager
@@ -74,6 +75,7 @@ def _share(descriptor: int) -> None:
 
 def _lease(descriptor: int) -> None:
     """Take a read lease, which fails if the file is open for writing."""
+    assert sys.platform == "linux"
     fcntl.fcntl(descriptor, fcntl.F_SETSIG, signal.SIGURG)  # a lease-break signal that is ignored by default
     fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_RDLCK)
 

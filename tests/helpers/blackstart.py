@@ -23,10 +23,16 @@ class Blackstart:
     runtime: str
     started: list[subprocess.Popen[str]] = field(default_factory=list)
     cwd: Path = ROOT
+    path: list[Path] = field(default_factory=list)
+    """More directories to import from."""
 
     @property
     def env(self) -> dict[str, str]:
-        return {**os.environ, "XDG_STATE_HOME": str(self.home / "state"), "PYTHONPATH": str(ROOT)}
+        return {
+            **os.environ,
+            "XDG_STATE_HOME": str(self.home / "state"),
+            "PYTHONPATH": os.pathsep.join(map(str, [ROOT, *self.path])),
+        }
 
     def start(self, *argv: str) -> subprocess.Popen[str]:
         """Begin a command; its stderr goes to ``stderr`` in the test's directory."""

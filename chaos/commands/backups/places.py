@@ -12,9 +12,9 @@ from typing import IO, Any
 from blackstart.errors import InputError, PlatformError
 from chaos.commands.backups.client import ApiClient
 from cluster.api.tables import ACCOUNT
-from cluster.runtime.bucket import settings
+from cluster.runtime.bucket import region_of_bucket, settings
 from cluster.runtime.control import Control, ControlError, RemoteError
-from cluster.store.objects import Objects
+from cluster.store.objects import COPYING, Objects
 from cluster.topology import ArchiveSpec
 from cluster.world import ObjectFailed
 
@@ -56,7 +56,8 @@ class BucketFiles:
             raise InputError(f"{url} names no bucket")
         self.prefix = prefix.strip("/")
         try:
-            self._store = Objects(**settings(ArchiveSpec(url=f"s3://{bucket}")))
+            region = region_of_bucket(settings(ArchiveSpec(url=f"s3://{bucket}"))["url"])
+            self._store = Objects(**settings(ArchiveSpec(url=f"s3://{bucket}", region=region)), limits=COPYING)
         except ValueError as error:
             raise InputError(str(error).replace("the archive ", "")) from error
 

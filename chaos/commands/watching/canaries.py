@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
@@ -19,6 +20,7 @@ from canaries.cost import monthly_usd
 from canaries.fleet import CanaryFailed, CanaryFleet
 from canaries.overview import Overview
 from canaries.plan import ALL_OPERATIONS
+from canaries.policy import least_policy
 from canaries.rules.budget import store_objectives
 from canaries.series import Series
 from canaries.watch.file import SecondSource, load
@@ -68,6 +70,9 @@ ThresholdOption = Annotated[
 KeepTableOption = Annotated[
     bool, typer.Option("--keep-table", help="Leave tables that were made at endpoints; else they are removed.")
 ]
+PolicyOption = Annotated[
+    bool, typer.Option("--print-policy", help="Print the least IAM policy for these options, and send nothing.")
+]
 READY_LIMIT_S = 60.0
 OF = 3
 """The number of windows an alarm evaluates."""
@@ -97,6 +102,7 @@ def canaries(
     seconds: Annotated[float | None, typer.Option(min=0.1, help="How long; by default until Ctrl-C.")] = None,
     table: Annotated[str | None, typer.Option(help="Table to use; created if missing.", show_default=TABLE)] = None,
     keep_table: KeepTableOption = False,
+    print_policy: PolicyOption = False,
     yes: Annotated[bool, typer.Option("--yes", help="Accept the cost of requests to AWS.")] = False,
     out: Annotated[Path, typer.Option(help="Where every probe and alarm is recorded.")] = Path("runs"),
     rules: RulesOption = None,
@@ -120,6 +126,10 @@ def canaries(
     wanted = wanted_by(watch_file, endpoint or (), table, {name: it for name, it in asked.items() if it is not None})
     if cluster is not None and wanted.endpoints:
         raise InputError(f"give --cluster or {'--endpoint' if endpoint else 'endpoints in the watch file'}, not both")
+    if print_policy:
+        policy = least_policy(wanted.endpoints, wanted.table, wanted.probing.operations, keep_table=keep_table)
+        print(json.dumps(policy, indent=2))
+        return
     receivers = receivers_of(notify, test=test, as_json=as_json)
     written = rules_of(rules, threshold)
     target = None if wanted.endpoints else attach_to_change(cluster, force=force)

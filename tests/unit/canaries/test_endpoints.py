@@ -81,6 +81,7 @@ def test_what_is_no_endpoint_is_refused(texts: list[str], wanted: str) -> None:
         ("123456789012.ddb.us-gov-west-1.amazonaws.com", "us-gov-west-1"),
         ("vpce-0a1b-2c3d.dynamodb.us-east-2.vpce.amazonaws.com", "us-east-2"),
         ("dynamodb.ap-southeast-2.api.aws", "ap-southeast-2"),
+        ("dynamodb.eusc-de-east-1.amazonaws.eu", "eusc-de-east-1"),
         ("dynamodb.cn-north-1.amazonaws.com.cn", "cn-north-1"),
     ],
 )
@@ -90,7 +91,15 @@ def test_endpoints_on_aws_are_known_and_say_their_region(host: str, region: str)
 
 
 @pytest.mark.parametrize(
-    "host", ["127.0.0.1", "amazonaws.com.example.org", "eu-west-1.example.org", "notamazonaws.com"]
+    "host",
+    [
+        "127.0.0.1",
+        "amazonaws.com.example.org",
+        "eu-west-1.example.org",
+        "notamazonaws.com",
+        "dynamodb-12.eu-west-1.elb.amazonaws.com",
+        "ec2-1.us-east-2.compute.amazonaws.com",
+    ],
 )
 def test_other_hosts_are_not_on_aws(host: str) -> None:
     assert not on_aws(host)
@@ -187,6 +196,31 @@ def test_a_missing_table_is_made_and_removed(endpoint: OddEndpoint, tmp_path: Pa
     watching.end()
     assert endpoint.tables == {}
     assert watching.said == []
+
+
+@pytest.mark.parametrize("may_delete", [True, False])
+def test_after_a_failed_start_the_table_is_removed_or_on_record(endpoint, tmp_path, capsys, may_delete):
+    denied = ["GetItem"] if may_delete else ["GetItem", "DeleteTable"]
+    endpoint.answers = dict.fromkeys(denied, lambda body: error("AccessDeniedException"))
+    assert run(["canaries", "--endpoint", f"a={endpoint.url}", "--out", str(tmp_path)]) == 2
+    said = capsys.readouterr().err
+    assert "AccessDeniedException: as the test wants it" in said
+    assert "--print-policy" in said
+    records = [json.loads(path.read_text()) for path in tmp_path.glob("*/canaries/endpoints.json")]
+    assert (
+        [it for record in records for it in record["a"]["made"]] == list(endpoint.tables) == [TABLE] * (not may_delete)
+    )
+
+
+@pytest.mark.parametrize(
+    ("answer", "ours"), [(error("InternalServerError", 500), True), (error("ResourceInUseException"), False)]
+)
+def test_a_table_is_ours_unless_its_creation_was_refused(endpoint, tmp_path, answer, ours):
+    endpoint.answers["CreateTable"] = lambda body: endpoint.tables.update({TABLE: body}) or answer
+    watching = Watching(endpoint.url, tmp_path)
+    watching.companion.prepare(TABLE)
+    watching.end()
+    assert (TABLE not in endpoint.tables) == ours
 
 
 def test_a_table_is_kept_where_that_was_asked_for(endpoint: OddEndpoint, tmp_path: Path) -> None:

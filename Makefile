@@ -23,7 +23,7 @@ PYTEST ?= -n 3 --dist loadfile --no-loadscope-reorder
 # wait for the others.
 QUICK := tests/tidy tests/core tests/unit tests/contract
 
-.PHONY: help gameday quick test test-slow test-all cluster dashboard lint docs pin-format format venv system system-test bench soak clean
+.PHONY: help gameday quick test test-slow test-all test-vm cluster dashboard lint docs pin-format format venv system system-test bench soak clean
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
@@ -45,6 +45,10 @@ test-slow: system system-test venv ## the tests that need many seconds: long sim
 
 test-all: ## every step of CI without its time limit; goes on where it was interrupted (ARGS=... for single steps)
 	.ci/run --all $(ARGS)
+
+test-vm: system venv ## faults and game days in a Debian guest with systemd and cgroup v2 (as root; SUITE=... for another release)
+	$(call install,qemu-system-x86_64:qemu-system-x86 mmdebstrap:mmdebstrap ssh:openssh-client,)
+	$(BIN)/pytest -v --timeout=3600 tests/vm $(ARGS)
 
 cluster: system $(PLAY_STAMP) ## start a cluster and print how to reach it
 	$(BIN)/blackstart cluster up $(ARGS)

@@ -42,7 +42,7 @@ def grade(plan: Plan, measured: Measurements) -> list[Expectation]:
             results += _recoveries(what, limit, plan, measured)
     data = dict(expected.pop("data", None) or {})
     if data.get("lost") is not None:
-        results.append(_loss(int(data["lost"]), measured.checks))
+        results.append(_loss(int(data["lost"]), measured.checks, plan))
     results += [_unknown(name, str(value), "this version cannot grade it") for name, value in expected.items() if value]
     return [*results, *_steady_state(plan, measured)]
 
@@ -121,15 +121,15 @@ def _lost(what: str, recovery: Recovery) -> str:
     return "kept" if recovery.redundancy_lost is False else ""
 
 
-def _loss(allowed: int, checks: Sequence[CheckResult]) -> Expectation:
+def _loss(allowed: int, checks: Sequence[CheckResult], plan: Plan) -> Expectation:
     expected = f"at most {allowed} acknowledged writes lost"
     check = next((c for c in checks if c.name == "durability"), None)
     if check is None or check.result in ("unknown", "skipped"):
         result: Result = "unknown" if check is None else check.result
         why = "the durability check has no answer"
         return Expectation(name="data.lost", expected=expected, measured="not known", result=result, why=why)
-    if check.result == "ok" and check.found:
-        why = "the target file allows these losses"
+    if check.found and plan.promises and plan.promises.loss_window_s:
+        why = "the durability check judges these losses by the target file's window"
         return Expectation(name="data.lost", expected=expected, measured="", result="skipped", why=why)
     why = "" if check.found <= allowed else f"{check.found} acknowledged writes lost"
     return Expectation(

@@ -116,7 +116,8 @@ class Reruns:
         if call.excinfo is not None and not self._run.failure:
             frames = walk_tb(call.excinfo.tb)
             line = next((number for frame, number in frames if frame.f_code.co_filename == str(item.path)), 0)
-            self._run.failure = f"the test failed{f' in line {line}' if line else ''}: {call.excinfo.exconly()}"
+            summary = call.excinfo.exconly().partition("\n  ")[0]  # without the diff that pytest adds
+            self._run.failure = f"the test failed{f' in line {line}' if line else ''}: {summary}"
             error = call.excinfo.errisinstance(Exception) and not call.excinfo.errisinstance(AssertionError)
             if error and self._trial is not None:
                 self._run.error_reported = self._trial.call.origin.statement in (0, line)

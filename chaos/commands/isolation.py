@@ -44,7 +44,9 @@ def isolation(
     name = database.describe()
     typer.echo(f"This creates, writes to and drops the table {table} in {name}.", err=True)
     if not (yes or (at_terminal() and typer.confirm("Go on?", err=True))):
-        raise InputError("nothing was written", hint="Use --yes to agree without being asked.")
+        raise InputError(
+            "nothing was written", hint=None if at_terminal() else "Use --yes to agree without being asked."
+        )
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the table is dropped then, too
     reports = []
     with scratch_table(database, table):

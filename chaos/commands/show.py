@@ -14,6 +14,7 @@ from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition
 from cluster.documents.units import format_duration
+from reports.phrases import counted
 from reports.rundir import Verdict
 from reports.rundir.records import Promises
 
@@ -44,7 +45,7 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
     zones = ", ".join(sorted({node.az for node in plan.nodes if node.az not in ("", node.name)}))
     unzoned = [node.name for node in plan.nodes if node.az == node.name]
     members = sum(1 for node in plan.nodes if node.role != "client") - len(unzoned)
-    zoned = [f"{members} nodes in zones {zones}"] if zones else []
+    zoned = [f"{counted(members, 'node')} in zone{'s' * (',' in zones)} {zones}"] if zones else []
     facts = [
         ("seed", f"{prepared.seed}{f', random: --seed {prepared.seed} repeats this plan' if prepared.drawn else ''}"),
         *([("variables", ", ".join(map("=".join, prepared.variables.items())))] if prepared.variables else []),

@@ -17,7 +17,7 @@ from canaries.plan import STEPS
 from chaos.monitoring.canary_run import MonitorTarget
 from chaos.monitoring.endpoint_tables import EndpointTables
 from chaos.playbook.model import CanarySpec
-from loadgen.address import Address, on_aws, region_of
+from loadgen.address import Address, on_aws, proxy_for, region_of
 from loadgen.aws_credentials import KeyChain
 from loadgen.fleet import on_this_host
 from loadgen.profiles import OpName
@@ -79,6 +79,12 @@ def endpoints_watched(
     """
     if keys.throw_away:
         say("throw-away keys are used: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, name others")
+    for endpoint in endpoints:
+        try:
+            if proxy := proxy_for(Address.parse(endpoint.url)):
+                say(f"endpoint {endpoint.az} is reached through the proxy {proxy.address.url}")
+        except ValueError as error:
+            raise InputError(str(error)) from None
     given = [f"{endpoint.az}={endpoint.url}" for endpoint in endpoints]
     name = named(EACH, [endpoint.az for endpoint in endpoints])
     if watch_file:

@@ -98,13 +98,14 @@ class Dependencies(ABC):
         if other != number and key not in self.repeating:
             names = f"{self.txns[other].name} and {self.txns[number].name}"
             what = f"{names} read the same version of key {key}, and both wrote to it"
-            self.lost_updates.append(Anomaly("lost-update", what, (other, number), Level.SNAPSHOT_ISOLATION))
+            why = ("Neither saw the other's write, so a new value computed from the read would lose one of them.",)
+            self.lost_updates.append(Anomaly("lost-update", what, (other, number), Level.SNAPSHOT_ISOLATION, why))
 
     def _report(self, kind: str, what: str, *txns: int) -> None:
         self.anomalies.append(Anomaly(kind, what, txns))
 
     def _report_unrepeatable(self, reader: int, key: str) -> None:
-        what = f"{self.txns[reader].name} read two versions of {key}"
+        what = f"{self.txns[reader].name} read two versions of key {key}, which only read committed allows"
         self.anomalies.append(Anomaly("internal", what, (reader,), Level.SNAPSHOT_ISOLATION))
 
     def _report_unwritten(self, reader: int, key: str, value: Hashable, aborted: int | None) -> None:

@@ -53,7 +53,7 @@ def check_run(run: RunDir, history: History) -> CheckResult:
         )
 
     def describe(result: str) -> str:
-        return "; ".join(_in_words(model) for model in models if model.result == result)
+        return "; and ".join(_in_words(model) for model in models if model.result == result)
 
     result = conclude(
         NAME, history, len(pairs), findings,
@@ -136,4 +136,4 @@ def _in_words(model: ModelResult) -> str:
     facts = [f"strongest not refuted: {listed(model.not_refuted) or 'none'}"]
     if model.stale_reads and model.staleness_s:
         facts.insert(0, f"{counted(model.stale_reads, 'stale read')}, up to {latency(1000 * model.staleness_s)} old")
-    return f"through {shortened(model.nodes)}, {model.promised} {outcome} ({'; '.join(facts)})"
+    return f"through {shortened(model.nodes)}, {model.promised} {outcome}; {'; '.join(facts)}"

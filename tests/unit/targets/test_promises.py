@@ -136,6 +136,7 @@ def test_only_writes_within_the_window_before_a_fault_may_be_lost(judged, window
     _, verdict = judged(f"durability: {window}", operations)
     consistency, durability = verdict.checks[:2]
     assert (verdict.verdict, durability.lost_s, consistency.result) == (expected, lost_s, durability.result)
+    assert [it.result for it in verdict.expect] == ["failed" if window == "all" else "skipped"]
     assert "1 acknowledged write was lost" in verdict.why[0]
 
 

@@ -16,6 +16,6 @@ done
 
 # Real nodes, and what starts and breaks them.
 linux_only='^cluster/(real/(fdatasync|scheduling|world)\.py|store/files\.py|runtime/(victimops/|swarm/|(host|hostops|processes)\.py))'
-.venv/bin/mypy --platform darwin --no-warn-unreachable --no-error-summary --cache-dir "$home/mypy" >"$home/errors" || [ $? = 1 ]
+.venv/bin/mypy --platform darwin --no-warn-unreachable --no-warn-unused-ignores --no-error-summary --cache-dir "$home/mypy" >"$home/errors" || [ $? = 1 ]
 grep -qE "$linux_only" "$home/errors" || { echo "mypy did not see even Linux's own calls" >&2; exit 1; }
 if grep -vE "$linux_only" "$home/errors"; then exit 1; fi

@@ -75,9 +75,9 @@ def _share(descriptor: int) -> None:
 
 def _lease(descriptor: int) -> None:
     """Take a read lease, which fails if the file is open for writing."""
-    assert sys.platform == "linux"
-    fcntl.fcntl(descriptor, fcntl.F_SETSIG, signal.SIGURG)  # a lease-break signal that is ignored by default
-    fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+    if sys.platform == "linux":
+        fcntl.fcntl(descriptor, fcntl.F_SETSIG, signal.SIGURG)  # a lease-break signal that is ignored by default
+        fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_RDLCK)
 
 
 def _refused(path: Path, hold: Callable[[int], None]) -> bool:

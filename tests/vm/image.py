@@ -44,10 +44,10 @@ def install_blackstart(root: Path) -> None:
     run(*pip, "wheel", "--no-deps", "--no-build-isolation", "--wheel-dir", wheels, ROOT)
     (ours,) = wheels.iterdir()
     version = run("chroot", root, "python3", "--version").split()[1]
-    run(*pip, "download", "--only-binary=:all:", "--python-version", version, "--dest", wheels, f"{ours}[load]")
+    run(*pip, "download", "--only-binary=:all:", "--python-version", version, "--dest", wheels, ours)
     inside = ("chroot", root, f"{VENV}/bin/pip", "--isolated", "install", "--no-index", "--find-links=/wheels")
     run(*inside, "--force-reinstall", "--no-deps", "blackstart")
-    run(*inside, "blackstart[load]")
+    run(*inside, "blackstart")
     shutil.rmtree(wheels)
 
 
@@ -56,7 +56,8 @@ def build(directory: Path) -> None:
     root = debian()
     install_blackstart(root)
     shutil.copytree(Path(__file__).with_name("files"), root, dirs_exist_ok=True)
-    shutil.copy(ROOT / "tests/integration/hosts/service.py", root / "srv")
+    for name in ("service.py", "store_client.py"):
+        shutil.copy(ROOT / "tests/integration/hosts" / name, root / "srv")
     run("ssh-keygen", "-qt", "ed25519", "-N", "", "-f", directory / "key")
     shutil.copy(directory / "key.pub", root / "etc/ssh/authorized_keys")
     (directory / "known_hosts").write_text(f"guest {(root / 'etc/ssh/ssh_host_ed25519_key.pub').read_text()}")

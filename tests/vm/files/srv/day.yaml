@@ -1,11 +1,9 @@
-title: A zone loses power
-topology: tiny.yaml
+title: A container loses power
 seed: 1
-load: {rate: 3, users: 6, keys: 10, partitions: 1}
-canaries: {enabled: false}
+load: {rate: 4, users: 2, keys: 4}
 targets:
-  zone_b: {select: az=b}
-safety: {max-duration: 60m, lease: 60s}
+  a: {select: node=a}
+safety: {max-duration: 30m, lease: 30s}
 method:
-  - {action: power-off, targets: zone_b, for: 15s}
-report: {before: 10s, after: 15s}
+  - {name: cut, action: power-off, targets: a, for: "${OFF:-10s}"}
+report: {before: 5s, after: 20s}

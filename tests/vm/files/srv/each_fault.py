@@ -1,0 +1,47 @@
+"""Injects, verifies and reverts the faults named as arguments on container a; prints a line of JSON for each."""
+
+import json
+import sys
+from pathlib import Path
+
+from blackstart.__main__ import home
+
+
+def main():
+    from blackstart.errors import FaultRefused
+    from blackstart.fault import Spec
+    from chaos.faults.registry import faults
+    from chaos.nemesis.nemesis import Nemesis
+    from chaos.systems.external.locks import occupied
+    from chaos.systems.external.resolve import find
+    from cluster.documents.variables import Variables
+    from cluster.runtime.victimops.inside import wait_until
+
+    with occupied(find(Path("/srv/targets.yaml"), Variables({})).record, "a test") as machine:
+        nemesis = Nemesis(machine, 300)
+
+        def condition():
+            assert wait_until(lambda: machine.probe(machine.links("b", "a")) == ["connected"], 90)
+            script = f"nft list ruleset; tc qdisc; ls {machine.data_path('a')}"
+            limits = [path.read_text() for path in sorted(Path(machine.cgroup("a")).glob("*.max"))]
+            return machine.host_of("a").call(
+                "run_in", network=machine.identity("a"), argv=["/bin/sh", "-c", script]
+            ), limits
+
+        before = condition()
+        for kind in sys.argv[1:]:
+            spec = Spec(kind, ("a",), dict(faults()[kind].example), frozenset({("a", "b"), ("b", "a")}))
+            try:
+                nemesis.preflight(kind, spec)
+            except FaultRefused as error:
+                effects = [("refused", str(error))]
+            else:
+                (fault := nemesis.prepare(kind, "f0", spec)).inject()
+                effects = [fault.verify(), *filter(None, [fault.heal()])]
+            if (after := condition()) != before:
+                effects.append(("not reverted", f"{before} became {after}"))
+            print(json.dumps([kind, effects]), flush=True)
+
+
+sys.path.insert(0, str(home()))
+main()

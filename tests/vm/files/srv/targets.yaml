@@ -1,0 +1,4 @@
+nodes: {a: {role: store}, b: {role: store}}
+roles:
+  store: {data: /run/data, health: {tcp: 7000, timeout: 10s}}
+load: {client: store_client.py:Store, select: node=a}

@@ -54,7 +54,8 @@ def booted(directory: Path) -> Iterator[Guest]:
     kvm = ("-accel", "kvm") if re.search(r"\b(vmx|svm)\b", Path("/proc/cpuinfo").read_text()) else ()
     argv = [
         *("qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", "file:console.log"),
-        *(*kvm, "-accel", "tcg", "-cpu", "Westmere", "-smp", "2", "-m", "4G"),
+        # One processor: with two, QEMU 7.2's emulation races with a kernel that patches its own code.
+        *(*kvm, "-accel", "tcg", "-cpu", "Westmere", "-m", "4G"),
         *("-kernel", "vmlinuz", "-initrd", "initrd.img", "-device", "virtio-rng-pci"),
         *("-append", "root=/dev/vda rw console=ttyS0 net.ifnames=0 mitigations=off norandmaps"),
         *("-drive", "file=disk,format=raw,if=virtio,cache=unsafe"),

@@ -13,7 +13,7 @@ from tests.vm.guest import booted
 from tests.vm.image import VENV
 
 PLAY = "blackstart run /srv/day.yaml --targets /srv/targets.yaml --json"
-STATE = "docker inspect --format '{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}' a"
+STATE = "docker inspect --format '{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}' store-a"
 
 
 def state(guest):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import fcntl
+import functools
 import os
 import re
 import struct
@@ -78,6 +79,7 @@ def abort_disk(process: Process, path: str) -> None:
 
 
 @op
+@functools.cache
 def try_abort() -> str:
     """The error that writes get after :func:`abort_disk`, tried on a scratch file system that no other thread sees."""
 

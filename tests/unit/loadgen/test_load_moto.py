@@ -80,7 +80,7 @@ def test_making_a_table_that_exists_is_no_error(moto: str) -> None:
 def test_a_table_that_can_not_be_made_says_why() -> None:
     with (
         standin("--fail", "400:ValidationException") as port,
-        pytest.raises(TableFailed, match=r"load: 400 .*Validation"),
+        pytest.raises(TableFailed, match=r"load: ValidationException"),
     ):
         ensure_table(Admin([f"http://127.0.0.1:{port}"], "AK", "SK", "us-east-1"), "load", limit_s=20)
 

@@ -11,6 +11,7 @@ import pytest
 
 from blackstart.__main__ import main
 from tests.helpers.blackstart import Blackstart
+from tests.helpers.servers.odd_endpoint import odd_endpoint
 
 DAY = """
 title: A short outage
@@ -64,6 +65,15 @@ def test_serve_canaries_the_dashboard_and_the_plug_in_need_no_linux(mac):
     assert server.wait() == 0, mac.said()
     (mac.home / "test_it.py").write_text("import boto3\ndef test(blackstart): boto3.client('dynamodb').list_tables()")
     subprocess.run([sys.executable, "-m", "pytest"], cwd=mac.home, env=mac.env, check=True)
+
+
+@pytest.mark.slow
+def test_a_canary_whose_probes_crash_does_not_end_well(tmp_path):
+    (tmp_path / "sitecustomize.py").write_text("import socket, _socket\ndel _socket.TCP_NODELAY")
+    cli = Blackstart(tmp_path, "", cwd=tmp_path, path=[tmp_path])
+    with odd_endpoint() as endpoint:
+        assert cli.call("canaries", f"--endpoint={endpoint.url}", "--seconds=60", "--json")[0] == 4
+    assert "TCP_NODELAY" in cli.said()
 
 
 def test_on_windows_the_command_points_to_wsl(monkeypatch, capsys):

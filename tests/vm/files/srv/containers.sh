@@ -2,7 +2,7 @@
 set -eu
 docker ps -aq | xargs -r docker rm --force --volumes
 tar -C / -c bin lib lib64 | docker import - bare
-for name in a b; do
+for name in store-a store-b; do
   mkfs.ext4 -qF /srv/$name.img 64M
   disk="volume-opt=type=ext4,volume-opt=device=$(losetup --find --show /srv/$name.img)"
   docker run --detach --name $name --restart on-failure --stop-signal SIGINT --mount "dst=/run/data,$disk" \

@@ -18,9 +18,9 @@ import gevent.socket
 from cluster.wire.http_client import BadResponse, Response, ResponseParser
 from cluster.wire.sigv4 import Signer
 from loadgen.address import Address, Diversions, Timeouts
-from loadgen.route import ProxyRefused, Route
-from loadgen.stream import SocketStream
-from loadgen.tls import Bytes
+from loadgen.transport.route import ProxyRefused, Route
+from loadgen.transport.stream import SocketStream
+from loadgen.transport.tls import Bytes
 
 _diversions = Diversions(path) if (path := os.environ.get("BLACKSTART_DIVERSIONS")) else None
 

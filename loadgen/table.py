@@ -18,9 +18,9 @@ from cluster.wire.sigv4 import Signer
 from loadgen.address import Address
 from loadgen.plan import PlannedOperation, key_name
 from loadgen.profiles import profile_named
-from loadgen.route import Route
 from loadgen.schema import later_body, table_body
 from loadgen.translate import body_of
+from loadgen.transport.route import Route
 
 CALL_TIMEOUT_S = 5.0
 PAUSE_S = 0.1
@@ -72,7 +72,7 @@ class Admin:
 
 
 class _BlockingStream:
-    """A :class:`loadgen.tls.Bytes` for a single request."""
+    """A :class:`loadgen.transport.tls.Bytes` for a single request."""
 
     def __init__(self, host: str, port: int, timeout_s: float) -> None:
         self._socket = socket.create_connection((host, port), timeout_s)

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from loadgen import tls
 from loadgen.address import Address, Timeouts
 from loadgen.client import LoadClient, MaybeSent, NotSent, Stopwatch, signers_for
 from loadgen.table import Admin, TableFailed
+from loadgen.transport import tls
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.load import scripted
 

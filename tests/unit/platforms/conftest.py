@@ -2,7 +2,7 @@ import os
 
 import pytest
 
-from loadgen import tls
+from loadgen.transport import tls
 
 
 @pytest.fixture(autouse=True)

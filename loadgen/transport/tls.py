@@ -17,7 +17,7 @@ READ_BYTES: Final = 65536
 
 
 class Bytes(Protocol):
-    """A connected stream; see :class:`loadgen.stream.SocketStream`."""
+    """A connected stream; see :class:`loadgen.transport.stream.SocketStream`."""
 
     def send(self, data: bytes, timeout_s: float) -> None: ...
     def receive(self, timeout_s: float) -> bytes: ...

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from loadgen.address import Address, proxy_for
-from loadgen.tls import Bytes, TlsStream, seconds_left
+from loadgen.transport.tls import Bytes, TlsStream, seconds_left
 
 HEAD_BYTES_MAX = 65536
 Dial = Callable[[str, int, float], Bytes]

@@ -1,0 +1,1 @@
+"""Byte streams to an endpoint: TCP, TLS and proxies."""

@@ -344,11 +344,12 @@ def cgroup_pids(cgroup: str) -> list[int]:
 def set_frozen(cgroup: str, frozen: bool) -> None:
     """Ask for the cgroup to be frozen or thawed (v1 freezer, or v2)."""
     v1 = Path(cgroup, "freezer.state")
-    with contextlib.suppress(FileNotFoundError):
-        if v1.exists():
-            v1.write_text("FROZEN" if frozen else "THAWED")
-        else:
-            Path(cgroup, "cgroup.freeze").write_text("1" if frozen else "0")
+    file, states = (v1, ("THAWED", "FROZEN")) if v1.exists() else (Path(cgroup, "cgroup.freeze"), ("0", "1"))
+    try:
+        file.write_text(states[frozen])
+    except OSError as error:  # with v2, SIGKILL ends frozen processes, so the group can vanish during the write
+        if error.errno not in (errno.ENOENT, errno.ENODEV):
+            raise
 
 
 @op

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import random
 import subprocess
 import sys
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -144,3 +146,10 @@ def test_a_renewal_does_not_kill_a_program_that_is_still_starting():
         programs.renew_program(tag, 1.0)
         it.communicate(programs.first_line("alive", process=ME))
     assert it.returncode == 0
+
+
+def test_a_control_group_may_vanish_while_it_is_thawed(tmp_path, monkeypatch):
+    monkeypatch.setattr("pathlib.Path.write_text", Mock(side_effect=[OSError(errno.ENODEV, ""), PermissionError()]))
+    OPS["thaw"]([str(tmp_path)])
+    with pytest.raises(PermissionError):
+        OPS["thaw"]([str(tmp_path)])

@@ -10,6 +10,9 @@ import typer
 from blackstart.errors import Deviation
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
 from chaos.commands.show import show_plan
+from chaos.nemesis.availability import refuse_on_host
+from cluster.runtime import engine
+from cluster.runtime.host import is_root
 
 app = typer.Typer(add_completion=False)
 
@@ -30,6 +33,10 @@ def plan(
     environment = Environment(runtime, cluster, targets)
     environment.check()
     prepared = environment.prepare(playbook, seed, values or ())
+    if runtime == "docker" and not (is_root() or prepared.topology.engines or engine.missing()):
+        from chaos.machines.docker.machine import temporary_helper
+
+        refuse_on_host(prepared.plan.actions, temporary_helper)  # root has tried them already, and a run has its helper
     if as_json:
         print(json.dumps(prepared.plan.to_json(), indent=2))
     else:

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
 
 from blackstart.capabilities import Network, Power
@@ -17,7 +18,7 @@ from chaos.faults.registry import AnyFault, faults
 from chaos.nemesis.healing import occupied_by
 from chaos.planning.planned import Planned
 from chaos.playbook.actions import SERIES
-from cluster.runtime.host import DirectHost
+from cluster.runtime.host import DirectHost, Host
 from cluster.runtime.processes import freezer_root
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
@@ -80,6 +81,16 @@ def refuse_on_machines(actions: Sequence[Planned], *, here: bool = True) -> None
             found.append(f"'{action.name}': {why}")
     if found:
         raise InputError(f"the runtimes docker and local cannot play {'; '.join(found)}")
+
+
+def refuse_on_host(actions: Sequence[Planned], connect: Callable[[], AbstractContextManager[Host]]) -> None:
+    """Raise :class:`InputError` if a host lacks the mechanism of an action. Connects only if one could be missing."""
+    kinds = {it.name: fault.kind for it in actions if (fault := faults().get(it.kind)) and issubclass(fault, PerNode)}
+    if kinds:
+        with connect() as host:
+            found = [f"'{name}': {why}" for name, kind in kinds.items() if (why := kind.missing_on(host))]
+        if found:
+            raise InputError(f"this machine cannot play {'; '.join(found)}")
 
 
 def clash(action: Planned, earlier: Sequence[Planned]) -> str | None:

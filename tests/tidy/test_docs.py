@@ -97,6 +97,11 @@ def test_a_page_names_what_exists(page: Path) -> None:
     assert list(missing_sections(text, page)) == []
 
 
+def test_the_pages_avoid_the_pitfalls_of_prometheus_and_alertmanager() -> None:
+    assert set(re.findall(r"credentials_file: (.)", "".join(page.read_text() for page in PAGES))) == {"/"}
+    assert "each instance of a cluster" in (DOCS / "notifying.md").read_text()
+
+
 def test_the_index_links_to_every_page() -> None:
     index = DOCS / "README.md"
     linked = {DOCS / link for link in re.findall(r"\]\(([^)#]+)", index.read_text())}

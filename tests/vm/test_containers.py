@@ -61,6 +61,9 @@ class TestDockerGroup(EveryUser):
         assert "netem" in effects["latency"][0][1]
         unconfirmed = [(kind, *it) for kind in kinds for it in effects[kind] if it[0] != "confirmed"]
         assert [it for it in unconfirmed if "instead of turning read-only" not in it[2]] == []
+        plan = guest.run("blackstart plan bad-disks --runtime docker", self.user)
+        assert (plan.returncode, "read-only" in plan.stderr) == ((2, True) if unconfirmed else (0, False)), plan.stderr
+        assert len(guest.output("docker ps --all --quiet").split()) == 2
 
     def test_root_stops_everyones_faults(self, guest):
         guest.output("blackstart fault inject crash --select node=a --for 10m --targets /srv/targets.yaml", self.user)

@@ -106,6 +106,12 @@ def test_a_crash_is_followed_by_no_restart(hosts):
     assert last == [str(pid), "9"]
 
 
+def test_a_unit_may_take_its_time_to_stop(hosts):
+    shell(hosts, "touch /run/stop-slowly")
+    confirmed(inject(hosts, "restart"))
+    assert not shell(hosts, "ls /run/stop-slowly")
+
+
 def test_swap_is_no_escape_from_memory_pressure(hosts):
     hog = f"echo $$ > {GROUP}/cgroup.procs; exec dd if=/dev/zero of=/dev/null bs=99M count=1"
     fault = inject(hosts, "memory-pressure")

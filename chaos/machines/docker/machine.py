@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import secrets
 import sys
-from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -30,6 +31,23 @@ def _building(what: str, done: int, total: int) -> None:
         print(f"without root, faults need a helper container: building {what}, once", file=sys.stderr)
 
 
+def _helper(api: Any, owner: str) -> Host:
+    state.clusters().mkdir(parents=True, exist_ok=True, mode=0o700)
+    return helper.host_for(api, owner, lambda: Images(api, _building).ensure("helper"))
+
+
+@contextmanager
+def temporary_helper() -> Iterator[Host]:
+    """A privileged agent for a user without root, in a container that is removed afterwards."""
+    owner = f"bs{secrets.token_hex(3)}"
+    with engine.connect() as api:
+        try:
+            with closing(_helper(api, owner)) as host:
+                yield host
+        finally:
+            DockerRuntime(api).remove(owner)
+
+
 class DockerMachine(Containers, Bridged):
     """The machine that injects faults into Docker containers. Without root, its agent runs in its own container."""
 
@@ -40,10 +58,7 @@ class DockerMachine(Containers, Bridged):
     @classmethod
     def connect(cls, record: TargetRecord) -> DockerMachine:
         api = engine.connect(record.engine)
-        if is_root():
-            return cls(record, api, DirectHost())
-        state.clusters().mkdir(parents=True, exist_ok=True, mode=0o700)
-        return cls(record, api, helper.host_for(api, record.id, lambda: Images(api, _building).ensure("helper")))
+        return cls(record, api, DirectHost() if is_root() else _helper(api, record.id))
 
     def close(self) -> None:
         self._host.close()

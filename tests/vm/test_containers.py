@@ -20,13 +20,14 @@ def state(guest):
     return guest.output(STATE).split()
 
 
-class EveryUser:
-    @pytest.fixture(scope="class")
-    def guest(self, disk):
-        with booted(disk) as running:
-            running.output("sh /srv/containers.sh")
-            yield running
+@pytest.fixture(scope="class")
+def guest(disk):
+    with booted(disk) as running:
+        running.output("sh /srv/containers.sh")
+        yield running
 
+
+class EveryUser:
     def test_the_first_game_day_passes(self, guest):
         verdict = json.loads(guest.output(PLAY, self.user))
         assert [it["effect"] for it in verdict["faults"]] == ["confirmed"]

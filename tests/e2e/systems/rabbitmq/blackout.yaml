@@ -1,5 +1,7 @@
 title: All nodes of RabbitMQ lose power
-load: {rate: 40, users: 12, keys: 1}
+# Slow enough that the first queue lasts until the blackout; after 200 messages the load declares another. RabbitMQ 3.10
+# can forget a quorum queue that was declared just before all nodes lose power, and its confirmed messages with it.
+load: {rate: 22, users: 12, keys: 1}
 targets:
   everybody: {select: all}
 safety:

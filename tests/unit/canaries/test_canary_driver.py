@@ -39,10 +39,10 @@ def gather(canaries: CanaryFleet, until: Callable[[list[Probe]], bool], limit_s:
 
 
 def test_every_probe_is_recorded_and_a_dead_router_delays_nobody(tmp_path: Path) -> None:
-    with servers.standin() as port, servers.scripted(lambda connection: time.sleep(10)) as silent:
+    with servers.standin() as port, servers.deaf() as dead, servers.scripted(lambda _: time.sleep(10)) as silent:
         canaries = fleet(
             tmp_path,
-            {name: f"http://127.0.0.1:{at}" for name, at in (("a", port), ("b", servers.free_port()), ("c", silent))},
+            {name: f"http://127.0.0.1:{at}" for name, at in (("a", port), ("b", dead), ("c", silent))},
         )
         canaries.launch(on_this_host)
         try:

@@ -6,6 +6,8 @@ Or give it a ``name`` of the form ``vendor.client``, an entry point in ``blackst
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
 
@@ -52,6 +54,8 @@ class Client:
 
     functions: tuple[str, ...] = ("read", "write")
     """The operations that the subclass's :meth:`invoke` supports."""
+    settings: Mapping[str, str] = MappingProxyType({})
+    """The target file's ``load.settings``."""
 
     def open(self, node: Node) -> None:
         """Connect to the node."""

@@ -98,6 +98,8 @@ def load_text(prepared: Prepared) -> str:
     offered = f"{mix}, {load.rate:g} operations/s offered{floor}, at most {load.users} in flight, {load.keys} keys"
     if not isinstance(subject, ExternalTarget):
         return f"{offered} of {load.item_bytes} bytes"
+    if subject.urls:
+        return f"{counted(subject.urls, 'URL')}, {load.rate:g} requests/s{floor}"
     if subject.locustfile:
         return f"{subject.locustfile} with {load.users} users"
     return f"{subject.client}: {offered}" if subject.client else "none"

@@ -261,6 +261,9 @@ class GameDay:
         self.monitor.phase = "after"
         healed_s = self.clock.now()
         self.clock.sleep(self.plan.after_s)
+        limit_s = healed_s + (self.playbook.steady_state_hypothesis.within or 0.0)
+        while self.clock.now() < limit_s and not self.monitor.holds(self.plan.after_s):
+            self.clock.sleep(CLEAR_LOOK_S)
         self.monitor.edge("after", self.plan.after_s)
         if self.parts.canaries is not None:
             self._await_clear(self.parts.canaries, healed_s)
@@ -287,9 +290,16 @@ class GameDay:
         for problem in [problem for one in clients if one is not None for problem in one.stop()]:
             self.emit("note", text=problem)
         if self._worth_verifying():
-            whole = self.parts.targets.watch.wait_for(lambda view: view.lacking == 0, QUIESCE_S, self.stop.hurry.is_set)
-            if not whole:
-                late = f"the system had not recovered {QUIESCE_S:g} s after the load ended"
+            hypothesis, began_s = self.playbook.steady_state_hypothesis, self.clock.now()
+            # Then the nodes have had their time already.
+            waited = hypothesis.within and any(probe.query == "redundancy" for probe in hypothesis.probes)
+            watch = self.parts.targets.watch
+
+            def give_up() -> bool:
+                return self.stop.hurry.is_set() or bool(waited and not self.stop.requested and watch.redundancy < 1)
+
+            if not watch.wait_for(lambda view: view.lacking == 0, QUIESCE_S, give_up):
+                late = f"the system had not recovered {self.clock.now() - began_s:.0f} s after the load ended"
                 self.emit("note", text="; ".join([late, *unhealthy(self.system)]))
 
     def _verify(self) -> None:

@@ -49,6 +49,11 @@ class Monitor:
             if probe.mode != "during" and (text := self._judge(probe, when, min(seconds, WINDOW_S)))
         ]
 
+    def holds(self, seconds: float) -> bool:
+        """Whether :meth:`edge` would find no failure now. Nothing is recorded."""
+        probes = (probe for probe in self.playbook.steady_state_hypothesis.probes if probe.mode != "during")
+        return all((it := self._read(probe, min(seconds, WINDOW_S), wait=True)) and it.ok for probe in probes)
+
     def _judge(self, probe: SteadyStateProbe, when: When, seconds: float = WINDOW_S, *, quiet: bool = False) -> str:
         reading = self._read(probe, seconds, wait=not quiet)
         if reading is None:

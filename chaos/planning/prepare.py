@@ -44,6 +44,7 @@ class ExternalTarget:
     """The name of the plug-in that sets it up and tears it down."""
     workload: str | None
     """What the client does in place of the playbook's load profile."""
+    urls: int
 
 
 @dataclass(frozen=True, slots=True)

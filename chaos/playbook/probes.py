@@ -132,6 +132,9 @@ class Hypothesis(Strict):
     """The steady state: probes that must hold before and after faults."""
 
     probes: list[SteadyStateProbe] = Field(default=[])
+    within: Duration | None = Field(
+        default=None, description="after the last fault, the load goes on for up to this long, until the probes hold"
+    )
 
     @model_validator(mode="after")
     def can_be_told_apart(self) -> Hypothesis:

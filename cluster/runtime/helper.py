@@ -24,14 +24,15 @@ DEVICES = ["b 7:* rmw", "c 10:237 rmw"]
 """Loop devices and their control."""
 
 
-def host_for(api: Any, cluster_id: str, image: Any) -> Host:
+def host_for(api: Any, cluster_id: str, image: Any, directory: Path | None = None) -> Host:
     """Return the executor of privileged operations: direct for root, else the helper container, started if needed.
 
-    ``image`` is called for the helper image's tag only where one has to be started.
+    ``image`` is called for the helper image's tag only where one has to be started. The helper sees ``directory``,
+    by default the cluster's.
     """
     if is_root():
         return DirectHost()
-    directory = state.clusters() / cluster_id
+    directory = directory or state.clusters() / cluster_id
     directory.mkdir(mode=0o700, exist_ok=True)
     host = SocketHost(directory / SOCKET)
     if not answers(host):

@@ -1,5 +1,5 @@
-"""The process that drives a client plug-in: ``python -m loadgen.custom.driver check CLIENT PROFILE WORKLOAD | load |
-sweep LIMIT``.
+"""The process that drives a client plug-in: ``python -m loadgen.custom.driver check CLIENT PROFILE WORKLOAD
+[SETTING...] | load | sweep LIMIT``.
 
 Arrivals are an open model. Each node has its own arrivals and users, so that one that hangs starves no other.
 """
@@ -40,7 +40,7 @@ class PluginDriver:
         self.orders = read_orders(orders)
         self.stopping = threading.Event()
         name = self.orders.promises.workload
-        self._client = load_client(self.orders.client, _functions(self.orders.profile, name))
+        self._client = load_client(self.orders.client, _functions(self.orders.profile, name), self.orders.settings)
         registers = partial(PluginWorkload, conditional=has(self._client, "compare_and_set"))
         self._workload = OBJECTS[name](self.orders) if name in OBJECTS else registers(self.orders)
         self._recorder = Recorder(Path(self.orders.run), writer)
@@ -137,7 +137,7 @@ def _functions(profile: str, workload: str) -> list[str]:
 
 def main(mode: str, *arguments: str) -> None:
     if mode == "check":
-        load_client(arguments[0], _functions(*arguments[1:]))
+        load_client(arguments[0], _functions(*arguments[1:3]), dict.fromkeys(arguments[3:], ""))
         return
     orders = Path(os.environ[ORDERS_VARIABLE])
     driver = PluginDriver(orders, mode)

@@ -10,24 +10,24 @@ from __future__ import annotations
 import functools
 import os
 import re
+import socket
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import gevent
+import gevent.socket
 from locust import events
 from locust.clients import HttpSession
 from locust.contrib.fasthttp import FastHttpSession
 
-from blackstart import Node
-from loadgen.custom.recorder import ORDERS_VARIABLE, Recorder, in_words, read_orders
+from loadgen.custom.ports import confine
+from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Recorder, in_words, read_orders
 from reports.rundir.clock import boot_ns
 from reports.rundir.history import REQUEST
 
-OUTSIDE = Node("", "", "outside", "")
 NAME_CHARACTERS = 200
 TICK_S = 0.1
-UNANSWERED = "no answer"
 
 
 class LocustRecorder:
@@ -92,4 +92,6 @@ def record(**_: Any) -> None:
     gevent.spawn(recorder.tick)
 
 
+if read_orders(_orders := Path(os.environ[ORDERS_VARIABLE])).ports:
+    confine(_orders, socket, gevent.socket)
 events.test_start.add_listener(record)  # type: ignore[no-untyped-call]

@@ -5,9 +5,10 @@ from __future__ import annotations
 import importlib.util
 import itertools
 import json
+import pkgutil
 import sys
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, wait
 from functools import partial
 from pathlib import Path
@@ -16,6 +17,8 @@ from typing import Any, NamedTuple
 
 from blackstart import Client, DidNotHappen, Invocation, Node, Replaced
 from blackstart.plugins import plug_ins
+from loadgen.clients import SHIPPED
+from loadgen.clients.base import StoreClient
 from loadgen.custom.recorder import in_words
 from loadgen.stats import OutcomeName
 from reports.rundir.history import CONDITION_FAILED, UNTOLD
@@ -64,15 +67,33 @@ def has(client: type[Client], method: str) -> bool:
     return method in client.functions if method != "open" and _uses_invoke(client) else _defines(client, method)
 
 
-def load_client(named: str, functions: Sequence[str] = ("read", "write")) -> type[Client]:
-    """Import the client class ``FILE.py:CLASS``, or an installed one. Raises :class:`BadClient`, or import errors."""
-    client = _from_file(named) if ":" in named else plug_ins("client", (Client,)).get(named)
+def load_client(
+    named: str, functions: Sequence[str] = ("read", "write"), settings: Mapping[str, str] | None = None
+) -> type[Client]:
+    """Import the client class ``FILE.py:CLASS``, or one by name. Raises :class:`BadClient`, or import errors."""
+    client: type[Client] | None
+    if named in SHIPPED:
+        client = _shipped(named, settings or {})
+    else:
+        client = _from_file(named) if ":" in named else plug_ins("client", (Client,)).get(named)
     if client is None:
         raise BadClient(f"no client plug-in '{named}' is installed; for a file, write FILE.py:CLASS")
     if missing := [it for it in dict.fromkeys(["open", *functions]) if not has(client, it)]:
         hint = "; list what invoke supports in 'functions'" if _uses_invoke(client) else ""
         hint += "; load.workload in the target file decides which are needed" if missing != ["open"] else ""
         raise BadClient(f"{client.__name__} lacks the method {', '.join(missing)}{hint}")
+    return type(client.__name__, (client,), {"settings": settings}) if settings else client
+
+
+def _shipped(named: str, settings: Mapping[str, str]) -> type[StoreClient]:
+    try:
+        client: type[StoreClient] = pkgutil.resolve_name(SHIPPED[named].path)
+    except ImportError:
+        raise BadClient(
+            f"the driver for {named} is missing: pip install 'blackstart[{SHIPPED[named].extra}]'"
+        ) from None
+    if unknown := sorted(settings.keys() - client.defaults.keys()):
+        raise BadClient(f"{named} has no setting '{unknown[0]}'; it has {', '.join(client.defaults)}")
     return client
 
 

@@ -19,6 +19,9 @@ STATISTICS = "own.jsonl"
 ORDERS_VARIABLE = "BLACKSTART_LOAD_ORDERS"
 """Names the file with the :class:`Orders`."""
 ERROR_CHARACTERS = 200
+OUTSIDE = Node("", "", "outside", "")
+"""The node of an HTTP request in a history."""
+UNANSWERED = "no answer"
 
 
 class Orders(msgspec.Struct, frozen=True, kw_only=True):
@@ -36,6 +39,10 @@ class Orders(msgspec.Struct, frozen=True, kw_only=True):
     seed: int = 0
     timeout_s: float = 5.0
     promises: Promises = Promises()
+    settings: dict[str, str] = {}
+    urls: list[str] = []
+    ports: dict[int, str] = {}
+    """Where the load's connections to a port of localhost go instead, as ``ROLE:PORT``."""
 
 
 def read_orders(path: Path) -> Orders:

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 from blackstart.capabilities import CutMode, Link
@@ -31,9 +32,10 @@ def _building(what: str, done: int, total: int) -> None:
         print(f"without root, faults need a helper container: building {what}, once", file=sys.stderr)
 
 
-def _helper(api: Any, owner: str) -> Host:
+def helper_for(api: Any, owner: str, directory: Path | None = None) -> Host:
+    """The privileged agent: this process for root, else a container that is started if needed."""
     state.clusters().mkdir(parents=True, exist_ok=True, mode=0o700)
-    return helper.host_for(api, owner, lambda: Images(api, _building).ensure("helper"))
+    return helper.host_for(api, owner, lambda: Images(api, _building).ensure("helper"), directory)
 
 
 @contextmanager
@@ -42,7 +44,7 @@ def temporary_helper() -> Iterator[Host]:
     owner = f"bs{secrets.token_hex(3)}"
     with engine.connect() as api:
         try:
-            with closing(_helper(api, owner)) as host:
+            with closing(helper_for(api, owner)) as host:
                 yield host
         finally:
             DockerRuntime(api).remove(owner)
@@ -58,7 +60,7 @@ class DockerMachine(Containers, Bridged):
     @classmethod
     def connect(cls, record: TargetRecord) -> DockerMachine:
         api = engine.connect(record.engine)
-        return cls(record, api, DirectHost() if is_root() else _helper(api, record.id))
+        return cls(record, api, DirectHost() if is_root() else helper_for(api, record.id))
 
     def close(self) -> None:
         self._host.close()

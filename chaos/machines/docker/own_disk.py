@@ -75,6 +75,7 @@ def definition(name: str, data: str) -> str:
     """Instructions for giving a Compose service its own file system."""
     return f"""Give each such node a volume with a file system of its own. For {name}:
   truncate -s 1G {name}.img && mkfs.ext4 -q {name}.img
+  debugfs -w -R 'rmdir lost+found' {name}.img    # Docker gives an empty volume the owner that the image expects
   sudo losetup --find --show {name}.img    # prints the device, such as /dev/loop7
 and in the Compose file:
   services:

@@ -19,11 +19,12 @@ from blackstart.plugins import NAME_PATTERN
 from chaos.errors import FileProblems
 from chaos.faults.fields import Duration, Selectors
 from chaos.playbook.load import SELECTOR
-from chaos.playbook.questions import Question, Words
+from chaos.playbook.questions import ADDRESS, Question, Url, Words
 from cluster.documents import source
 from cluster.documents.check import DocumentKind
 from cluster.documents.problems import in_order, nearest, suggest
 from cluster.documents.variables import Variables
+from loadgen.clients import PASSWORD_VARIABLE, SHIPPED
 from reports.checkers.promises.losses import TRACEABLE
 from reports.checkers.workloads.model import Model
 from reports.checkers.workloads.registry import WORKLOADS
@@ -114,8 +115,13 @@ class OwnLoad(Strict):
 
     client: str | None = Field(
         default=None,
-        pattern=rf"^.+\.py:\w+$|{NAME_PATTERN}",
-        description="a blackstart.Client: FILE.py:CLASS, or the name of a plug-in",
+        pattern=rf"^.+\.py:\w+$|{NAME_PATTERN}|^({'|'.join(SHIPPED)})$",
+        description=f"{', '.join(SHIPPED)}; or a blackstart.Client: FILE.py:CLASS, or the name of a plug-in",
+    )
+    settings: dict[str, str | int] = Field(default={}, description="for the client, such as port, user and database")
+    urls: list[Url] = Field(default=[], description="instead of client: URLs to GET in turn")
+    ports: dict[str | int, Annotated[str, Field(pattern=r"^[^:]+:\d{1,5}$")]] = Field(
+        default={}, description="send the load for a port of localhost to ROLE:PORT, and refuse all other connections"
     )
     locustfile: str | None = Field(default=None, description="instead of client: any locustfile")
     host: str | None = Field(default=None, description="Locust's --host; {address} stands for the first node's")
@@ -123,7 +129,7 @@ class OwnLoad(Strict):
     timeout: Duration = Field(
         default=5.0,
         gt=0,
-        description="after this, a client call's outcome is unknown and a Locust request counts as failed",
+        description="after this, a client call's outcome is unknown and an HTTP request counts as failed",
     )
     workload: Literal["register", "set", "counter", "queue", "bank", "list-append"] | None = Field(
         default=None, description="what the client is asked to do; by default, register"
@@ -134,10 +140,23 @@ class OwnLoad(Strict):
         """The ``client`` setting with its file path resolved against ``directory``; empty if it is not set."""
         return str(directory / self.client) if self.client and ":" in self.client else self.client or ""
 
+    @model_validator(mode="before")
+    @classmethod
+    def a_broker_has_queues(cls, data: Any) -> Any:
+        return {"workload": "queue", **data} if isinstance(data, dict) and data.get("client") == "rabbitmq" else data
+
     @model_validator(mode="after")
     def is_one_load(self) -> OwnLoad:
-        if (self.client is None) == (self.locustfile is None):
-            raise ValueError("give exactly one of client, locustfile")
+        if sum(map(bool, (self.client, self.locustfile, self.urls))) != 1:
+            raise ValueError("give exactly one of client, locustfile, urls")
+        if self.ports if self.client else self.settings:
+            raise ValueError("'settings' belong to 'client', and 'ports' to 'urls' and 'locustfile'")
+        if "password" in self.settings:
+            raise ValueError(f"settings are stored with the run: give the password in the variable {PASSWORD_VARIABLE}")
+        if not all(str(port).isdecimal() for port in self.ports):
+            raise ValueError("write 'ports' like {8080: 'web:80'}")
+        if any(ADDRESS in url for url in self.urls):
+            raise ValueError("to request a node's own address, write localhost in 'urls' and add 'ports'")
         if self.client and self.client.endswith(".py"):
             raise ValueError("'client' names a file but no class: write FILE.py:CLASS")
         if self.host is not None and self.locustfile is None:
@@ -231,7 +250,8 @@ class TargetFile(Strict):
     def digest(self) -> str:
         """Identifies the file whose faults are to be healed, whatever it promises."""
         ignored: dict[str, Any] = dict.fromkeys(("system", "spare", "consistency", "durability"), True)
-        ignored |= {"load": {"workload", "settle"}, "roles": {"__all__": {"consistency", "read_only"}}}
+        ignored |= {"roles": {"__all__": {"consistency", "read_only"}}}
+        ignored["load"] = {"workload", "settle", "settings", "urls", "ports"}
         return hashlib.sha256(self.model_dump_json(exclude=ignored).encode()).hexdigest()
 
     @property
@@ -279,7 +299,7 @@ KIND = DocumentKind(
         "machine": "is not of the form vendor.machine",
         "system": "is not of the form vendor.system",
         "select": SELECTOR,
-        "client": "is not FILE.py:CLASS",
+        "client": f"is not FILE.py:CLASS, nor one of {', '.join(SHIPPED)}",
         "az": _WORD,
         "rack": _WORD,
         "role": _WORD,

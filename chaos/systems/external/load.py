@@ -30,6 +30,7 @@ from chaos.playbook.questions import ADDRESS
 from chaos.systems.external.file import OwnLoad
 from cluster.runtime.base import RuntimeFailed, tail
 from cluster.runtime.state import write_private
+from loadgen.custom import urls
 from loadgen.custom.driver import SWEPT
 from loadgen.custom.recorder import ORDERS_VARIABLE, STATISTICS, TABLE, Orders
 from loadgen.custom.workload import LISTS, mix_of
@@ -61,8 +62,7 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
     if ours := sorted(spec.model_dump(exclude_defaults=True, by_alias=True).keys() - UNDERSTOOD):
         raise InputError(f"load.{ours[0]} is for Blackstart's own load", hint="Leave it out of the playbook.")
     if own.client is None:
-        if importlib.util.find_spec("locust") is None:
-            raise InputError("a locustfile needs Locust", hint="pip install 'blackstart[load]'")
+        _check_http(own, spec, nodes)
         return
     workload = own.workload or "register"
     if promises and spec.profile != "mixed" and (workload != "register" or profile_named(spec.profile).workload):
@@ -73,15 +73,32 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
     if spec.users > USERS_MAX:
         raise InputError(f"load.users is {spec.users}; the limit for a client is {USERS_MAX}")
     try:
-        code, said = execute_here([*DRIVER, "check", own.client_from(beside), spec.profile, workload], START_S)
+        check = [*DRIVER, "check", own.client_from(beside), spec.profile, workload, *own.settings]
+        code, said = execute_here(check, START_S)
     except TimeoutError:
         code, said = 1, f"importing it took more than {START_S:g} s"
     if code:
         raise InputError(f"load.client: {own.client} cannot be used", hint="\n".join(said.splitlines()[-4:]))
 
 
+def require_locust() -> None:
+    if importlib.util.find_spec("locust") is None:
+        raise InputError("a locustfile needs Locust", hint="pip install 'blackstart[load]'")
+
+
+def _check_http(own: OwnLoad, spec: LoadSpec, nodes: Sequence[NodeRef]) -> None:
+    roles = sorted({node.role for node in select(own.select, nodes)})
+    for port, destination in own.ports.items():
+        if destination.partition(":")[0] not in roles:
+            raise InputError(f"load.ports.{port}: {destination} names none of the roles {', '.join(roles)}")
+    if own.locustfile:
+        require_locust()
+    elif spec.rate > urls.RATE_MAX:
+        raise InputError(f"load.rate is {spec.rate:g}; the limit for URLs is {urls.RATE_MAX}", hint="Use a locustfile.")
+
+
 class CustomLoad:
-    """Runs the user's client or locustfile as the load. Without ``own`` nothing is sent, and probes alone judge."""
+    """Runs the user's client, locustfile or URLs as the load. Without ``own``, probes alone judge."""
 
     def __init__(
         self, own: OwnLoad | None, cluster: Machine, prepared: Prepared, records: RunRecords, promises: Promises | None
@@ -97,7 +114,9 @@ class CustomLoad:
             run=str(records.run.path.resolve()), nodes=[], prefix=f"blackstart-{secrets.token_hex(4)}-",
             client=own.client_from(self._beside) if own else "", timeout_s=own.timeout if own else 0.0,
             profile=spec.profile, rate=spec.rate, users=spec.users, keys=spec.keys, seed=prepared.seed,
-            promises=promises or Promises(),
+            promises=promises or Promises(), urls=own.urls if own else [],
+            settings={name: str(value) for name, value in own.settings.items()} if own else {},
+            ports={int(port): destination for port, destination in own.ports.items()} if own else {},
         )  # fmt: skip
         self._lines: defaultdict[str, list[Line]] = defaultdict(list)
         self._process: Driver | None = None
@@ -106,7 +125,7 @@ class CustomLoad:
 
     def start(self) -> None:
         if self._own is not None:
-            self._launch([*DRIVER, "load"] if self._own.client else self._locust(self._own))
+            self._launch(self._command(self._own))
             deadline = time.monotonic() + START_S
             while not (self._directory / STATISTICS).exists():
                 if (why := self.died()) or time.monotonic() > deadline:
@@ -115,10 +134,13 @@ class CustomLoad:
             self._follower.start()
         self.started = True
 
-    def _locust(self, own: OwnLoad) -> list[str]:
+    def _command(self, own: OwnLoad) -> list[str]:
+        if not own.locustfile:
+            return [*DRIVER, "load"] if own.client else [sys.executable, "-m", urls.__name__]
         recorder = importlib.util.find_spec(RECORDER)
         assert recorder is not None
-        users, files = str(self._orders.users), f"{self._beside / str(own.locustfile)},{recorder.origin}"
+        # The recorder first: it applies load.ports before any of the user's code runs.
+        users, files = str(self._orders.users), f"{recorder.origin},{self._beside / own.locustfile}"
         host = ["--host", own.host.replace(ADDRESS, self._cluster.nodes[self._names[0]].address)] if own.host else []
         quiet = ["--headless", "--only-summary", "--exit-code-on-error", "0"]
         return [sys.executable, "-m", "locust", "-f", files, "--users", users, "--spawn-rate", users, *quiet, *host]

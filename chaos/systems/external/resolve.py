@@ -74,6 +74,7 @@ def find(path: Path, variables: Variables) -> ResolvedTargets:
         own.locustfile if own else None,
         targets.system,
         None if targets.workload == "register" else targets.workload,
+        len(own.urls) if own else 0,
         targets,
         record,
     )

@@ -19,6 +19,20 @@ from cluster.runtime.victimops import (
     queue,
     services,
     units,
+    volumes,
 )
 
-__all__ = ["agent", "clocks", "disks", "inside", "limits", "netem", "network", "programs", "queue", "services", "units"]
+__all__ = [
+    "agent",
+    "clocks",
+    "disks",
+    "inside",
+    "limits",
+    "netem",
+    "network",
+    "programs",
+    "queue",
+    "services",
+    "units",
+    "volumes",
+]

@@ -10,12 +10,14 @@ import os
 import re
 import struct
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from cluster.runtime.hostops import EXT4_IOC_SHUTDOWN, OPS, OpFailed, make_disks, op, release_disks
 from cluster.runtime.victimops.inside import Process, enter, in_thread, libc, pid_of
 
+T = TypeVar("T")
 LOOP_SET_STATUS64, LOOP_GET_STATUS64, LOOP_INFO_BYTES, LO_SIZELIMIT_AT = 0x4C04, 0x4C05, 232, 32
 MS_REMOUNT, MS_PRIVATE_TREE, CLONE_NEWNS = 32, 0x44000, 0x20000
 SYSTEM = {
@@ -78,25 +80,34 @@ def abort_disk(process: Process, path: str) -> None:
     in_thread(remount)
 
 
+def while_mounted(device: str, path: str, work: Callable[[], T]) -> T:
+    """Call ``work`` in a thread that alone sees the device mounted at ``path``, so that no mount can be left behind."""
+
+    def mounted() -> T:
+        libc("unshare", CLONE_NEWNS)
+        libc("mount", None, b"/", None, MS_PRIVATE_TREE, None)
+        libc("mount", device.encode(), path.encode(), b"ext4", 0, b"errors=remount-ro")
+        try:
+            return work()
+        finally:
+            libc("umount", path.encode())
+
+    return in_thread(mounted)
+
+
 @op
 @functools.cache
 def try_abort() -> str:
     """The error that writes get after :func:`abort_disk`, tried on a scratch file system that no other thread sees."""
 
-    def attempt(device: str, path: str) -> str:
-        libc("unshare", CLONE_NEWNS)
-        libc("mount", None, b"/", None, MS_PRIVATE_TREE, None)
-        libc("mount", device.encode(), path.encode(), b"ext4", 0, b"errors=remount-ro")
-        try:
-            libc("mount", None, path.encode(), None, MS_REMOUNT, b"abort")
-            return write_and_sync(path)
-        finally:
-            libc("umount", path.encode())
+    def attempt() -> str:
+        libc("mount", None, directory.encode(), None, MS_REMOUNT, b"abort")
+        return write_and_sync(directory)
 
     with tempfile.TemporaryDirectory(prefix="blackstart-trial-") as directory:
         try:
             (device,) = make_disks([{"image": f"{directory}/trial.img", "size": 32 << 20, "owner": [0, 0]}]).values()
-            return in_thread(lambda: attempt(device, directory))
+            return while_mounted(device, directory, attempt)
         finally:
             release_disks(directory)
 

@@ -39,11 +39,11 @@ def cluster(project):
 
 
 def test_a_quorum_queue_loses_nothing(cluster):
-    checks = cluster.checks("blackout.yaml", 0, QUEUE="Quorum")
+    checks = cluster.checks("blackout.yaml", 0, QUEUE="quorum")
     assert (checks["durability"]["result"], checks["consistency"]["result"]) == ("ok", "ok")
 
 
 def test_a_transient_queue_loses_messages(cluster):
-    checks = cluster.checks("blackout.yaml", 1, QUEUE="Transient")
+    checks = cluster.checks("blackout.yaml", 1, QUEUE="transient")
     assert checks["durability"]["result"] == "failed"
     assert [it["anomaly"] for it in checks["consistency"]["findings"]] == ["lost"]

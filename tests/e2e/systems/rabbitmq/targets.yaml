@@ -7,5 +7,5 @@ nodes:
 roles:
   broker: {data: /data, health: {tcp: 5672}}
 load:
-  client: rabbitmq_client.py:${QUEUE}
-  workload: queue
+  client: rabbitmq
+  settings: {queue: "${QUEUE}"}

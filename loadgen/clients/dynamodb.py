@@ -1,0 +1,60 @@
+"""Any DynamoDB endpoint, through botocore. It never uses the AWS credentials of the environment."""
+
+from __future__ import annotations
+
+import threading
+from contextlib import suppress
+from typing import Any, ClassVar
+
+import botocore.session
+from botocore.config import Config
+
+from blackstart import Node, Replaced
+from loadgen.clients.base import TABLE, TIMEOUT_S, StoreClient
+
+_session, _lock = botocore.session.get_session(), threading.Lock()
+"""Shared, because each session loads the API's model again. A session is not thread-safe."""
+
+
+class DynamoDB(StoreClient):
+    defaults: ClassVar = {"port": "8000", "user": "blackstart", "region": "us-east-1"}
+
+    def open(self, node: Node) -> None:
+        once = Config(retries={"total_max_attempts": 1}, connect_timeout=TIMEOUT_S, read_timeout=TIMEOUT_S, proxies={})
+        with _lock:
+            self.api = _session.create_client(
+                "dynamodb",
+                self.setting("region"),
+                endpoint_url=f"http://{node.address}:{self.port}",
+                aws_access_key_id=self.setting("user"),
+                aws_secret_access_key=self.password or "blackstart",
+                config=once,
+            )
+        with suppress(self.api.exceptions.ResourceInUseException):
+            self.api.create_table(
+                TableName=TABLE,
+                KeySchema=[{"AttributeName": "k", "KeyType": "HASH"}],
+                AttributeDefinitions=[{"AttributeName": "k", "AttributeType": "S"}],
+                BillingMode="PAY_PER_REQUEST",
+            )
+        self.api.get_waiter("table_exists").wait(TableName=TABLE, WaiterConfig={"Delay": 0.2, "MaxAttempts": 25})
+
+    def read(self, key: str) -> str | None:
+        return _value(self.api.get_item(TableName=TABLE, Key={"k": {"S": key}}, ConsistentRead=True).get("Item"))
+
+    def write(self, key: str, value: str) -> Replaced:
+        return Replaced(_value(self._put(key, value, ReturnValues="ALL_OLD").get("Attributes")))
+
+    def compare_and_set(self, key: str, expected: str, value: str) -> bool:
+        try:
+            self._put(key, value, ConditionExpression="v = :v", ExpressionAttributeValues={":v": {"S": expected}})
+        except self.api.exceptions.ConditionalCheckFailedException:
+            return False
+        return True
+
+    def _put(self, key: str, value: str, **options: Any) -> Any:
+        return self.api.put_item(TableName=TABLE, Item={"k": {"S": key}, "v": {"S": value}}, **options)
+
+
+def _value(item: dict[str, dict[str, str]] | None) -> str | None:
+    return item["v"]["S"] if item else None

@@ -1,0 +1,40 @@
+"""Registers and lists in one table of a SQL database."""
+
+from __future__ import annotations
+
+from typing import Any, ClassVar
+
+from loadgen.clients.base import TABLE, StoreClient
+
+
+class SqlClient(StoreClient):
+    connection: Any
+    on_conflict: ClassVar[str]
+    current_schema: ClassVar[str]
+
+    def execute(self, statement: str, *values: str) -> Any:
+        cursor = self.connection.cursor()
+        cursor.execute(statement, values)
+        return cursor
+
+    def create_table(self) -> None:
+        # A standby refuses even CREATE TABLE IF NOT EXISTS.
+        find = f"SELECT 1 FROM information_schema.tables WHERE table_schema = {self.current_schema} AND table_name = %s"
+        if not self.execute(find, TABLE).fetchone():
+            self.execute(f"CREATE TABLE IF NOT EXISTS {TABLE} (k varchar(190) PRIMARY KEY, v text)")
+
+    def read(self, key: str) -> str | None:
+        row = self.execute(f"SELECT v FROM {TABLE} WHERE k = %s", key).fetchone()
+        return row[0] if row else None
+
+    def write(self, key: str, value: str) -> None:
+        self._upsert(key, value, "%s")
+
+    def append(self, key: str, value: str) -> None:
+        self._upsert(key, value, f"concat({TABLE}.v, %s)")
+
+    def compare_and_set(self, key: str, expected: str, value: str) -> bool:
+        return bool(self.execute(f"UPDATE {TABLE} SET v = %s WHERE k = %s AND v = %s", value, key, expected).rowcount)
+
+    def _upsert(self, key: str, value: str, update: str) -> None:
+        self.execute(f"INSERT INTO {TABLE} VALUES (%s, %s) {self.on_conflict} v = {update}", key, value, value)

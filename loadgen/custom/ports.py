@@ -1,0 +1,57 @@
+"""Sends a load's connections to localhost to the nodes that ``load.ports`` names, and refuses all others."""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from loadgen.address import PORTS
+from loadgen.custom.recorder import Orders, read_orders
+
+
+def is_localhost(host: str) -> bool:
+    return host.lower() in ("localhost", "127.0.0.1", "0.0.0.0", "::1") or host.lower().endswith(".localhost")
+
+
+def host_and_port(url: str) -> tuple[str, int]:
+    parts = urlsplit(url)
+    return parts.hostname or "", parts.port or PORTS[parts.scheme]
+
+
+def destination(orders: Orders, host: str, port: int) -> tuple[str, int]:
+    """The address to connect to in place of ``host`` and ``port``. Raises :class:`ConnectionRefusedError`."""
+    if not orders.ports:
+        return host, port
+    if not is_localhost(host) or port not in orders.ports:
+        raise ConnectionRefusedError(f"{host}:{port} is not a port of the system under test")
+    role, _, inside = orders.ports[port].partition(":")
+    for node in orders.nodes:
+        if node.role == role and node.address:
+            return node.address, int(inside)
+    raise ConnectionRefusedError(f"{role} is off")
+
+
+def confine(orders: Path, *modules: Any) -> None:
+    """Apply :func:`destination` to every socket of these socket modules, so to redirects and absolute URLs too."""
+
+    def redirecting(connect: Callable[..., Any]) -> Callable[..., Any]:
+        def redirected(self: socket.socket, address: Any) -> Any:
+            host, port = address[:2] if isinstance(address, tuple) else (str(address), 0)
+            return connect(self, destination(read_orders(orders), host, port))
+
+        return redirected
+
+    def resolve(host: str, port: int, *_: Any, **__: Any) -> list[Any]:
+        if not is_localhost(host):
+            raise socket.gaierror(socket.EAI_NONAME, f"{host} is not the system under test")
+        return [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", ("127.0.0.1", int(port)))]
+
+    os.environ["no_proxy"] = "*"
+    for module in modules:
+        module.getaddrinfo = resolve
+    for kind in {module.socket for module in modules}:
+        kind.connect, kind.connect_ex = redirecting(kind.connect), redirecting(kind.connect_ex)

@@ -43,6 +43,8 @@ SECTIONS: dict[str, dict[str, Registered]] = {
         "doctor": Registered("chaos.commands.doctor", "Check what works on this machine and what is missing."),
     },
     "Your system": {
+        "audit": Registered("chaos.commands.compose.audit", "Find what breaks in a private copy of a Compose project."),
+        "init": Registered("chaos.commands.compose.init", "Write target files and playbooks for a Compose project."),
         "schema": Registered("chaos.commands.schema", "Print the format of target files, playbooks and other files."),
         "fault": Registered("chaos.commands.fault", "List, inject and revert faults without a playbook."),
         "experiment": Registered("chaos.commands.operating.experiment", "Run a Chaos Toolkit experiment."),

@@ -14,14 +14,14 @@ class Shipped(NamedTuple):
 
 
 SHIPPED = {
-    name: Shipped(f"{__name__}.{path}", names[0])
+    name: Shipped(path, names[0])
     for path, names in {
-        "postgresql:PostgreSQL": ("postgresql", "postgres"),
-        "mysql:MySQL": ("mysql", "mariadb"),
-        "redis:Redis": ("redis", "valkey"),
-        "etcd:Etcd": ("etcd",),
-        "rabbitmq:RabbitMQ": ("rabbitmq",),
-        "dynamodb:DynamoDB": ("dynamodb",),
+        "loadgen.clients.postgresql:PostgreSQL": ("postgresql", "postgres"),
+        "loadgen.clients.mysql:MySQL": ("mysql", "mariadb"),
+        "loadgen.clients.redis:Redis": ("redis", "valkey"),
+        "loadgen.clients.etcd:Etcd": ("etcd",),
+        "loadgen.clients.rabbitmq:RabbitMQ": ("rabbitmq",),
+        "loadgen.clients.dynamodb:DynamoDB": ("dynamodb",),
     }.items()
     for name in names
 }

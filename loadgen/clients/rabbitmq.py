@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import ClassVar
+from typing import Any, ClassVar
 
 import pika
 from pika.exceptions import AMQPError
@@ -19,7 +19,7 @@ class RabbitMQ(StoreClient):
     def open(self, node: Node) -> None:
         login = pika.PlainCredentials(self.setting("user"), self.password or "guest")
         server = pika.ConnectionParameters(node.address, self.port, self.setting("database"), login, socket_timeout=1)
-        self.channel = pika.BlockingConnection(server).channel()
+        self.channel: Any = pika.BlockingConnection(server).channel()
         self.channel.confirm_delivery()
 
     def invoke(self, operation: Invocation) -> str | None:

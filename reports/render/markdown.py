@@ -15,23 +15,25 @@ def markdown(verdict: Verdict) -> str:
     checks = [(it.name, it.result, it.why) for it in verdict.checks]
     expectations = [(it.name, it.result, it.expected, it.measured or it.why) for it in verdict.expect]
     parts = [
-        f"## {verdict.verdict.upper()}: {_text(verdict.title or verdict.playbook)}",
-        _text(headline),
-        "\n".join(f"- {_text(reason)}" for reason in reasons),
-        _table(("Fault", "Kind", "Targets", "Effect"), faults),
-        _table(("Check", "Result", "Why"), checks),
-        _table(("Expectation", "Result", "Expected", "Measured"), expectations),
-        _text(f"Playbook {verdict.playbook}, runtime {verdict.runtime}, seed {verdict.seed}, {verdict.seconds:.0f} s."),
+        f"## {verdict.verdict.upper()}: {as_text(verdict.title or verdict.playbook)}",
+        as_text(headline),
+        "\n".join(f"- {as_text(reason)}" for reason in reasons),
+        table(("Fault", "Kind", "Targets", "Effect"), faults),
+        table(("Check", "Result", "Why"), checks),
+        table(("Expectation", "Result", "Expected", "Measured"), expectations),
+        as_text(
+            f"Playbook {verdict.playbook}, runtime {verdict.runtime}, seed {verdict.seed}, {verdict.seconds:.0f} s."
+        ),
     ]
     return "\n\n".join(filter(None, parts))
 
 
-def _table(titles: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    lines = (titles, ["---"] * len(titles), *(map(_text, row) for row in rows))
+def table(titles: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    lines = (map(as_text, titles), ["---"] * len(titles), *(map(as_text, row) for row in rows))
     return "\n".join(f"| {' | '.join(cells)} |" for cells in lines) if rows else ""
 
 
-def _text(text: str) -> str:
+def as_text(text: str) -> str:
     """Keep a user's text on one line, and keep it from becoming markup."""
     line = "".join(character if character.isprintable() else " " for character in text).strip()
     return re.sub(r"[][\\`*_<>|&~#$]|^[-+=]", r"\\\g<0>", line)

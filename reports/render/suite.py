@@ -42,12 +42,15 @@ def publish(directory: Path, played: Sequence[Played]) -> None:
     for one in played:
         suites.extend(Xml.parse(directory / one.run / "junit.xml").getroot() if one.run else [_without_run(one)])
     Xml.ElementTree(suites).write(directory / "junit.xml", encoding="utf-8", xml_declaration=True)
-    template = jinja2.Environment(loader=jinja2.FileSystemLoader(TEMPLATES), autoescape=True).get_template(
-        "suite.html.j2"
-    )
-    style = "".join((TEMPLATES / name).read_text(encoding="utf-8") for name in ("base.css", "report.css"))
-    page = template.render(name=directory.name, verdict=verdict, played=played, style=style)
+    page = plain_page("suite.html.j2", name=directory.name, verdict=verdict, played=played)
     (directory / "report.html").write_text(page, encoding="utf-8")
+
+
+def plain_page(template: str, **values: object) -> str:
+    """Render a page that has the report's style and no script."""
+    templates = jinja2.Environment(loader=jinja2.FileSystemLoader(TEMPLATES), autoescape=True)
+    style = "".join((TEMPLATES / name).read_text(encoding="utf-8") for name in ("base.css", "report.css"))
+    return templates.get_template(template).render(style=style, **values)
 
 
 def _without_run(one: Played) -> Xml.Element:

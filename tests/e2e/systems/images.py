@@ -28,3 +28,9 @@ def image_of(programs: Iterable[str], others: Mapping[str, Path]) -> Iterator[st
 
 def files_in(*places: str | Path) -> dict[str, Path]:
     return {str(path): path for place in map(Path, places) for path in (place, *place.rglob("*")) if path.is_file()}
+
+
+def postgresql_files() -> dict[str, Path]:
+    home = max(Path("/usr/lib/postgresql").iterdir())
+    modules = [home / "lib" / f"{name}.so" for name in ("dict_snowball", "plpgsql", "libpqwalreceiver")]
+    return files_in("/bin/sh", home / "bin", *modules, f"/usr/share/postgresql/{home.name}", "/usr/share/zoneinfo/UTC")

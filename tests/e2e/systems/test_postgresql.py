@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.systems.images import files_in, image_of
+from tests.e2e.systems.images import image_of, postgresql_files
 from tests.helpers.programs import needs
 
 pytestmark = [
@@ -21,10 +21,7 @@ FOLDER = Path(__file__).with_name("postgresql")
 
 @pytest.fixture(scope="module")
 def image():
-    home = max(Path("/usr/lib/postgresql").iterdir())
-    modules = [home / "lib" / f"{name}.so" for name in ("dict_snowball", "plpgsql", "libpqwalreceiver")]
-    shared = [f"/usr/share/postgresql/{home.name}", "/usr/share/zoneinfo/UTC"]
-    files = files_in("/bin/sh", home / "bin", *modules, *shared)
+    files = postgresql_files()
     yield from image_of(["chown", "setpriv", "sleep", "locale"], files | {"/start.sh": FOLDER / "start.sh"})
 
 

@@ -10,9 +10,9 @@ from reports.rundir.history import UNTOLD
 from tests.helpers.blackstart import wait_until
 
 
-def keeps_the_contract(named, address, stop):
+def keeps_the_contract(named, address, stop, **settings):
     """Each operation has its effect. After ``stop()`` has ended the server, none reports success."""
-    kind, key = load_client(named), secrets.token_hex(4)
+    kind, key = load_client(named, settings=settings), secrets.token_hex(4)
     with closing(ClientThread(kind, lambda: Node("node", address, "a", "store"), 10)) as client:
 
         def call(op, *values, key=key):

@@ -214,3 +214,13 @@ def test_a_continuous_probe_is_evaluated_after_the_method_in_virtual_time_too(tm
     # The method ends at 11 s, and the last edge probe is at 17 s.
     monkeypatch.setattr(Eye, "redundancy", property(lambda _: 0.5 if 13 < system.sim.now < 15 else 1.0))
     assert game.play().verdict == "failed"
+
+
+@pytest.mark.parametrize(("within", "verdict", "ends_s"), [(60, "passed", 30), (5, "failed", 16)])
+def test_the_steady_state_is_awaited_as_long_as_needed_and_allowed(tmp_path, monkeypatch, within, verdict, ends_s):
+    probe = "{name: whole, query: redundancy, tolerance: '>= 1'}"
+    game, system, _ = game_day(tmp_path, f"{PLAYBOOK}steady-state-hypothesis: {{within: {within}, probes: [{probe}]}}")
+    down = property(lambda _: 0.0 if 2 < system.clock.now() < 30 else 1.0)
+    monkeypatch.setattr("tests.helpers.platform.smallest_system.Eye.redundancy", down)
+    result = game.play()
+    assert (result.verdict, result.seconds) == (verdict, pytest.approx(ends_s, abs=1))

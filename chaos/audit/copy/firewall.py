@@ -1,0 +1,68 @@
+"""The nftables rules around a private copy, and those that count its traffic. Pure.
+
+They match the copy's bridges by name, so they are in place before any of its networks exists.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Collection
+
+from chaos.machines.nft import replace_table
+
+ALLOWANCES = ("dns", "outside", "host")
+
+
+def isolate(copy_id: str, allowed: Collection[str]) -> str:
+    """The host may connect to the copy. The copy may connect only to itself, and nothing else to it."""
+    ours, table = f'"{copy_id}-*"', f"{copy_id}_audit"
+    dns = "meta l4proto { tcp, udp } th dport 53 accept" if "dns" in allowed else ""
+    host, outside = ("accept" if it in allowed else "goto refuse" for it in ("host", "outside"))
+    return f"""table inet {table} {{
+    chain refuse {{
+        {dns}
+        meta l4proto tcp reject with tcp reset
+        reject
+    }}
+    chain input {{
+        type filter hook input priority -10; policy accept;
+        iifname {ours} ct direction reply accept
+        iifname {ours} {host}
+    }}
+    chain forward {{
+        type filter hook forward priority -10; policy accept;
+        iifname {ours} oifname {ours} accept
+        iifname {ours} ct status dnat {host} comment "the host's published ports"
+        iifname {ours} {outside}
+        oifname {ours} ct direction original drop
+    }}
+}}
+"""
+
+
+def count_requests(copy_id: str, subnets: Collection[str], ports: Collection[int]) -> str:
+    """Count the packets that carry data to a listening port, by sender and receiver."""
+    table = f"{copy_id}_audit"
+    match = f"ip saddr {{ {', '.join(subnets)} }} tcp dport {{ {', '.join(map(str, ports or [0]))} }}"
+    return f"""{replace_table(table)}table bridge {table} {{
+    set requests {{ typeof ip saddr . ip daddr; flags dynamic; size 65535; }}
+    chain forward {{
+        type filter hook forward priority -160; policy accept;
+        {match} tcp flags & psh == psh update @requests {{ ip saddr . ip daddr counter }}
+    }}
+}}
+"""
+
+
+def list_requests(copy_id: str) -> list[str]:
+    return ["nft", "list", "set", "bridge", f"{copy_id}_audit", "requests"]
+
+
+def parse_requests(listing: str) -> Counter[tuple[str, str]]:
+    found = re.findall(r"([\d.]+) \. ([\d.]+) counter packets (\d+)", listing)
+    return Counter({(sender, receiver): int(packets) for sender, receiver, packets in found})
+
+
+def remove(copy_id: str) -> str:
+    return "".join(replace_table(f"{copy_id}_audit", family) for family in ("inet", "bridge"))

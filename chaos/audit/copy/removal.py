@@ -1,0 +1,114 @@
+"""Removes a private copy, from its id alone.
+
+The audit holds a lock in the copy's directory. A detached process, ``python -m chaos.audit.copy.removal ID``, waits for
+that lock, which the kernel frees however the audit ends. What a reboot leaves is removed by the next audit.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+from chaos.audit.copy import firewall
+from chaos.audit.copy.document import IMAGE_LABEL, boot_mark
+from chaos.machines import registry
+from chaos.machines.docker.machine import helper_for
+from chaos.machines.docker.sharing import PROJECT
+from chaos.nemesis.healing import heal_all
+from chaos.nemesis.journal import Journal
+from chaos.systems.external.locks import records
+from cluster.runtime import engine, processes, state
+from cluster.runtime.host import Host
+from cluster.runtime.victimops.inside import pids
+
+MARK_VARIABLE = "BLACKSTART_AUDIT"
+"""Holds the copy's id in the environment of every Compose process that works on it."""
+
+
+def home() -> Path:
+    return state.home() / "audits"
+
+
+@contextmanager
+def _locked(directory: Path, *, wait: bool) -> Iterator[None]:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
+        yield
+    finally:
+        os.close(descriptor)
+
+
+@contextmanager
+def removed_afterwards(copy_id: str) -> Iterator[Path]:
+    """Make the copy's directory, and remove the copy after the block, or when this process dies."""
+    directory = home() / copy_id
+    with ExitStack() as stack:
+        with state.lock():  # or another audit could take the new directory for abandoned
+            others = list(home().glob("bs*"))
+            directory.mkdir(mode=0o700, parents=True)
+            stack.enter_context(_locked(directory, wait=True))
+        with (directory / "removal.log").open("ab") as log:
+            argv = [sys.executable, "-P", "-m", __name__, copy_id]
+            guard = subprocess.Popen(
+                argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, cwd="/"
+            )
+        try:
+            for other in others:
+                with suppress(BlockingIOError, FileNotFoundError), _locked(other, wait=False):
+                    remove(other.name)
+            yield directory
+        finally:
+            remove(copy_id)
+            guard.kill()
+            guard.wait()
+
+
+def clear(api: Any, host: Host, copy_id: str) -> None:
+    """Remove the copy's containers and data."""
+    for pid in pids():
+        if processes.environment(pid).get(MARK_VARIABLE) == copy_id:
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+    ours = {"label": f"{PROJECT}={copy_id}"}
+    while containers := {it["Id"] for it in api.containers(all=True, filters=ours)}:
+        for record in records():
+            if containers.issuperset(member.container for member in record.members):
+                heal_all(
+                    machine := registry.connect(record), Journal(record.directory)
+                )  # a frozen one cannot be killed
+                registry.release(machine)
+        for container in containers:  # one by one: see cluster.runtime.docker_network
+            engine.remove(api.remove_container, container, force=True, v=True)
+    for volume in api.volumes(filters=ours)["Volumes"] or ():
+        engine.remove(api.remove_volume, volume["Name"], force=True)
+    host.call("release_disks", directory=str(home() / copy_id / "disks"))
+    host.call("remove_tree", path=str(home() / copy_id / "files"))
+
+
+def remove(copy_id: str) -> None:
+    directory = home() / copy_id
+    with engine.connect() as api:
+        with closing(helper_for(api, copy_id, directory)) as host:
+            clear(api, host, copy_id)
+            for network in api.networks(filters={"label": f"{PROJECT}={copy_id}"}):
+                engine.remove(api.remove_network, network["Id"])
+            host.call("nft", text=firewall.remove(copy_id))
+        for image in api.images(quiet=True, filters={"label": f"{IMAGE_LABEL}={copy_id}"}):
+            engine.remove(api.remove_image, image, force=True)
+        engine.remove(api.remove_container, f"{copy_id}-helper", force=True)
+    Path(boot_mark(copy_id)).unlink(missing_ok=True)
+    shutil.rmtree(directory)
+
+
+if __name__ == "__main__":
+    with _locked(home() / sys.argv[1], wait=True):
+        remove(sys.argv[1])

@@ -1,0 +1,204 @@
+"""Builds, starts and inspects a private copy."""
+
+from __future__ import annotations
+
+import json
+import os
+import secrets
+import subprocess
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import docker.errors
+
+from blackstart.errors import Deviation, InputError
+from chaos.audit.copy import firewall, policy, removal
+from chaos.audit.copy.document import Copy, boot_mark
+from chaos.audit.copy.project import Project, compose_command, literal
+from chaos.audit.copy.storage import Storage
+from chaos.machines.docker.containers import health_of, networks_of
+from chaos.machines.docker.machine import helper_for
+from chaos.machines.docker.sharing import PROJECT, SERVICE, Inspected
+from cluster.documents.units import format_size
+from cluster.runtime import engine, state
+from cluster.runtime.base import tail
+from cluster.runtime.host import Host, is_root
+
+DISK_BYTES = 4 << 30
+COPIED_BYTES_MAX = 2 << 30
+FILES_MAX = 500_000
+COPY_S = 1800.0
+START_S = 300.0
+CHANGE_IT = "Or change the setting in a second Compose file, and name both."
+ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
+
+
+def refuse_unsafe(project: Project) -> None:
+    """Raise :class:`InputError` for the settings with which a copy could affect anything but itself."""
+    if refused := list(policy.refusals(project)):
+        lines = "".join(f"\n  {service or 'top level'}: {setting}" for service, setting in refused)
+        skip = " ".join(f"--skip {service}" for service in dict(refused) if service)
+        hint = f"To leave these services out: {skip}\n{CHANGE_IT}" if skip else None
+        raise InputError(f"a copy with these settings would not be private:{lines}", hint=hint)
+
+
+@contextmanager
+def private_copy(project: Project, allowed: Collection[str], say: Callable[[str], None]) -> Iterator[Sandbox]:
+    """A copy with its images and its firewall, ready to be started. It is removed after the block."""
+    refuse_unsafe(project)
+    if why := engine.missing():
+        raise InputError(f"a private copy cannot run here: {why}")
+    copy = Copy(project, f"bs{secrets.token_hex(3)}", allowed)
+    say(f"making the private copy {copy.id} of {project.name}")
+    with (
+        removal.removed_afterwards(copy.id) as directory,
+        engine.connect() as api,
+        closing(helper_for(api, copy.id, directory)) as host,
+    ):
+        try:
+            yield Sandbox(copy, directory, api, host, say)
+        finally:
+            say(f"removing the private copy {copy.id}")
+
+
+def _for_agent(path: str) -> str:
+    """A path of the host as the privileged agent sees it, which without root runs in a container."""
+    return path if is_root() or not path else f"/proc/{os.getpid()}/root{path}"
+
+
+class Sandbox:
+    def __init__(self, copy: Copy, directory: Path, api: Any, host: Host, say: Callable[[str], None]) -> None:
+        self.id, self.project, self.api, self.host, self.say = copy.id, copy.project, api, host, say
+        self._copy, self._directory = copy, directory
+        self._check_mounts()
+        declared = {name: list(image["Config"].get("Volumes") or ()) for name, image in self._images().items()}
+        self.storage = Storage(self.project, declared, directory / "files")
+        Path(boot_mark(self.id)).touch(exist_ok=False)
+        host.call("nft", text=firewall.isolate(self.id, copy.allowed))
+
+    def _check_mounts(self) -> None:
+        sizes: dict[str, int] = {}
+        for name, service in self.project.services.items():
+            sources = [(it["source"], not it.get("read_only")) for it in service["volumes"] if it["type"] == "bind"]
+            files = (it for section in ("secrets", "configs") for _, it in policy.used(self.project, service, section))
+            for file in (os.path.realpath(literal(it["file"])) for it in files if "file" in it):
+                if not os.path.exists(file):  # Docker would create a directory there
+                    raise InputError(f"{name}: there is no file {file}")
+                sources.append((file, False))
+            for source, writable in sources:
+                found = self.host.call("survey_tree", root=_for_agent(source), files_max=FILES_MAX)
+                sizes |= {source: found["bytes"]} if writable else {}
+                if found["special"] == "." or (found["special"] and not writable):
+                    why = f"{Path(source, found['special'])} is a socket, pipe, device or mount of the host"
+                elif found["files"] > FILES_MAX:
+                    why = f"it has more than {FILES_MAX:,} files"
+                elif sum(sizes.values()) > COPIED_BYTES_MAX:
+                    why = f"writable bind mounts are copied, and together may hold {format_size(COPIED_BYTES_MAX)}"
+                else:
+                    continue
+                raise InputError(f"{name} cannot mount {source}: {why}", hint=f"Use --skip {name}. {CHANGE_IT}")
+
+    def _images(self) -> dict[str, Inspected]:
+        """Build the project's images under new tags, and pull those that are missing."""
+        services, document, images = self.project.services, self._copy.for_images(), {}
+        for name in (name for name, service in services.items() if "build" in service):
+            self.say(f"building {name}")
+            if why := self._compose(document, "build", "--force-rm", name):
+                raise InputError(f"{name} cannot be built", hint=why)
+        for name in services:
+            try:
+                self.api.inspect_image(image := self._copy.image_of(name))
+            except docker.errors.NotFound:
+                self.say(f"pulling {image}")
+                if why := self._compose(document, "pull", name):
+                    raise InputError(f"{name}: the image {image} is not here, and cannot be pulled", hint=why) from None
+            images[name] = self.api.inspect_image(image)
+        return images
+
+    def _compose(self, document: Mapping[str, Any], *words: str, timeout_s: float | None = None) -> str:
+        """Run Compose on the copy. Returns the end of its output if it fails."""
+        file, log = self._directory / "compose.yaml", self._directory / "compose.log"
+        # JSON, because the versions of Compose disagree on whether a bare 1e3 or 0o7 is text.
+        state.write_private(file, json.dumps(document, ensure_ascii=False, default=str).encode(), durable=False)
+        project = [f"--project-name={self.id}", f"--project-directory={self.project.directory}", f"--file={file}"]
+        env = os.environ | {removal.MARK_VARIABLE: self.id, "DOCKER_HOST": engine.place().url}
+        with log.open("wb") as out:
+            try:
+                argv = [*compose_command(), *project, *words]
+                subprocess.run(
+                    argv, stdin=subprocess.DEVNULL, stdout=out, stderr=out, env=env, timeout=timeout_s, check=True
+                )
+            except subprocess.TimeoutExpired:
+                return f"Compose was still waiting after {timeout_s:g} s"
+            except subprocess.CalledProcessError as error:
+                return self.project.redact(tail(log, 8)) or f"Compose exited with {error.returncode}"
+        return ""
+
+    def start(self, commands: Mapping[str, Sequence[str]]) -> None:
+        """Start the copy with new containers and new data, and with other ``commands`` for some services."""
+        removal.clear(self.api, self.host, self.id)
+        for name in ("disks", "files"):
+            (self._directory / name).mkdir(exist_ok=True)
+        how = {"leave_out": _for_agent(str(state.home())), "timeout_s": COPY_S}
+        for source, target in self.storage.copies.items():
+            self.host.call("copy_tree", source=_for_agent(source), target=str(target), **how)
+        devices = {}
+        for volume, source in self.storage.disks.items():
+            image = str(self._directory / "disks" / f"{volume}.img")
+            devices[volume] = self.host.call(
+                "make_volume", image=image, size=DISK_BYTES, source=_for_agent(source), **how
+            )
+        document = self._copy.for_running(self.storage, devices)
+        for name, command in commands.items():
+            document["services"][name]["command"] = [word.replace("$", "$$") for word in command]
+        if why := self._compose(document, "up", "--detach", "--no-build", timeout_s=START_S):
+            unwell = [name for name, found in self.containers().items() if any(map(trouble_of, found))]
+            raise Deviation("the copy did not start", hint="\n".join([why, *map(self.log_tail, unwell), ISOLATED]))
+
+    def containers(self) -> dict[str, list[Inspected]]:
+        """The containers of each service."""
+        found: dict[str, list[Inspected]] = {}
+        listed = self.api.containers(all=True, filters={"label": f"{PROJECT}={self.id}"})
+        for container in sorted(map(self.api.inspect_container, listed), key=lambda it: it["Name"]):
+            found.setdefault(container["Config"]["Labels"][SERVICE], []).append(container)
+        return found
+
+    def log_tail(self, service: str, lines: int = 5) -> str:
+        """The end of a service's output."""
+        output = self.api.logs(self.containers()[service][0]["Id"], tail=lines).decode(errors="replace")
+        return "\n".join(f"{service} | {line[:300]}" for line in self.project.redact(output).splitlines())
+
+    def sync(self) -> None:
+        """Write the volumes to disk. A power cut would else hit files that in production are months old."""
+        for service, (container, *_) in self.containers().items():
+            for path in self.storage.disks_of(service) if container["State"]["Pid"] else ():
+                self.host.call("sync_volume", path=f"/proc/{container['State']['Pid']}/root{path}")
+
+    def services_by_address(self) -> dict[str, str]:
+        found = self.containers().items()
+        return {address: name for name, each in found for it in each for address in networks_of(it).values()}
+
+    def count_requests(self, ports: Collection[int]) -> None:
+        networks = self.api.networks(filters={"label": f"{PROJECT}={self.id}"})
+        subnets = [it["Subnet"] for network in networks for it in network["IPAM"]["Config"] if "." in it["Subnet"]]
+        self.host.call("nft", text=firewall.count_requests(self.id, subnets, ports))
+
+    def requests(self) -> Counter[tuple[str, str]]:
+        """The packets with data that each service has sent to the ports of each other since :meth:`count_requests`."""
+        counted = firewall.parse_requests(self.host.call("run", argv=firewall.list_requests(self.id)))
+        services, found = self.services_by_address(), Counter[tuple[str, str]]()
+        for (sender, receiver), packets in counted.items():
+            if sender in services and receiver in services and services[sender] != services[receiver]:
+                found[services[sender], services[receiver]] += packets
+        return found
+
+
+def trouble_of(container: Inspected) -> str:
+    """Why a container is not ready; empty if it is, or if it is a job that has succeeded."""
+    status, code = container["State"]["Status"], container["State"]["ExitCode"]
+    if status == "running":
+        return check.trouble if (check := health_of(container)) else ""
+    return "" if (status, code) == ("exited", 0) else f"its container is {status} (exit code {code})"

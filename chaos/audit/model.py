@@ -1,0 +1,65 @@
+"""What an audit knows about a project."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from blackstart.nodes import CLIENT
+from loadgen.clients.base import Persistence
+
+Link = tuple[str, str]
+"""A service, and one that it calls."""
+
+
+def role_of(service: str) -> str:
+    """A service's name in target files, which allow fewer names than Compose."""
+    role = service.lower()
+    return role if role != CLIENT and role[0].isalnum() else f"service-{role}"
+
+
+@dataclass(frozen=True)
+class Store:
+    """A data store. ``data`` is its own file system, and ``settings`` are those with which its client can write."""
+
+    kind: str
+    cache: bool
+    data: str = ""
+    settings: Mapping[str, str] | None = None
+    password: str = field(default="", repr=False)
+    persistence: Persistence = field(default_factory=Persistence)
+
+
+@dataclass(frozen=True)
+class Service:
+    """A service that keeps running. Without a health check of its own, it is healthy if ``port`` takes connections."""
+
+    replicas: int = 1
+    has_health_check: bool = False
+    port: int = 0
+    store: Store | None = None
+
+
+@dataclass(frozen=True)
+class Traffic:
+    """The HTTP load. ``ports`` has the service and the port behind each port of localhost that it may use."""
+
+    ports: Mapping[int, tuple[str, int]] = field(default_factory=dict)
+    urls: tuple[str, ...] = ()
+    locustfile: str = ""
+    host: str = ""
+
+    def __bool__(self) -> bool:
+        return bool(self.urls or self.locustfile)
+
+
+@dataclass
+class Layout:
+    services: dict[str, Service]
+    traffic: Traffic
+    links: dict[Link, float] = field(default_factory=dict)
+    """Packets with requests per second, without a fault."""
+    usual_s: dict[str, float] = field(default_factory=dict)
+    """The median latency of each route that works without a fault."""
+    availability: float = 1.0
+    """Without a fault."""

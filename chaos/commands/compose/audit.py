@@ -1,0 +1,164 @@
+"""``blackstart audit``: from a Compose file to findings."""
+
+from __future__ import annotations
+
+import re
+import secrets
+import tempfile
+import time
+from pathlib import Path
+from typing import Annotated, Literal
+
+import typer
+
+from blackstart.errors import Deviation, InputError, Interrupted
+from chaos.audit.auditor import Auditor
+from chaos.audit.discovery import expected
+from chaos.audit.model import Traffic
+from chaos.audit.runner import targets_on
+from chaos.audit.series import chosen, conceivable, series
+from chaos.audit.traffic import traffic_of
+from chaos.commands.compose import show
+from chaos.commands.compose.options import (
+    RECOVERY_S,
+    TIMEOUT_S,
+    Allowed,
+    Files,
+    Locustfile,
+    OpenApi,
+    Profiles,
+    Skipped,
+    Subject,
+    Urls,
+    make_directory,
+    split,
+)
+from chaos.commands.run import finish, play
+from chaos.commands.terminal import console, results
+from chaos.engine.system import RunOptions
+from chaos.faults.fields import duration
+from chaos.playbook import find
+from cluster.documents.source import read_text
+from reports.audit import render
+from reports.audit.result import KINDS, Audit, Untested
+
+app = typer.Typer(add_completion=False)
+
+
+@app.command()
+def audit(
+    files: Files = None,
+    urls: Urls = None,
+    openapi: OpenApi = None,
+    locustfile: Locustfile = None,
+    profiles: Profiles = None,
+    skipped: Skipped = None,
+    allowed: Allowed = None,
+    only: Annotated[list[str] | None, typer.Option(help="A fault, service or experiment to play; repeatable.")] = None,
+    accept: Annotated[Path | None, typer.Option(metavar="FILE", help="Ids of accepted findings, one a line.")] = None,
+    timeout: Annotated[str, typer.Option(help="A request hangs if it is unanswered for so long.")] = f"{TIMEOUT_S:g}s",
+    recovery: Annotated[str, typer.Option(help="How long recovery may take.")] = f"{RECOVERY_S:g}s",
+    playbook: Annotated[str | None, typer.Option("--play", help="Play this playbook instead of the series.")] = None,
+    targets: Annotated[Path | None, typer.Option(metavar="FILE", help="The target file for --play.")] = None,
+    out: Annotated[Path, typer.Option(help="Where the audit's directory goes.")] = Path("runs"),
+    dry: Annotated[bool, typer.Option("--dry-run", "--dry", help="Print the plan; nothing is started.")] = False,
+    as_json: Annotated[bool, typer.Option("--json", help="Print audit.json on stdout.")] = False,
+    as_markdown: Annotated[bool, typer.Option("--markdown", help="Print a summary in Markdown on stdout.")] = False,
+) -> None:
+    """Break a private copy of a Compose project, and report what hangs, stays down or loses data.
+
+    Your running project and its data are never touched.
+    """
+    timeout_s, recovery_s = _seconds("--timeout", timeout, 2, 120), _seconds("--recovery", recovery, 5, 3600)
+    if as_markdown and (as_json or dry):
+        raise InputError("--markdown cannot go with --json or --dry-run")
+    if bool(playbook) != bool(targets) or (
+        playbook and any((urls, openapi, locustfile, only, accept, dry, as_markdown))
+    ):
+        raise InputError("--play and --targets go together, and their files decide the load and the faults")
+    accepted = _accepted(accept) if accept else []
+    subject = Subject(files, profiles, skipped, allowed)
+    traffic, untested = traffic_of(subject.project, urls or (), openapi, locustfile)
+    chosen(conceivable(list(subject.project.services)), only := split(only))
+    if playbook and targets:
+        _play_one(subject, traffic, playbook, targets, out, as_json=as_json)
+    if dry:
+        show.plan(subject, expected(subject.project, traffic), only, timeout_s, as_json=as_json)
+        return
+    directory = out / time.strftime(f"%Y%m%dT%H%M%SZ-audit-{secrets.token_hex(2)}", time.gmtime())
+    untested += [Untested(f"untested:{name}", f"{name} is left out by --skip") for name in subject.skipped]
+    result = Audit(
+        project=subject.project.name,
+        directory=str(directory),
+        command=subject.command,
+        accepted=accepted,
+        untested=untested,
+    )
+    make_directory(directory)
+    _audit(subject, traffic, only, result, timeout_s, recovery_s)
+    show.result(result, results(beside_json=as_json or as_markdown))
+    if as_json or as_markdown:
+        print((directory / (render.RESULT if as_json else render.SUMMARY)).read_text(encoding="utf-8").rstrip())
+    raise typer.Exit(result.exit_code)
+
+
+def _audit(
+    subject: Subject, traffic: Traffic, only: list[str], result: Audit, timeout_s: float, recovery_s: float
+) -> None:
+    """Play the series. However that ends, the report has what was found until then."""
+    began, directory = time.monotonic(), Path(result.directory)
+    cut_short: Literal["interrupted", "aborted"] | None = "aborted"
+    try:
+        with subject.running(traffic, directory, timeout_s) as runner:
+            auditor = Auditor(runner, result, recovery_s, lambda finding: show.finding(finding, console()))
+            show.discovered(result)
+            experiments = chosen(everything := list(series(runner.layout)), only)
+            if left_out := len(everything) - len(experiments):
+                result.untested.append(Untested("untested:only", f"--only leaves out {left_out} of the experiments"))
+            for number, experiment in enumerate(experiments):
+                show.progress(experiments, number, runner.layout, timeout_s)
+                auditor.examine(experiment)
+        cut_short = None
+    except (KeyboardInterrupt, Interrupted, Deviation) as error:
+        if not result.services:
+            raise
+        cut_short = "aborted" if isinstance(error, Deviation) else "interrupted"
+        result.untested.append(
+            Untested("untested:rest", f"the audit ended early: {str(error) or 'it was interrupted'}")
+        )
+    finally:
+        result.seconds = round(time.monotonic() - began, 1)
+        result.conclude(cut_short)
+        if any(directory.iterdir()):
+            render.publish(result, directory)
+        else:
+            directory.rmdir()
+
+
+def _play_one(subject: Subject, traffic: Traffic, playbook: str, targets: Path, out: Path, *, as_json: bool) -> None:
+    find(playbook)
+    load = targets_on("copy", targets).load
+    traffic = traffic_of(subject.project, load.urls, None, None)[0] if load else traffic
+    with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as runner:
+        game, verdict = play(runner.prepare(playbook, targets), RunOptions(out=out), console(), None, no_human=False)
+        runner.redact(game.run)
+    finish(game, verdict, as_json=as_json)
+
+
+def _seconds(option: str, text: str, least: float, most: float) -> float:
+    try:
+        value = duration(text)
+    except ValueError as error:
+        raise InputError(f"{option}: {error}") from None
+    if not least <= value <= most:
+        raise InputError(f"{option} must be between {least}s and {most}s")
+    return value
+
+
+def _accepted(path: Path) -> list[str]:
+    lines = [line.partition("#")[0].strip() for line in read_text(path).splitlines()]
+    for number, line in enumerate(lines, 1):
+        if line and not re.fullmatch(rf"({'|'.join(KINDS)}|untested):[^\s,;]+", line):
+            hint = "Write one id on each line, such as hang:db. A comment begins with #."
+            raise InputError(f"{path}, line {number}: {line[:80]!r} is not the id of a finding", hint=hint)
+    return [line for line in lines if line]

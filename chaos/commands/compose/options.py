@@ -1,0 +1,78 @@
+"""What ``audit`` and ``init`` share."""
+
+from __future__ import annotations
+
+import shlex
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from blackstart.errors import InputError
+from chaos.audit.copy import project
+from chaos.audit.copy.firewall import ALLOWANCES
+from chaos.audit.copy.sandbox import private_copy, refuse_unsafe
+from chaos.audit.model import Traffic
+from chaos.audit.runner import Runner
+from chaos.commands.operating.suite import signals_interrupt
+from chaos.commands.terminal import console
+from chaos.nemesis.lockout import refuse_if_locked
+
+TIMEOUT_S, RECOVERY_S = 10.0, 45.0
+REPEAT_S = 20.0
+
+Files = Annotated[list[Path] | None, typer.Argument(help="Compose files, or their directory; by default, this one.")]
+Urls = Annotated[
+    list[str] | None, typer.Option("--url", help="A route to GET, such as http://localhost:8080/cart; repeatable.")
+]
+OpenApi = Annotated[Path | None, typer.Option(metavar="FILE", help="Request the GET routes of an OpenAPI file.")]
+Locustfile = Annotated[Path | None, typer.Option(metavar="FILE", help="Generate the load with Locust.")]
+Profiles = Annotated[list[str] | None, typer.Option("--profile", help="A Compose profile to enable; repeatable.")]
+Skipped = Annotated[
+    list[str] | None, typer.Option("--skip", metavar="SERVICE", help="Leave it out of the copy; repeatable.")
+]
+Allowed = Annotated[
+    list[str] | None, typer.Option("--allow", help="Let the copy reach: dns, outside or host; repeatable.")
+]
+
+
+def split(values: Sequence[str] | None) -> list[str]:
+    """The values of a repeatable option, which may also be separated by commas."""
+    return [part.strip() for value in values or () for part in value.split(",") if part.strip()]
+
+
+class Subject:
+    """The project that the options describe. Raises :class:`InputError` if it cannot be copied."""
+
+    def __init__(self, files: Files, profiles: Profiles, skipped: Skipped, allowed: Allowed) -> None:
+        self.skipped, self.allowed = split(skipped), split(allowed)
+        if unknown := set(self.allowed) - set(ALLOWANCES):
+            raise InputError(f"--allow takes {', '.join(ALLOWANCES)}, not '{min(unknown)}'")
+        self.project = project.load(files or (), split(profiles), self.skipped)
+        refuse_unsafe(self.project)
+        options = {"profile": split(profiles), "skip": self.skipped, "allow": self.allowed}
+        flags = [f"--{name}={value}" for name, values in options.items() for value in values]
+        self.command = shlex.join(["blackstart", "audit", *map(str, files or ()), *flags])
+        self._said: dict[str, float] = {}
+
+    def say(self, text: str) -> None:
+        """Print progress. The same line comes again only after a while."""
+        if time.monotonic() > self._said.get(text, 0.0):
+            self._said[text] = time.monotonic() + REPEAT_S
+            console().print(f"  {text}", style="dim", markup=False, emoji=False, soft_wrap=True)
+
+    @contextmanager
+    def running(self, traffic: Traffic, directory: Path, timeout_s: float) -> Iterator[Runner]:
+        refuse_if_locked()
+        with signals_interrupt(), private_copy(self.project, self.allowed, self.say) as sandbox:
+            yield Runner(sandbox, traffic, directory, timeout_s)
+
+
+def make_directory(path: Path) -> None:
+    try:
+        path.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise InputError(f"cannot make {path}: {error.strerror}", hint="Choose another place with --out.") from None

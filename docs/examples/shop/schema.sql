@@ -1,0 +1,4 @@
+CREATE TABLE products (name text PRIMARY KEY);
+CREATE TABLE orders (id serial PRIMARY KEY, product text REFERENCES products);
+INSERT INTO products VALUES ('candle'), ('torch'), ('generator');
+INSERT INTO orders (product) VALUES ('candle');

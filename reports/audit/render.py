@@ -1,0 +1,117 @@
+"""An audit's files: ``audit.json``, ``report.html``, ``junit.xml`` and ``summary.md``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from reports.audit.result import KINDS, Audit
+from reports.phrases import listed
+from reports.render import markdown
+from reports.render.junit import junit
+from reports.render.suite import plain_page
+from reports.rundir import CheckResult, Verdict
+
+RESULT, SUMMARY, PAGE = "audit.json", "summary.md", "report.html"
+COLUMN, ROW = 140, 104
+
+
+def publish(audit: Audit, directory: Path) -> None:
+    (directory / RESULT).write_bytes(msgspec.json.encode(audit) + b"\n")
+    (directory / "junit.xml").write_bytes(junit(_as_verdict(audit)))
+    (directory / SUMMARY).write_text(_markdown(audit) + "\n", encoding="utf-8")
+    page = plain_page("audit.html.j2", audit=audit, kinds=KINDS, notes=dict(notes(audit)), graph=_graph(audit))
+    (directory / PAGE).write_text(page, encoding="utf-8")
+
+
+def matrix(audit: Audit) -> tuple[list[str], list[list[str]]]:
+    """The titles and rows of the table of routes by fault."""
+    rows = [it for it in audit.experiments if it.routes.keys() == audit.routes.keys()]
+    titles = ["Experiment", *audit.routes, "Recovery"]
+    return titles, [[it.name, *(it.routes[route].text for route in audit.routes), it.recovery] for it in rows]
+
+
+def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
+    """The sections after the matrix that have content."""
+    caches = [it.name for it in audit.services if it.cache]
+    manual = [it.name for it in audit.services if not it.restart_policy]
+    sections = {
+        "Data stores": [
+            *(
+                f"When {it.title}{f' with {listed(it.settings)}' if it.settings else ''}, {it.writes.summary}."
+                for it in audit.experiments
+                if it.writes
+            ),
+            *(
+                f"{it} counts as a cache, which may lose data. If it is none, label it blackstart.cache=false."
+                for it in caches
+            ),
+        ],
+        "Retries": [line for it in audit.experiments for line in it.retries],
+        "No restart policy": [f"Docker would not start {listed(manual)} after a crash; the audit does."]
+        if manual
+        else [],
+        "Not tested": [f"{it.why} [{it.id}]" if it.blocks else it.why for it in audit.untested],
+    }
+    return ((title, lines) for title, lines in sections.items() if lines)
+
+
+def _markdown(audit: Audit) -> str:
+    text = markdown.as_text
+    findings = [(it.id + " (accepted)" * it.accepted, f"{it.what} {it.detail}") for it in audit.findings]
+    parts = [
+        f"## {audit.verdict.upper()}: audit of {text(audit.project)}",
+        text(audit.headline),
+        markdown.table(("Finding", "What happens"), findings),
+        markdown.table(*matrix(audit)),
+        *(f"### {title}\n\n" + "\n".join(f"- {text(line)}" for line in lines) for title, lines in notes(audit)),
+    ]
+    return "\n\n".join(filter(None, parts))
+
+
+def _as_verdict(audit: Audit) -> Verdict:
+    """A case for each finding, for each experiment without one, and for what was not tested."""
+    checks = [
+        CheckResult(
+            name=it.id, result="skipped" if it.accepted else "failed", why=it.what, findings=[{"what": it.detail}]
+        )
+        for it in audit.findings
+    ]
+    involved = {name for it in audit.findings for name in it.experiments}
+    checks += [CheckResult(name=it.name, result="ok") for it in audit.experiments if it.name not in involved]
+    checks += [
+        CheckResult(name=it.id, result="unknown" if it in audit.gaps() else "skipped", why=it.why)
+        for it in audit.untested
+    ]
+    return Verdict(
+        verdict=audit.verdict,
+        why=[audit.headline],
+        playbook=audit.project,
+        runtime="audit",
+        seconds=audit.seconds,
+        checks=checks,
+    )
+
+
+class Graph(NamedTuple):
+    width: int
+    height: int
+    centres: dict[str, tuple[float, float]]
+    involved: set[str]
+    """The services that findings name."""
+
+
+def _graph(audit: Audit) -> Graph:
+    rows = [
+        [it.name for it in audit.services if it.tier == tier] for tier in sorted({it.tier for it in audit.services})
+    ]
+    width = COLUMN * max([2, *map(len, rows)])
+    centres = {
+        name: (width * (x + 0.5) / len(row), ROW * (y + 0.5))
+        for y, row in enumerate(rows)
+        for x, name in enumerate(row)
+    }
+    return Graph(width, ROW * len(rows), centres, {it.id.split(":")[1] for it in audit.findings})

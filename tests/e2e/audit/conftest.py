@@ -1,0 +1,24 @@
+import secrets
+
+import pytest
+
+from tests.e2e.audit.images import stand_ins
+from tests.e2e.systems.conftest import Project
+from tests.helpers.blackstart import Blackstart
+
+
+@pytest.fixture(scope="session")
+def images():
+    yield from stand_ins()
+
+
+@pytest.fixture
+def project(images, tmp_path):
+    folder = tmp_path / f"original-{secrets.token_hex(4)}"
+    folder.mkdir()
+    (folder / ".env").write_text("".join(f"{name}={image}\n" for name, image in images.items()))
+    made = Project(folder, Blackstart(tmp_path, "docker", cwd=tmp_path))
+    yield made
+    for process in made.blackstart.started:
+        process.terminate()
+        process.wait()

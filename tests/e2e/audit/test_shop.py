@@ -1,0 +1,38 @@
+"""The whole series finds the five flaws of the example, and nothing once they are repaired."""
+
+import shutil
+
+import pytest
+
+from tests.helpers.places import ROOT
+from tests.helpers.programs import needs
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.docker,
+    pytest.mark.root,
+    pytest.mark.timeout(1800),
+    needs("docker-compose"),
+    needs("haproxy"),
+]
+
+
+def audit(project, *files):
+    shutil.copytree(ROOT / "docs/examples/shop", project.folder, dirs_exist_ok=True)
+    project.blackstart.cwd = project.folder
+    return project.blackstart.call("audit", *files, "--openapi=openapi.yaml", "--json", timeout_s=1700)
+
+
+def test_flawed(project):
+    code, result = audit(project)
+    found = [it["id"] for it in result.get("findings", ())]
+    assert (code, found) == (1, ["loss:db", "down:web", "recovery:db", "hang:db", "cache:cache"]), (
+        project.blackstart.said()
+    )
+    assert "With synchronous_commit=on, 0 of" in result["findings"][0]["detail"]
+    assert result["dependencies"] == [["proxy", "web"], ["web", "cache"], ["web", "db"]]
+
+
+def test_repaired(project):
+    code, result = audit(project, "compose.yaml", "repaired.yaml")
+    assert (code, result.get("findings")) == (0, []), project.blackstart.said()

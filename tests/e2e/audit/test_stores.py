@@ -1,0 +1,66 @@
+"""Data stores are found by what answers, their losses are explained, and the shipped clients keep the contract."""
+
+import pytest
+
+from loadgen.clients import PASSWORD_VARIABLE
+from tests.helpers.platform.clients import keeps_the_contract
+from tests.helpers.programs import needs
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.docker,
+    pytest.mark.root,
+    pytest.mark.timeout(1800),
+    needs("docker-compose"),
+    needs("haproxy"),
+]
+PASSWORD = "op3n-sesame"
+STORES = f"""services:
+  postgres:
+    image: ${{POSTGRES_IMAGE}}
+    command: sh -c 'exec postgres -c synchronous_commit=off -c wal_writer_delay=2s'
+    environment: {{POSTGRES_PASSWORD_FILE: /run/secrets/password}}
+    secrets: [password]
+  mysql:
+    image: ${{MARIADB_IMAGE}}
+    command: mariadbd --innodb-flush-log-at-trx-commit=2
+    environment: {{MARIADB_ROOT_PASSWORD: {PASSWORD}}}
+  redis:
+    image: ${{PYTHON_IMAGE}}
+    command: redis-server --dir /data --requirepass {PASSWORD}
+    volumes: [./redis:/data]
+  etcd:
+    image: ${{PYTHON_IMAGE}}
+    command: etcd --data-dir /data --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://0.0.0.0:2379
+    volumes: [/data]
+secrets:
+  password: {{file: ./password}}
+"""
+
+
+@pytest.fixture
+def stores(project):
+    (project.folder / "compose.yaml").write_text(STORES)
+    (project.folder / "password").write_text(f"{PASSWORD}\n")
+    yield project
+    project.compose("down", "--volumes", "--timeout", "0")
+
+
+def test_losses_are_found_and_gone_with_the_safe_setting(stores):
+    code, result = stores.blackstart.call(
+        "audit", str(stores.folder), "--only=power-off:*:writes", "--json", timeout_s=1200
+    )
+    found = {it["id"]: it["detail"] for it in result.get("findings", ())}
+    assert (code, set(found)) == (1, {"loss:postgres", "loss:mysql", "loss:redis"}), stores.blackstart.said()
+    assert all(", 0 of " in detail for detail in found.values()), found
+    assert all(it["store"] == it["name"] for it in result["services"])
+    assert not any(it["blocks"] for it in result["untested"])
+    written = [path.read_bytes() for path in (stores.blackstart.home / "runs").rglob("*") if path.is_file()]
+    assert PASSWORD.encode() not in b"".join(written) + stores.blackstart.said().encode()
+
+
+@pytest.mark.parametrize("client", ["postgres", "mysql", "redis", "etcd"])
+def test_a_client_keeps_the_contract(stores, client, monkeypatch):
+    monkeypatch.setenv(PASSWORD_VARIABLE, "" if client == "etcd" else PASSWORD)
+    stores.compose("up", "-d", client)
+    keeps_the_contract(client, stores.address(client), lambda: stores.compose("kill"))

@@ -1,0 +1,133 @@
+"""Nothing of the original's survives in the Compose file of its copy."""
+
+import json
+import os
+
+import pytest
+import yaml
+
+from blackstart.errors import InputError
+from chaos.audit.copy.document import Copy
+from chaos.audit.copy.project import Port, Project, load, normalized
+from chaos.audit.copy.sandbox import refuse_unsafe
+from chaos.audit.copy.storage import Storage
+from cluster.runtime.victimops.volumes import copy_tree, survey_tree
+from tests.helpers.programs import needs
+
+
+@pytest.fixture
+def project(tmp_path):
+    return lambda text, **how: Project(
+        "shop", tmp_path, normalized(yaml.safe_load(text.replace("HERE", str(tmp_path))), **how)
+    )
+
+
+def documents(project, declared=None):
+    copy, storage = Copy(project, "bs000000"), Storage(project, declared or {}, project.directory / "copy")
+    return copy.for_images(), copy.for_running(storage, dict.fromkeys(storage.disks, "/dev/loop99")), storage
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "network_mode: host", "network_mode: container:db", "pid: host", "ipc: host", "uts: host", "userns_mode: host",
+        "cgroup_parent: x", "privileged: true", "devices: [/dev/sda]", "volumes_from: [container:db]", "gpus: all",
+        "external_links: [db]", "cap_add: [SYS_ADMIN]", "cap_add: [ALL]", "security_opt: [seccomp=unconfined]",
+        "volumes: [/var/run/docker.sock:/s:ro]", "volumes: [/:/host:ro]", "volumes: [/var/lib:/host:ro]",
+        "volumes: [{type: npipe, target: /p}]", "use_api_socket: true", "post_start: [{privileged: true}]",
+        "build: {context: ., network: host}", "secrets: [outside]", "a_key_of_the_future: 1",
+        "deploy: {resources: {reservations: {devices: [{count: 1}]}}}",
+    ],
+)  # fmt: skip
+def test_what_could_reach_out_is_refused_by_name(project, setting):
+    text = (
+        "secrets: {outside: {external: true}}\nservices:\n  good: {image: x, privileged: false}\n  bad:\n    " + setting
+    )
+    with pytest.raises(InputError, match=f"(?s)private:\n  bad: {setting.partition(':')[0]}.*--skip bad"):
+        refuse_unsafe(project(text))
+    refuse_unsafe(project(text, skip=["bad"]))
+
+
+def test_names_drivers_and_addresses_are_replaced(project):
+    images, running, _ = documents(project("""
+        name: theirs
+        services:
+          web:
+            build: {context: /src, tags: [theirs], cache_to: [theirs]}
+            image: theirs/web
+            container_name: front
+            labels: {traefik.rule: theirs}
+            logging: {driver: theirs}
+            pull_policy: theirs
+            dns: [theirs]
+            ports: ["80:80"]
+            networks: {back: {ipv4_address: theirs}, edge: {}}
+            volumes: ["data:/data", "shared:/shared"]
+            depends_on: {skipped: {condition: theirs}}
+          worker: {image: "theirs/web:latest", volumes: ["shared:/shared"]}
+          skipped: {image: theirs}
+          debug: {image: theirs, profiles: [debug]}
+        networks:
+          back: {name: theirs, driver: theirs, ipam: {config: [{subnet: theirs}]}}
+          edge: {name: theirs, external: true}
+        volumes:
+          data: {name: theirs, driver: theirs, driver_opts: {device: theirs}}
+          shared: {name: theirs, external: true}
+    """, skip=["skipped"]))  # fmt: skip
+    for word in ("theirs", "external", "container_name", "ports"):
+        assert word not in json.dumps([images, running])
+    web, worker = running["services"].values()
+    assert web["image"] == worker["image"]
+    assert web["networks"]["back"] == {"aliases": ["front"]}
+
+
+def test_writable_bind_mounts_are_copies_that_overlap_as_the_originals_do(project, tmp_path):
+    for name in ("app/static", "app/pg", "conf"):
+        (tmp_path / name).mkdir(parents=True)
+    (tmp_path / "link").symlink_to(tmp_path / "app")
+    text = """services:
+        web: {image: x, volumes: [HERE/link:/app]}
+        proxy: {image: x, volumes: [HERE/app/static:/srv:ro, HERE/conf:/conf:ro, HERE/absent:/absent:ro]}
+        db: {image: postgres, volumes: [HERE/app/pg:/pg/]}
+        cache: {image: redis, tmpfs: /scratch}"""
+    storage = documents(project(text), {"db": ["/pg"], "cache": ["/data", "/scratch"]})[2]
+    sources = [it["source"].removeprefix(f"{tmp_path}/") for name in ("web", "proxy") for it in storage.mounts[name]]
+    assert sources == ["copy/0", "copy/0/static", "conf", "copy/1"]
+    assert (storage.disks_of("db"), storage.disks_of("cache")) == (["/pg"], ["/data"])
+    assert list(storage.disks.values()) == [f"{tmp_path}/app/pg", ""]
+
+
+def test_a_copy_keeps_modes_and_links_but_no_pipe(tmp_path):
+    (source := tmp_path / "source").mkdir(mode=0o700)
+    (source / "run").touch(mode=0o750)
+    (source / "link").symlink_to(tmp_path)
+    assert survey_tree(str(source), 10)["special"] == ""
+    os.mkfifo(source / "pipe")
+    assert survey_tree(str(source), 10)["special"] == "pipe"
+    copy_tree(str(source), str(copy := tmp_path / "copy"), "/nothing")
+    assert sorted(os.listdir(copy)) == ["link", "run"]
+    assert [(copy / it).lstat().st_mode for it in (".", "run", "link")] == [
+        (source / it).lstat().st_mode for it in (".", "run", "link")
+    ]
+
+
+def test_secrets_are_redacted(project):
+    text = """services:
+        web: {environment: {API_TOKEN: ab$$cd, URL: "pg://me:hunter2@db/x", MODE: fast},
+              command: [x, --requirepass, sesame]}"""
+    assert project(text).redact("ab$cd hunter2 sesame fast") == "*** *** *** fast"
+
+
+@needs("docker-compose")
+@pytest.mark.long
+def test_compose_applies_overrides_variables_and_profiles(tmp_path):
+    (tmp_path / ".env").write_text("PORT=81\nCOMPOSE_PROFILES=on\nCOMPOSE_PROJECT_NAME=shop\n")
+    (tmp_path / "compose.yaml").write_text("""services:
+        web: &web {image: x, ports: ["127.0.0.1:${PORT}:80", "53:53/udp", "99"]}
+        extra: {image: x, profiles: ["on"]}
+        debug: {<<: *web, profiles: [debug]}""")
+    (tmp_path / "compose.override.yaml").write_text("services: {web: {volumes: [./data:/data]}}")
+    project = load([tmp_path / "compose.yaml"])
+    assert (project.name, set(project.services)) == ("shop", {"web", "extra"})
+    assert set(project.ports()) == {Port("web", 80, 81), Port("web", 99, 0)}
+    assert project.services["web"]["volumes"][0]["source"] == str(tmp_path / "data")

@@ -1,0 +1,105 @@
+"""The HTTP load reaches the copy, and nothing else."""
+
+import json
+import os
+import subprocess
+import sys
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from blackstart import Node
+from blackstart.errors import InputError
+from chaos.audit.copy.project import Project
+from chaos.audit.traffic import traffic_of
+from loadgen.custom.recorder import ORDERS_VARIABLE, Orders
+from loadgen.custom.urls import get, routes_of
+from tests.helpers.places import ROOT
+
+PROJECT = Project("shop", Path(), {"services": {"web": {"ports": ["8080:80"]}}})
+
+
+@pytest.mark.parametrize(
+    "url",
+    [
+        "http://shop.invalid:8080/",
+        "http://localhost:8081/",
+        "ftp://localhost:8080",
+        "http://localhost:x",
+        "http://a:hunter2@localhost:8080",
+    ],
+)
+def test_other_hosts_are_refused(url, tmp_path):
+    (locustfile := tmp_path / "locustfile.py").write_text(f"class Buyer:\n    host = {url!r}\n")
+    for arguments in ([url], None, None), ([], None, locustfile):
+        with pytest.raises(InputError) as refusal:
+            traffic_of(PROJECT, *arguments)
+        assert "hunter2" not in str(refusal.value)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_routes_of_an_openapi_file(tmp_path, encoding):
+    sort = {"name": "sort", "in": "query", "required": True, "schema": {"enum": ["new"]}}
+    document = {
+        "servers": [{"url": "https://shop.invalid/v1"}],
+        "components": {"parameters": {"id": {"name": "id", "in": "path", "example": "a/b"}}},
+        "paths": {
+            "/items/{id}": {"parameters": [{"$ref": "#/components/parameters/id"}], "get": {"parameters": [sort]}},
+            "/users/{name}": {"get": {}},
+            "/orders": {"post": {}},
+        },
+    }
+    (path := tmp_path / "api.json").write_text(json.dumps(document, indent="\t"), encoding)
+    traffic, (left_out,) = traffic_of(PROJECT, ["localhost:8080"], path, None)
+    assert routes_of(list(traffic.urls)) == {"GET /v1/items/a%2Fb": "http://localhost:8080/v1/items/a%2Fb?sort=new"}
+    assert "no example for 'name'" in left_out.why
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.server.seen.append(self.headers["Host"])
+        self.send_response(500 if self.path == "/broken" else 200)
+        self.send_header("Content-Length", "5" if self.path == "/short" else "0")
+        self.end_headers()
+
+
+@pytest.fixture
+def servers():
+    """An original, its copy and a bystander, with the orders that map the first to the second."""
+    original, copy, _ = three = [ThreadingHTTPServer(("127.0.0.1", 0), Handler) for _ in range(3)]
+    for server in three:
+        server.seen, server.host = [], f"localhost:{server.server_port}"
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+    nodes = [Node("web", "127.0.0.1", "", "web")]
+    yield *three, Orders(run="", nodes=nodes, ports={original.server_port: f"web:{copy.server_port}"})
+    for server in three:
+        server.shutdown()
+        server.server_close()
+
+
+def test_urls_go_to_the_copy_with_their_own_host_header(servers):
+    original, copy, bystander, orders = servers
+    errors = [get(f"http://{original.host}{path}", orders) for path in ("/é x", "/broken", "/short")]
+    assert errors == [None, "HTTP 500", "the response was cut short"]
+    assert "not a port of the system" in get(f"http://{bystander.host}/", orders)
+    assert (original.seen, copy.seen, bystander.seen) == ([], [original.host] * 3, [])
+
+
+@pytest.mark.long
+def test_a_locustfile_cannot_leave_the_copy(servers, tmp_path):
+    original, copy, bystander, orders = servers
+    (tmp_path / "orders.json").write_bytes(msgspec.json.encode(orders))
+    program = f"""
+import locust, contextlib, urllib.request, requests, geventhttpclient.useragent
+import loadgen.custom.locust_recorder
+for get in requests.get, urllib.request.urlopen, geventhttpclient.useragent.UserAgent(max_retries=0).urlopen:
+    get("http://{original.host}/")
+    with contextlib.suppress(OSError):
+        get("http://{bystander.host}/")
+"""
+    env = os.environ | {ORDERS_VARIABLE: str(tmp_path / "orders.json"), "http_proxy": f"http://{bystander.host}"}
+    subprocess.run([sys.executable, "-c", program], env=env, cwd=ROOT, check=True)
+    assert (original.seen, len(copy.seen), bystander.seen) == ([], 3, [])

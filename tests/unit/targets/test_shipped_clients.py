@@ -1,0 +1,34 @@
+"""The shipped clients that need no container; tests/e2e has the others."""
+
+import sys
+from contextlib import ExitStack
+from urllib.parse import urlsplit
+
+import pytest
+
+from chaos.audit.sockets import protocol_at
+from loadgen.clients import PASSWORD_VARIABLE
+from loadgen.custom.plugin import BadClient, load_client
+from tests.helpers.embedded import serving
+from tests.helpers.platform.clients import keeps_the_contract
+
+
+@pytest.mark.long
+def test_dynamodb_is_recognised_and_its_client_keeps_the_contract(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    with ExitStack() as stack:
+        cluster = stack.enter_context(serving(tmp_path))
+        port = urlsplit(cluster.endpoints["a"]).port
+        assert protocol_at("127.0.0.1", port) == "dynamodb"
+        monkeypatch.setenv(PASSWORD_VARIABLE, cluster.secret_key)
+        settings = {"port": str(port), "user": cluster.access_key, "region": cluster.region}
+        keeps_the_contract("dynamodb", "127.0.0.1", stack.close, **settings)
+
+
+def test_a_misspelt_setting_and_a_missing_driver_are_named(monkeypatch):
+    with pytest.raises(BadClient, match="no setting 'db'; it has port, user, database"):
+        load_client("mariadb", settings={"db": "shop"})
+    monkeypatch.delitem(sys.modules, "loadgen.clients.mysql")
+    monkeypatch.setitem(sys.modules, "pymysql", None)
+    with pytest.raises(BadClient, match=r"blackstart\[mysql\]"):
+        load_client("mariadb")

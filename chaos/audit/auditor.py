@@ -49,6 +49,9 @@ class Auditor:
             for suspect in again.suspects:
                 if any(it.id == suspect.id or (it.lasting and suspect.lasting) for it in suspects):
                     self._report(suspect, again)
+                    # So that the tables have the figures of the finding.
+                    outcome.run, outcome.routes, outcome.writes = again.seen.run, again.cells, again.seen.writes
+                    outcome.waited_s = round(again.seen.ended_s - again.seen.healing_s)
             if (took_s := again.recovery_s()) is not None and outcome.recovery_s is None:
                 outcome.recovery_s = took_s
             if not again.trouble:

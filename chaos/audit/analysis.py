@@ -10,6 +10,7 @@ from typing import NamedTuple
 from chaos.audit.model import Layout, Link
 from chaos.audit.series import SILENT, Experiment
 from loadgen.custom.ports import host_and_port
+from loadgen.custom.recorder import UNANSWERED
 from loadgen.custom.urls import routes_of
 from reports.audit.result import Cell, Writes
 from reports.phrases import latency, shortened, whole_percent
@@ -44,6 +45,10 @@ class Observation:
     writes: Writes | None = None
     busy_host: bool = False
 
+    @property
+    def waited_s(self) -> float:
+        return self.ended_s - self.healing_s
+
 
 class Suspect(NamedTuple):
     """A finding that has been seen once. ``affected`` are routes or services."""
@@ -71,7 +76,7 @@ def usual_latencies(baseline: Observation) -> dict[str, float]:
     return {route: median(it.took_s for it in each) for route, each in routes if not any(it.error for it in each)}
 
 
-def is_entry(experiment: Experiment, layout: Layout, route: str = "") -> bool:
+def _is_entry(experiment: Experiment, layout: Layout, route: str = "") -> bool:
     """Whether the fault stops the very service that the route, or any route, is sent to."""
     traffic, urls = layout.traffic, routes_of(list(layout.traffic.urls))
     sent_to = [urls[route]] if route in urls else filter(None, [*traffic.urls, traffic.host])
@@ -79,6 +84,10 @@ def is_entry(experiment: Experiment, layout: Layout, route: str = "") -> bool:
     return not experiment.caller and any(
         name == experiment.service for port, (name, _) in traffic.ports.items() if port in ports
     )
+
+
+def can_hang(experiment: Experiment, layout: Layout, route: str = "") -> bool:
+    return experiment.fault in SILENT and not _is_entry(experiment, layout, route)
 
 
 def is_cache_outage(experiment: Experiment, layout: Layout) -> bool:
@@ -117,7 +126,7 @@ class Analysis:
         ]
         if not during:
             return Cell("unknown", "no requests")
-        if self.experiment.fault in SILENT and not is_entry(self.experiment, self._layout, route):
+        if can_hang(self.experiment, self._layout, route):
             # The first that is delayed decides. Later ones may only be queueing behind calls that do time out.
             delayed = next((it for it in during if it.took_s > max(1.0, slow_above_s(usual_s))), None)
             if delayed and min(delayed.took_s, seen.healing_s - delayed.sent_s) >= self._timeout_s:
@@ -149,7 +158,7 @@ class Analysis:
 
     def _aftermath(self) -> Iterator[Suspect]:
         cause = self.experiment.service or "all"
-        later = f"After {self.experiment.title}, {{}} {self.seen.ended_s - self.seen.healing_s:.0f} s later"
+        later = f"After {self.experiment.title}, {{}} {self.seen.waited_s:.0f} s later"
         if down := self.seen.down:
             # The others are unhealthy because of those that are not running, or because of the one that was hit.
             name = min(down, key=lambda it: ("not running" not in down[it], it != cause, it))
@@ -173,6 +182,11 @@ class Analysis:
                 f"requests for {shortened(list(failing))} fail ({mode(failing.values())}), although it is only a cache"
             )
             yield Suspect(f"cache:{name}", f"When {title}, {what}.", tuple(failing))
+
+    def unanswered(self) -> list[str]:
+        """The routes whose requests went unanswered, although the first that the fault delayed did not."""
+        routes = (route for route in self._routes if can_hang(self.experiment, self._layout, route))
+        return [route for route in routes if self.cells[route].error == UNANSWERED]
 
     def recovery_s(self) -> float | None:
         """From the end of the fault until all services were healthy and no request failed; None if that never came."""

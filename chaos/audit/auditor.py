@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Sequence
 
 from chaos.audit import stores
@@ -10,9 +11,11 @@ from chaos.audit.playbooks import AFTER_S
 from chaos.audit.runner import Runner
 from chaos.audit.series import Experiment, tiers
 from reports.audit.result import Audit, Finding, Outcome, ServiceInfo, Untested
-from reports.phrases import listed
+from reports.phrases import listed, shortened
 
 FIRST_WAIT_S = 10.0
+MYSQL_RETRY_S = 60.0
+"""How long MySQL waits before it tries a full disk again."""
 CUTS_MAX = 6
 """A store that syncs periodically loses nothing if its power fails just after a sync, so one cut may not show it."""
 
@@ -37,34 +40,40 @@ class Auditor:
         if self._unsafe_settings(experiment):
             first = self._cut_until_loss(first)
         outcome = self._record(first)
-        suspects = [it for it in first.suspects if not self._add_to_known(it, first)]
-        # Three plays at most: one that disagrees with the first does not clear the suspect by itself.
-        for _ in range(2):
-            if not suspects:
-                return
+        pending = {it.id: it for it in first.suspects if not self._add_to_known(it, first)}
+        misses = Counter[str]()
+        # One replay that disagrees does not clear a suspect, and a replay may raise a new one.
+        while suspects := [it for it in pending.values() if misses[it.id] < 2]:
             self._runner.sandbox.say(
                 f"playing {experiment.name} again, to confirm {listed([it.id for it in suspects])}"
             )
             again = self._replay(first, suspects)
+            misses.update(it.id for it in suspects)
             for suspect in again.suspects:
-                if any(it.id == suspect.id or (it.lasting and suspect.lasting) for it in suspects):
+                if suspect.id in (it.id for it in suspects):
+                    del pending[suspect.id]
                     self._report(suspect, again)
                     # So that the tables have the figures of the finding.
                     outcome.run, outcome.routes, outcome.writes = again.seen.run, again.cells, again.seen.writes
-                    outcome.waited_s = round(again.seen.ended_s - again.seen.healing_s)
-            if (took_s := again.recovery_s()) is not None and outcome.recovery_s is None:
+                    outcome.recovery_s, outcome.waited_s = again.recovery_s(), round(again.seen.waited_s)
+                elif not self._add_to_known(suspect, again):
+                    pending[suspect.id] = suspect
+            if outcome.recovery_s is None and (took_s := again.recovery_s()) is not None:
                 outcome.recovery_s = took_s
-            if not again.trouble:
-                # With the full time, a service has either been reported or come back.
-                suspects = [it for it in suspects if not it.lasting and it.id not in {it.id for it in again.suspects}]
-        for suspect in suspects:
-            why = f"seen once, but not again: {suspect.what}"
-            self._result.untested.append(
-                Untested(f"untested:{suspect.id}", why, suspect.kind == "loss" or bool(again.trouble))
-            )
+                if took_s > first.seen.waited_s / 2:  # it was only slow
+                    pending = {name: it for name, it in pending.items() if not it.lasting}
+        for it in pending.values():
+            why, blocks = f"seen once, but not again: {it.what}", it.kind == "loss" or bool(again.trouble)
+            self._result.untested.append(Untested(f"untested:{it.id}", why, blocks))
+
+    def _full_wait_s(self, experiment: Experiment) -> float:
+        store = self._layout.services[experiment.service].store if experiment.fault == "disk-full" else None
+        return self._recovery_s + (MYSQL_RETRY_S if store and store.kind == "mysql" else 0.0)
 
     def _first_wait_s(self, experiment: Experiment) -> float:
         """How long to wait for recovery at first. A suspect gets the full time when it is played again."""
+        if experiment.writes:  # they can be checked only once the store is back
+            return self._full_wait_s(experiment)
         slowest_s = max((it.recovery_s or 0.0 for it in self._result.experiments), default=0.0)
         return min(self._recovery_s, round(FIRST_WAIT_S * (1 if experiment.service else 2) + slowest_s))
 
@@ -83,11 +92,11 @@ class Auditor:
     def _replay(self, first: Analysis, suspects: Sequence[Suspect]) -> Analysis:
         first_s = self._first_wait_s(first.experiment)
         lasting, seen = any(it.lasting for it in suspects), first.seen
-        recovery_s = self._recovery_s if lasting else first_s
+        recovery_s = self._full_wait_s(first.experiment) if lasting else first_s
         # The playbook's probes see all routes together, and may have ended the wait although one was unwell.
-        unnoticed = lasting and (seen.ended_s - seen.healing_s < first_s or "overload" in {it.kind for it in suspects})
+        unnoticed = lasting and (seen.waited_s < first_s or "overload" in {it.kind for it in suspects})
         again = self._play(first.experiment, recovery_s, recovery_s if unnoticed else AFTER_S)
-        if any(it.lasting for it in again.suspects) and again.seen.ended_s - again.seen.healing_s < recovery_s:
+        if any(it.lasting for it in again.suspects) and again.seen.waited_s < recovery_s:
             again = self._play(first.experiment, recovery_s, recovery_s)
         return self._cut_until_loss(again) if suspects[0].kind == "loss" and not lasting else again
 
@@ -106,7 +115,7 @@ class Auditor:
         experiment, seen = analysis.experiment, analysis.seen
         outcome = Outcome(
             name=experiment.name, title=experiment.title, run=seen.run, routes=analysis.cells, writes=seen.writes,
-            recovery_s=analysis.recovery_s(), waited_s=round(seen.ended_s - seen.healing_s),
+            recovery_s=analysis.recovery_s(), waited_s=round(seen.waited_s),
             retries=[*analysis.retries()], settings=list(self._unsafe_settings(experiment)),
         )  # fmt: skip
         if analysis.trouble:
@@ -114,6 +123,9 @@ class Auditor:
             self._result.untested.append(Untested(f"untested:{experiment.name}", why, blocks=True))
         else:
             self._result.experiments.append(outcome)
+            if routes := analysis.unanswered():
+                why = f"while {experiment.title}, later requests for {shortened(routes)} either hung or queued up"
+                self._result.untested.append(Untested(f"untested:{experiment.name}", why))
         return outcome
 
     def _add_to_known(self, suspect: Suspect, analysis: Analysis) -> bool:
@@ -121,6 +133,8 @@ class Auditor:
         for finding in self._result.findings:
             repeated = not analysis.experiment.service and finding.kind == suspect.kind
             if finding.id == suspect.id or (repeated and set(suspect.affected) <= set(finding.affected)):
+                if analysis.experiment.name in finding.experiments:
+                    return True
                 finding.experiments.append(analysis.experiment.name)
                 if suspect.kind == "loss":
                     finding.detail = self._compare_safe_settings(analysis.experiment)
@@ -139,6 +153,8 @@ class Auditor:
         self._result.add(finding)
         if suspect.kind == "down":
             finding.detail = self._runner.sandbox.log_tail(suspect.affected[0], 3)
+            if any(it.name in suspect.affected and not it.restart_policy for it in self._result.services):
+                finding.what += " It has no restart policy."
         elif suspect.kind == "loss":
             finding.detail = self._compare_safe_settings(experiment)
         self._found(finding)

@@ -74,22 +74,21 @@ class Discovery:
                 if trouble and container["State"]["Status"] == "exited" and now > own[-1] + 2 ** len(own):
                     own.append(now)
                     self._sandbox.api.start(container["Id"])
-                if trouble or (
-                    now < began + (START_S if known else PATIENCE_S) and self._port_missing(name, container, known)
-                ):
+                if trouble or self._awaits_port(name, container, known, now - began):
                     self._sandbox.say(f"waiting for {name}" + (f": {trouble}" if trouble else " to listen"))
                     unwell_at = time.monotonic()
             time.sleep(POLL_S)
 
-    def _port_missing(self, name: str, container: Inspected, known: Layout | None) -> bool:
-        """Whether a running container does not yet listen as expected."""
-        if not container["State"]["Running"]:
+    def _awaits_port(self, name: str, container: Inspected, known: Layout | None, waited_s: float) -> bool:
+        """Whether a running container does not listen as expected, but still may."""
+        if not container["State"]["Running"] or waited_s > START_S:
             return False
-        ports = sockets.listening(container["State"]["Pid"])
+        ports, declared = sockets.listening(container["State"]["Pid"]), self._declared_ports(name, container)
         if known:
             return name in known.services and known.services[name].port not in (0, *ports)
-        declared = self._declared_ports(name, container)
-        return not (declared & set(ports) if declared else ports or not self._kind_by_image(name))
+        if (kind := self._kind_by_image(name)) in SHIPPED:  # RabbitMQ opens other ports long before its own
+            return kind not in engine.at_once(partial(sockets.protocol_at, _address(container)), ports)
+        return bool(declared) and declared.isdisjoint(ports) and waited_s < PATIENCE_S
 
     def _declared_ports(self, name: str, container: Inspected) -> set[int]:
         exposed = re.findall(r"(\d+)/tcp", " ".join(container["Config"].get("ExposedPorts") or ()))
@@ -123,23 +122,38 @@ class Discovery:
             kind, port = found[0] if found else (self._kind_by_image(name), next(iter(ports), 0))
             store = self._store(name, container, kind, port) if kind and port else None
             services[name] = Service(1 + len(more), health_of(container) is not None, port, store)
-            if not port and health_of(container) is None:
-                self._note(f"health:{name}", f"{name} has no health check and no port, so only its running is checked")
+            if kind and not port:
+                self.note(f"writes:{name}", f"{name} has a data store's image, but does not listen", blocks=True)
+            elif not port and health_of(container) is None:
+                self.note(f"health:{name}", f"{name} has no health check and no port, so only its running is checked")
+        for name in sorted(self._sandbox.project.services.keys() - services.keys()):
+            serves = any(behind == name for behind, _ in wanted.ports.values())
+            self.note(name, f"{name} has exited with 0, and is taken for a job that is done", blocks=serves)
         if not services:
             raise Deviation("no service of the project keeps running")
         ports_in_use = {port: behind for port, behind in traffic.ports.items() if behind[0] in services}
+        if not traffic and not any(it.id.startswith("untested:route:") for it in self.untested):
+            serves = any(services[name].store is None for name, _ in ports_in_use.values())
+            self.note("routes", "no published port speaks HTTP, so no route is tested", blocks=serves)
         return Layout(services, replace(traffic, ports=ports_in_use))
+
+    def _http_hosts(self, wanted: Traffic) -> list[str]:
+        """The published ports that speak HTTP; of a service that has both, only those with TLS."""
+        running, found = self.running(), dict[str, dict[int, str]]()
+        for port, (name, inside) in sorted(wanted.ports.items()):
+            if name in running and not self._kind_by_image(name):
+                found.setdefault(name, {})[port] = sockets.scheme_at(_address(running[name][0]), inside)
+        return [
+            f"{scheme}://localhost:{port}"
+            for ports in found.values()
+            for port, scheme in ports.items()
+            if scheme and scheme == max(ports.values())
+        ]
 
     def _traffic(self, wanted: Traffic) -> Traffic:
         """Give bare paths a host, default to the published HTTP ports, and keep the routes that work."""
         running = self.running()
-        hosts = [
-            f"http://localhost:{port}"
-            for port, (name, inside) in sorted(wanted.ports.items())
-            if name in running
-            and not self._kind_by_image(name)
-            and sockets.protocol_at(_address(running[name][0]), inside) == "http"
-        ]
+        hosts = self._http_hosts(wanted)
 
         def absolute(url: str) -> str:
             if url.startswith("/") and len(hosts) != 1:
@@ -158,9 +172,7 @@ class Discovery:
         for route, url in urls.routes_of(list(traffic.urls)).items():
             if url in errors:
                 why = f"{route} fails without any fault ({errors[url]}); name routes that work with --url"
-                self._note(f"route:{route.removeprefix('GET ')}", why, blocks=bool(wanted.urls) or not working)
-        if not traffic.urls:
-            self._note("routes", "no published port speaks HTTP, so no route is tested")
+                self.note(f"route:{route.removeprefix('GET ')}", why, blocks=bool(wanted.urls) or not working)
         return replace(traffic, urls=working)
 
     def connections(self) -> Iterator[Link]:
@@ -177,28 +189,26 @@ class Discovery:
             store, why = self._log_in(name, container, kind, port)
         written = self._sandbox.project.services[name]
         data = self._data(name, container, store.persistence.directory)
-        declared = any(it["source"] and not it.get("read_only") for it in written["volumes"] if it["target"] == data)
+        directory = PurePosixPath(store.persistence.directory or data)
+        declared = any(it["source"] and directory.is_relative_to(it["target"]) for it in written["volumes"])
         journals = store.persistence.directory and "appendonly=no" not in store.persistence.unsafe
         keeps = not store.persistence.volatile and (journals or (declared and "cache" not in name.lower()))
         label = str((written.get("labels") or {}).get(CACHE_LABEL, "")).lower()
         cache = label == "true" if label else kind == "memcached" or (kind == "redis" and not keeps)
         if not data:
-            why = "its data is not on a volume of its own, so its disk cannot be cut or filled"
+            why = "disk faults need its data on a volume that no other container uses, with no mount below it"
         if why:
             # A pooler or proxy answers like a store too, but has neither its image nor a volume.
             blocks = not cache and kind in SHIPPED and bool(data or self._kind_by_image(name))
-            self._note(f"writes:{name}", f"lost writes of {name} are not counted: {why}", blocks=blocks)
+            self.note(f"writes:{name}", f"lost writes of {name} are not counted: {why}", blocks=blocks)
         return replace(store, cache=cache, data=data)
 
     def _data(self, name: str, container: Inspected, directory: str) -> str:
         """The service's own file system that has the directory; if that is not known, the one with the most data."""
-        disks = self._sandbox.storage.disks_of(name)
+        points = [it["Destination"] for it in container["Mounts"]]
+        disks = [it for it in self._sandbox.storage.disks_of(name) if not any(at.startswith(f"{it}/") for at in points)]
         if directory:
-            above = [
-                it["Destination"]
-                for it in container["Mounts"]
-                if PurePosixPath(directory).is_relative_to(it["Destination"])
-            ]
+            above = filter(PurePosixPath(directory).is_relative_to, points)
             return mount if (mount := max(above, key=len, default="")) in disks else ""
         root = f"/proc/{container['State']['Pid']}/root"
         sizes = {it: sum(self._sandbox.host.call("list_files", directory=root + it).values()) for it in disks}
@@ -244,5 +254,5 @@ class Discovery:
         except (HostError, UnicodeDecodeError):  # the login then fails, and is reported
             return ""
 
-    def _note(self, what: str, why: str, *, blocks: bool = False) -> None:
+    def note(self, what: str, why: str, *, blocks: bool = False) -> None:
         self.untested.append(Untested(f"untested:{what}", why, blocks))

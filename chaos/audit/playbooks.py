@@ -7,9 +7,9 @@ from typing import Any
 
 import yaml
 
-from chaos.audit.analysis import is_cache_outage, is_entry, slow_above_s
+from chaos.audit.analysis import can_hang, is_cache_outage, slow_above_s
 from chaos.audit.model import Layout, role_of
-from chaos.audit.series import SILENT, Experiment, tiers
+from chaos.audit.series import Experiment, tiers
 from chaos.engine.records import written
 from loadgen.distributions import KEYS_MAX
 
@@ -97,7 +97,7 @@ def _probes(experiment: Experiment, layout: Layout, timeout_s: float) -> list[Do
     limit_ms = math.ceil(1000 * slow_above_s(max(layout.usual_s.values())))
     probes.append({"name": "available", "query": "availability", "tolerance": f">= {least}"})
     probes.append({"name": "prompt", "query": "latency", "tolerance": f"p50 <= {limit_ms}ms"})
-    if experiment.fault in SILENT and not is_entry(experiment, layout):
+    if can_hang(experiment, layout):
         tolerance = f"p99.9 < {timeout_s * 950:.0f}ms"
         probes.append({"name": "no-hang", "query": "latency", "tolerance": tolerance, "mode": "continuous"})
     if is_cache_outage(experiment, layout):
@@ -129,8 +129,8 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
         "cut": {"action": "partition", "with": {"from": caller}},
         "reset": {"action": "connection-reset", "with": {"peers": caller}},
     }
-    can_hang = fault in SILENT and not all(is_entry(experiment, layout, route) for route in layout.usual_s or [""])
-    length_s = timeout_s + 2 if can_hang else 2 * BRIEF_S if fault == "disk-full" else BRIEF_S
+    silent = any(can_hang(experiment, layout, route) for route in layout.usual_s or [""])
+    length_s = timeout_s + 2 if silent else 2 * BRIEF_S if fault == "disk-full" else BRIEF_S
     victim = {"select": f"role={role_of(experiment.service)}", "mode": "all" if caller else "one"}
     return {"victim": victim}, [
         common | on_links.get(fault, {}) | {"for": length_s + BRIEF_S * bool(layout.traffic.locustfile)}

@@ -7,13 +7,14 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from blackstart.errors import Deviation, InputError, Interrupted
 from blackstart.nodes import select
 from chaos.audit import playbooks, sockets
 from chaos.audit.analysis import TAIL_S, Observation, Request, usual_latencies
 from chaos.audit.copy.sandbox import Sandbox
-from chaos.audit.discovery import Discovery
+from chaos.audit.discovery import Discovery, expected
 from chaos.audit.model import Link, Traffic, role_of
 from chaos.audit.series import Experiment
 from chaos.engine.game import GameDay
@@ -21,6 +22,7 @@ from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
 from chaos.nemesis.lockout import why_locked
 from chaos.planning.prepare import Prepared
+from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.external import file
 from chaos.systems.external.resolve import prepare_external
 from chaos.systems.external.system import RECOVERED, ExternalSystem
@@ -28,7 +30,7 @@ from cluster.documents.variables import Variables
 from cluster.runtime.host import HostError
 from loadgen.clients import PASSWORD_VARIABLE
 from loadgen.custom.recorder import UNANSWERED
-from reports.audit.result import Untested, Writes
+from reports.audit.result import Writes
 from reports.judge import gather
 from reports.pressure import HostPressure
 from reports.rundir import RunDir, Verdict
@@ -43,7 +45,16 @@ def targets_on(copy_id: str, path: Path) -> file.TargetFile:
         raise InputError(f"{path} does not name the private copy", hint=hint)
     if written.load and not (written.load.client or written.load.ports):
         raise InputError(f"{path}: its load could reach the original", hint="Give it 'ports', as init does.")
+    probes = [it.health for it in (*written.nodes.values(), *written.roles.values())]
+    _refuse_other_hosts([*probes, *(role.leader for role in written.roles.values())], str(path))
     return written
+
+
+def _refuse_other_hosts(probes: Sequence[Question | None], source: str) -> None:
+    for url in (it.http for it in probes if it and it.http):
+        if urlsplit(url).hostname != ADDRESS:
+            hint = f"Write {ADDRESS} as its host, with the container's own port."
+            raise InputError(f"{source}: a probe of {urlsplit(url).netloc} would not reach the copy", hint=hint)
 
 
 class Runner:
@@ -81,9 +92,13 @@ class Runner:
         layout.usual_s = dict(sorted(usual_s.items()))
         layout.availability = sum(not it.error for it in requests) / len(requests) if requests else 1.0
         layout.links = dict.fromkeys(self.discovery.connections(), 0.0) | dict(baseline.rates)
+        for caller, name in expected(self.sandbox.project, layout.traffic).links:
+            if {caller, name} <= layout.services.keys() and not layout.links.get((caller, name)):
+                why = f"{caller} depends on {name}, but sends it nothing under this load; add a route that uses it"
+                self.discovery.note(f"link:{caller}:{name}", why)
         for route in sorted(baseline.requests.keys() - usual_s.keys()):
-            name = f"untested:route:{route.partition(' ')[2]}"
-            self.discovery.untested.append(Untested(name, f"{route} has errors even without a fault", blocks=True))
+            why = f"{route} has errors even without a fault"
+            self.discovery.note(f"route:{route.partition(' ')[2]}", why, blocks=True)
 
     def restart(self, commands: Mapping[str, Sequence[str]] | None = None) -> None:
         """Replace the copy's containers and data."""
@@ -101,6 +116,7 @@ class Runner:
         """Plan a game day on the copy, and give its client the store's password. Raises :class:`InputError`."""
         written = targets_on(self.sandbox.id, targets)
         prepared = prepare_external(playbook, targets, values=[f"{playbooks.PROJECT_VARIABLE}={self.sandbox.id}"])
+        _refuse_other_hosts(prepared.playbook.steady_state_hypothesis.probes, playbook)
         roles = {it.role for it in select(written.load.select, prepared.plan.nodes)} if written.load else set()
         for name, service in self.layout.services.items():
             if service.store and role_of(name) in roles:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import re
 import socket
+import ssl
 import struct
 from collections.abc import Iterator
 from contextlib import suppress
@@ -13,6 +14,8 @@ from typing import NamedTuple
 
 LISTEN = "0A"
 WAIT_S = 1.5
+FIRST_REQUEST_S = 30.0
+"""Many applications compile or load themselves when the first request comes."""
 _HEAD = b" HTTP/1.0\r\nHost: localhost\r\n"
 _LIST_TABLES = b"X-Amz-Target: DynamoDB_20120810.ListTables\r\nContent-Type: application/x-amz-json-1.0\r\n"
 PROBES: tuple[tuple[bytes, dict[str, bytes]], ...] = (
@@ -70,12 +73,21 @@ def protocol_at(address: str, port: int) -> str:
     return _ask(address, port, request, {"dynamodb": rb'.*("TableNames"|"__type": ?"com\.amazon)'}) or found
 
 
-def _ask(address: str, port: int, request: bytes, answers: dict[str, bytes]) -> str:
-    answer = b""
+def scheme_at(address: str, port: int) -> str:
+    """``https`` or ``http`` if the port speaks that; else empty."""
     with suppress(OSError), socket.create_connection((address, port), WAIT_S) as connection:
+        ssl._create_unverified_context().wrap_socket(connection, server_hostname="localhost").close()
+        return "https"
+    return _ask(address, port, b"GET /" + _HEAD + b"\r\n", {"http": rb"HTTP/"}, FIRST_REQUEST_S)
+
+
+def _ask(address: str, port: int, request: bytes, answers: dict[str, bytes], wait_s: float = WAIT_S) -> str:
+    answer = b""
+    with suppress(OSError), socket.create_connection((address, port), wait_s) as connection:
         connection.sendall(request)
         for _ in range(8):
             answer += (part := connection.recv(8192))
+            connection.settimeout(WAIT_S)
             if not part or not answer.startswith(b"HTTP/"):
                 break
     return next((name for name, pattern in answers.items() if re.match(pattern, answer, re.DOTALL)), "")

@@ -9,6 +9,7 @@ from typing import Any
 from chaos.audit.copy.policy import BUILD_KEPT, KEPT, used
 from chaos.audit.copy.project import Project, Service
 from chaos.audit.copy.storage import Storage
+from chaos.audit.stores import kind_by_image
 
 IMAGE_LABEL = "blackstart.audit"
 QUICK_CHECKS = {"interval": "2s", "retries": 1000}
@@ -73,13 +74,15 @@ class Copy:
         service, present = self.project.services[name], self.project.services
         known_as = [service["container_name"]] if "container_name" in service else []
         health = service.get("healthcheck") or {}
+        # Run before the server has written its cookie, RabbitMQ's tools write one that it cannot read.
+        checks = QUICK_CHECKS | ({"interval": "10s"} if kind_by_image(service.get("image", "")) == "rabbitmq" else {})
         return _only(service, KEPT) | {
             "image": self.image_of(name),
             "depends_on": _only(service.get("depends_on") or {}, present),
             "links": [link for link in service.get("links", ()) if link.partition(":")[0] in present],
             "deploy": _only(service.get("deploy") or {}, {"replicas", "resources", "restart_policy"}),
             **(_only(service, {"dns"}) if "dns" in self.allowed else NO_DNS),
-            "healthcheck": health if health.get("disable") else _only(health, {"test", "timeout"}) | QUICK_CHECKS,
+            "healthcheck": health if health.get("disable") else _only(health, {"test", "timeout"}) | checks,
             "logging": {"driver": "json-file", "options": {"max-size": "20m"}},
             "networks": {
                 network: {"aliases": sorted({*(settings or {}).get("aliases", ()), *known_as})}

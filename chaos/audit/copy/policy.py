@@ -64,6 +64,8 @@ def _refused(service: Service, project: Project) -> Iterator[str]:
     for mount in service["volumes"]:
         if mount["type"] not in ("bind", "volume", "tmpfs"):
             yield f"volumes: type {mount['type']}"
+        elif (mount.get("volume") or {}).get("subpath"):
+            yield "volumes: subpath"
         elif mount["type"] == "bind" and _of_the_host(PurePosixPath(mount["source"])):
             yield f"volumes: {mount['source']}"
     for section in ("secrets", "configs"):

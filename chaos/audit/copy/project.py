@@ -20,7 +20,10 @@ from cluster.documents.problems import suggest
 FILES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
 SERVICES_MAX = 50
 SECRET_NAME = re.compile("PASS|PWD|SECRET|TOKEN|KEY|CREDENTIAL", re.IGNORECASE)
-SECRET_INSIDE = re.compile(r"://[^/:@\s]*:([^@\s]+)@|(?:password|requirepass)[= ]+['\"]?([^\s'\"]+)")
+SECRET_INSIDE = re.compile(
+    r""":([^@\s:/]+)@ | (?:password|pwd|requirepass|token)[=\ ]+['"]?([^\s'";&]+) | \s-p['"]?([^\s'"]+)""",
+    re.IGNORECASE | re.VERBOSE,
+)
 
 Service = dict[str, Any]
 
@@ -57,14 +60,18 @@ class Project:
 
     @cached_property
     def secrets(self) -> set[str]:
-        """Values that look like credentials. Discovery adds those that it reads from files."""
+        """Values that look like credentials. Discovery adds those of the stores' images."""
         found = set()
         for service in self.services.values():
-            command = service.get("command") or ""
-            line = command if isinstance(command, str) else " ".join(command)
-            for name, value in [*(service.get("environment") or {}).items(), ("", line)]:
+            commands = (service.get("command") or "", (service.get("healthcheck") or {}).get("test", ""))
+            lines = [("", it if isinstance(it, str) else " ".join(it)) for it in commands]
+            for name, value in [*(service.get("environment") or {}).items(), *lines]:
                 text = literal(str(value or ""))
                 found |= {text} if SECRET_NAME.search(name) else set(map("".join, SECRET_INSIDE.findall(text)))
+        for secret in (self.document.get("secrets") or {}).values():
+            found |= {_setting(secret["environment"], self.directory)} if "environment" in secret else set()
+            if os.path.isfile(file := literal(secret.get("file", ""))) and os.access(file, os.R_OK):
+                found |= set(Path(file).read_text(errors="replace").splitlines())
         return found
 
     def redact(self, text: str) -> str:
@@ -110,7 +117,7 @@ def load(paths: Sequence[Path], profiles: Sequence[str] = (), skip: Sequence[str
 
 
 def _setting(name: str, directory: Path) -> str:
-    """A variable of Compose itself, which version 1.29 does not apply to the output of ``config``."""
+    """A variable of the environment or of ``.env`` that the output of ``config`` does not show."""
     text = (directory / ".env").read_text(errors="replace") if (directory / ".env").is_file() else ""
     found = re.findall(rf"^(?:export )?{name} *= *['\"]?([^'\"#\n]*)", text, re.MULTILINE)
     return os.environ.get(name, found[-1].strip() if found else "")

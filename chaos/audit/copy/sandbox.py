@@ -6,6 +6,7 @@ import json
 import os
 import secrets
 import subprocess
+import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
@@ -154,7 +155,13 @@ class Sandbox:
         document = self._copy.for_running(self.storage, devices)
         for name, command in commands.items():
             document["services"][name]["command"] = [word.replace("$", "$$") for word in command]
-        if why := self._compose(document, "up", "--detach", "--no-build", timeout_s=START_S):
+        deadline, pauses_s = time.monotonic() + START_S, [15, 5]
+        while why := self._compose(document, "up", "--detach", "--no-build", timeout_s=START_S):
+            # A database may look healthy while it initialises itself, and a migration then fails.
+            if pauses_s and time.monotonic() < deadline:
+                self.say("the copy did not start; trying again")
+                time.sleep(pauses_s.pop())
+                continue
             unwell = [name for name, found in self.containers().items() if any(map(trouble_of, found))]
             raise Deviation("the copy did not start", hint="\n".join([why, *map(self.log_tail, unwell), ISOLATED]))
 
@@ -169,7 +176,9 @@ class Sandbox:
     def log_tail(self, service: str, lines: int = 5) -> str:
         """The end of a service's output."""
         output = self.api.logs(self.containers()[service][0]["Id"], tail=lines).decode(errors="replace")
-        return "\n".join(f"{service} | {line[:300]}" for line in self.project.redact(output).splitlines())
+        return "\n".join(
+            f"{service} | {line[:300]}" for line in dict.fromkeys(self.project.redact(output).splitlines())
+        )
 
     def sync(self) -> None:
         """Write the volumes to disk. A power cut would else hit files that in production are months old."""

@@ -113,9 +113,10 @@ def test_a_copy_keeps_modes_and_links_but_no_pipe(tmp_path):
 
 def test_secrets_are_redacted(project):
     text = """services:
-        web: {environment: {API_TOKEN: ab$$cd, URL: "pg://me:hunter2@db/x", MODE: fast},
+        web: {environment: {API_TOKEN: ab$$cd, URL: "pg://me:hunter2@db/x", MODE: fast,
+                            A: "Host=db;Password=first;", B: "u:second@tcp(db)/x", C: "?password=third&ssl=1"},
               command: [x, --requirepass, sesame]}"""
-    assert project(text).redact("ab$cd hunter2 sesame fast") == "*** *** *** fast"
+    assert project(text).redact("ab$cd hunter2 sesame first second third fast") == "*** " * 6 + "fast"
 
 
 @needs("docker-compose")

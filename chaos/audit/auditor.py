@@ -87,6 +87,7 @@ class Auditor:
             self._damaged = attempt > 0 if analysis.trouble else analysis.recovery_s() is None
             if not analysis.trouble:
                 break
+            self._runner.sandbox.say(f"this play of {experiment.name} proved nothing: {analysis.trouble}")
         return analysis
 
     def _replay(self, first: Analysis, suspects: Sequence[Suspect]) -> Analysis:

@@ -38,14 +38,14 @@ CACHE_LABEL = "blackstart.cache"
 
 def expected(project: Project, traffic: Traffic) -> Layout:
     """What discovery will probably find, from the Compose file alone."""
-    conditions = [(a, b, how) for a, one in project.services.items() for b, how in one.get("depends_on", {}).items()]
-    jobs = {other for _, other, how in conditions if how["condition"] == "service_completed_successfully"}
+    links = [(name, other) for name, it in project.services.items() for other in it.get("depends_on", ())]
+    jobs = project.jobs()
     services: dict[str, Service] = {}
     for name, service in project.services.items():
         kind = stores.kind_by_image(service.get("image", ""))
         store = Store(kind, False, "/" * (kind != "memcached"), {} if kind in SHIPPED else None) if kind else None
         services |= {} if name in jobs else {name: Service(replicas(service), store=store)}
-    return Layout(services, traffic, {(a, b): 1.0 for a, b, _ in conditions if a in services and b in services})
+    return Layout(services, traffic, {(a, b): 1.0 for a, b in links if a in services and b in services})
 
 
 def _address(container: Inspected) -> str:

@@ -16,8 +16,9 @@ from loadgen.distributions import KEYS_MAX
 PROJECT_VARIABLE = "BLACKSTART_PROJECT"
 BRIEF_S, BEFORE_S, AFTER_S, BASELINE_S = 3.0, 2.5, 3.0, 6.0
 DELAY_S = 0.3
-TIER_S = 11.0
-"""Between the starts of two tiers: longer than Docker waits for a container to stop."""
+STOP_S, TIER_S = 11.0, 7.0
+"""In ``restart-all``, callers stop first, lest they die by themselves. They start first too, but only after the time
+that Docker gives the others to stop."""
 OVERHEAD_S = 7.0
 RATE_A_ROUTE, RATE_MAX, LOCUST_USERS = 5, 40, 10
 
@@ -119,8 +120,7 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
             f"tier-{n}": {"select": [f"role={role_of(it)}" for it in tier]} for n, tier in enumerate(tiers(layout))
         }
         return groups, [
-            common
-            | {"name": name, "action": "restart", "targets": name, "at": (len(groups) - n) / 4, "for": 1 + n * TIER_S}
+            common | {"name": name, "action": "restart", "targets": name, "at": n / 4, "for": STOP_S + n * TIER_S}
             for n, name in enumerate(groups)
         ]
     caller = f"role={role_of(experiment.caller)}" if experiment.caller else ""

@@ -160,7 +160,7 @@ class Runner:
             verdict = game.play()
         self.redact(game.run)
         if stop.ended == "interrupted" or stop.hurry.is_set():
-            raise Interrupted(stop.reason)
+            raise Interrupted(stop.reason if stop.ended == "interrupted" else "")
         seen = self._observe(game, verdict)
         if len(counts) == 2:
             (began_s, before), (ended_s, after) = counts

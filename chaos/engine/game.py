@@ -291,12 +291,13 @@ class GameDay:
             self.emit("note", text=problem)
         if self._worth_verifying():
             hypothesis, began_s = self.playbook.steady_state_hypothesis, self.clock.now()
-            # Then the nodes have had their time already.
-            waited = hypothesis.within and any(probe.query == "redundancy" for probe in hypothesis.probes)
+            # Then 'within' is the nodes' limit too. Unless the run was cut short, they have had that time already.
+            limited = hypothesis.within and any(probe.query == "redundancy" for probe in hypothesis.probes)
             watch = self.parts.targets.watch
 
             def give_up() -> bool:
-                return self.stop.hurry.is_set() or bool(waited and not self.stop.requested and watch.redundancy < 1)
+                left_s = began_s + (hypothesis.within or 0.0) - self.clock.now() if self.stop.requested else 0.0
+                return self.stop.hurry.is_set() or bool(limited and left_s <= 0 and watch.redundancy < 1)
 
             if not watch.wait_for(lambda view: view.lacking == 0, QUIESCE_S, give_up):
                 late = f"the system had not recovered {self.clock.now() - began_s:.0f} s after the load ended"

@@ -49,6 +49,11 @@ class Project:
         services: Mapping[str, Service] = self.document["services"]
         return services
 
+    def jobs(self) -> set[str]:
+        """The services whose completion others wait for."""
+        conditions = (it for service in self.services.values() for it in service.get("depends_on", {}).items())
+        return {name for name, how in conditions if how["condition"] == "service_completed_successfully"}
+
     def ports(self) -> Iterator[Port]:
         for name, service in self.services.items():
             for port in service.get("ports", ()):
@@ -106,12 +111,15 @@ def load(paths: Sequence[Path], profiles: Sequence[str] = (), skip: Sequence[str
         paths == usual and len(usual) == 1 and not _setting("COMPOSE_FILE", directory)
     )
     files = [] if found_anyway else [f"--file={path}" for path in paths]
+    named = set(profiles)
     profiles = profiles or [it.strip() for it in _setting("COMPOSE_PROFILES", directory).split(",") if it.strip()]
     argv = [*compose_command(), *files, *(f"--profile={it}" for it in profiles), "config"]
     done = subprocess.run(argv, cwd=directory, capture_output=True, text=True, errors="replace")
     if done.returncode:
         raise InputError("Compose cannot read the project", hint="\n".join(done.stderr.strip().splitlines()[-8:]))
     document = yaml.safe_load(done.stdout)
+    if unknown := named.difference("*", *(it.get("profiles", ()) for it in document["services"].values())):
+        raise InputError(f"no service has the profile '{min(unknown)}'")
     name = document.get("name") or _setting("COMPOSE_PROJECT_NAME", directory) or directory.resolve().name
     return Project(re.sub("[^-_a-z0-9]", "", name.lower()), directory, normalized(document, profiles, skip))
 

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import json
+import math
 import os
 import secrets
 import subprocess
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +24,7 @@ from chaos.audit.copy.storage import Storage
 from chaos.machines.docker.containers import health_of, networks_of
 from chaos.machines.docker.machine import helper_for
 from chaos.machines.docker.sharing import PROJECT, SERVICE, Inspected
+from chaos.systems.external.discovery import ONE_OFF
 from cluster.documents.units import format_size
 from cluster.runtime import engine, state
 from cluster.runtime.base import tail
@@ -33,6 +35,7 @@ COPIED_BYTES_MAX = 2 << 30
 FILES_MAX = 500_000
 COPY_S = 1800.0
 START_S = 300.0
+PROGRESS_S = 20.0
 CHANGE_IT = "Or change the setting in a second Compose file, and name both."
 ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
 
@@ -119,24 +122,35 @@ class Sandbox:
             images[name] = self.api.inspect_image(image)
         return images
 
-    def _compose(self, document: Mapping[str, Any], *words: str, timeout_s: float | None = None) -> str:
+    def _compose(self, document: Mapping[str, Any], *words: str, timeout_s: float = math.inf) -> str:
         """Run Compose on the copy. Returns the end of its output if it fails."""
         file, log = self._directory / "compose.yaml", self._directory / "compose.log"
         # JSON, because the versions of Compose disagree on whether a bare 1e3 or 0o7 is text.
         state.write_private(file, json.dumps(document, ensure_ascii=False, default=str).encode(), durable=False)
         project = [f"--project-name={self.id}", f"--project-directory={self.project.directory}", f"--file={file}"]
         env = os.environ | {removal.MARK_VARIABLE: self.id, "DOCKER_HOST": engine.place().url}
-        with log.open("wb") as out:
+        argv, began = [*compose_command(), *project, *words], time.monotonic()
+        with (
+            log.open("wb") as out,
+            subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=out, stderr=out, env=env) as it,
+        ):
             try:
-                argv = [*compose_command(), *project, *words]
-                subprocess.run(
-                    argv, stdin=subprocess.DEVNULL, stdout=out, stderr=out, env=env, timeout=timeout_s, check=True
-                )
-            except subprocess.TimeoutExpired:
+                while time.monotonic() < began + timeout_s:
+                    with suppress(subprocess.TimeoutExpired):
+                        code = it.wait(PROGRESS_S)
+                        return (self.project.redact(tail(log, 8)) or f"Compose exited with {code}") if code else ""
+                    awaited = [f"waiting for {self.log_tail(name, 1) or name}" for name in self._awaited()]
+                    for line in awaited or [self.project.redact(tail(log, 1))]:
+                        self.say(line)
                 return f"Compose was still waiting after {timeout_s:g} s"
-            except subprocess.CalledProcessError as error:
-                return self.project.redact(tail(log, 8)) or f"Compose exited with {error.returncode}"
-        return ""
+            finally:
+                it.kill()
+
+    def _awaited(self) -> list[str]:
+        """The services that have started, but are not yet healthy, or as jobs not yet done."""
+        first = {name: each[0] for name, each in self.containers().items() if each[0]["State"]["Status"] != "created"}
+        jobs = self.project.jobs()
+        return [name for name, it in first.items() if trouble_of(it) or (name in jobs and it["State"]["Running"])]
 
     def start(self, commands: Mapping[str, Sequence[str]]) -> None:
         """Start the copy with new containers and new data, and with other ``commands`` for some services."""
@@ -162,13 +176,13 @@ class Sandbox:
                 self.say("the copy did not start; trying again")
                 time.sleep(pauses_s.pop())
                 continue
-            unwell = [name for name, found in self.containers().items() if any(map(trouble_of, found))]
-            raise Deviation("the copy did not start", hint="\n".join([why, *map(self.log_tail, unwell), ISOLATED]))
+            hint = "\n".join([why, *map(self.log_tail, self._awaited()), ISOLATED])
+            raise Deviation("the copy did not start", hint=hint)
 
     def containers(self) -> dict[str, list[Inspected]]:
         """The containers of each service."""
         found: dict[str, list[Inspected]] = {}
-        listed = self.api.containers(all=True, filters={"label": f"{PROJECT}={self.id}"})
+        listed = self.api.containers(all=True, filters={"label": [f"{PROJECT}={self.id}", f"{ONE_OFF}=False"]})
         for container in sorted(map(self.api.inspect_container, listed), key=lambda it: it["Name"]):
             found.setdefault(container["Config"]["Labels"][SERVICE], []).append(container)
         return found

@@ -64,3 +64,12 @@ def test_a_client_keeps_the_contract(stores, client, monkeypatch):
     monkeypatch.setenv(PASSWORD_VARIABLE, "" if client == "etcd" else PASSWORD)
     stores.compose("up", "-d", client)
     keeps_the_contract(client, stores.address(client), lambda: stores.compose("kill"))
+
+
+def test_a_worker_that_needs_its_store_to_start_stays_down_after_a_restart_of_everything(project):
+    (project.folder / "compose.yaml").write_text("""services:
+      queue: {image: "${REDIS_IMAGE}"}
+      worker: {image: "${PYTHON_IMAGE}", command: redis-cli -h queue blpop jobs 0, stop_signal: SIGKILL}""")
+    code, result = project.blackstart.call("audit", str(project.folder), "--only=restart-all", "--recovery=5", "--json")
+    found = [it["id"] for it in result.get("findings", ())]
+    assert (code, found) == (1, ["down:worker:after:all"]), project.blackstart.said()

@@ -161,9 +161,10 @@ class Analysis:
         later = f"After {self.experiment.title}, {{}} {self.seen.waited_s:.0f} s later"
         if down := self.seen.down:
             # The others are unhealthy because of those that are not running, or because of the one that was hit.
-            name = min(down, key=lambda it: ("not running" not in down[it], it != cause, it))
-            what = f"{later.format(f'{name} is still down')}: {down[name]}."
-            yield Suspect(f"down:{name}" + f":after:{cause}" * (name != cause), what, (name,))
+            dead = [name for name, why in down.items() if "not running" in why]
+            for name in [cause] if cause in dead else dead or [cause if cause in down else min(down)]:
+                what = f"{later.format(f'{name} is still down')}: {down[name]}."
+                yield Suspect(f"down:{name}" + f":after:{cause}" * (name != cause), what, (name,))
         elif failing := self._failing():
             what = later.format(f"requests for {shortened(list(failing))} still fail")
             yield Suspect(f"recovery:{cause}", f"{what} ({mode(failing.values())}).", tuple(failing))

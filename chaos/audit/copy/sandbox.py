@@ -140,7 +140,7 @@ class Sandbox:
                         code = it.wait(PROGRESS_S)
                         return (self.project.redact(tail(log, 8)) or f"Compose exited with {code}") if code else ""
                     awaited = [f"waiting for {self.log_tail(name, 1) or name}" for name in self._awaited()]
-                    for line in awaited or [self.project.redact(tail(log, 1))]:
+                    for line in awaited or [f"'compose {words[0]}' has run for {time.monotonic() - began:.0f} s"]:
                         self.say(line)
                 return f"Compose was still waiting after {timeout_s:g} s"
             finally:

@@ -24,6 +24,7 @@ MARK = ".blackstart-unsynced"
 
 K = TypeVar("K")
 T = TypeVar("T")
+CLOSED_PORT = 9
 
 
 def for_each(items: Iterable[K], work: Callable[[K], T]) -> dict[K, T]:

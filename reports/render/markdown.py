@@ -11,14 +11,14 @@ from reports.rundir import Verdict
 def markdown(verdict: Verdict) -> str:
     verdict = verdict.for_display()
     headline, *reasons = verdict.why or [""]
-    faults = [(it.name, it.kind, ", ".join(it.targets), it.effect) for it in verdict.faults]
+    faults = [(it.name, it.kind, ", ".join(it.targets), it.effect, it.detail) for it in verdict.faults]
     checks = [(it.name, it.result, it.why) for it in verdict.checks]
     expectations = [(it.name, it.result, it.expected, it.measured or it.why) for it in verdict.expect]
     parts = [
         f"## {verdict.verdict.upper()}: {as_text(verdict.title or verdict.playbook)}",
         as_text(headline),
-        "\n".join(f"- {as_text(reason)}" for reason in reasons),
-        table(("Fault", "Kind", "Targets", "Effect"), faults),
+        "\n".join(f"- {as_text(reason)}" for reason in reasons if reason not in headline),
+        table(("Fault", "Kind", "Targets", "Effect", "Evidence"), faults),
         table(("Check", "Result", "Why"), checks),
         table(("Expectation", "Result", "Expected", "Measured"), expectations),
         as_text(

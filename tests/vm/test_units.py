@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from msgspec.structs import replace
 
 from blackstart.errors import FaultRefused
 from blackstart.fault import Spec
@@ -81,6 +82,12 @@ def confirmed(fault):
 @pytest.mark.parametrize("kind", [it for it in (*revertible(), "bit-rot") if it != "disk-read-only"])
 def test_each_fault_is_confirmed_and_reverted(hosts, kind):
     assert ("netem" in confirmed(inject(hosts, kind))) == (kind in ("latency", "bandwidth", "packet-duplication"))
+
+
+@pytest.mark.parametrize("kind", ["latency", "partition"])
+def test_a_fault_is_not_verified_on_a_spared_port(hosts, kind, monkeypatch):
+    monkeypatch.setitem(hosts._nodes, "b", replace(hosts.nodes["b"], port=0))
+    confirmed(inject(hosts, kind))
 
 
 def test_a_read_only_disk_is_refused_exactly_where_it_would_not_work(hosts, monkeypatch):

@@ -12,12 +12,11 @@ from blackstart.fault import OptionsT
 from blackstart.options import Strict
 from chaos.faults.fields import Selectors
 from chaos.faults.kind import Kind
-from chaos.machines.linux import Victim
+from chaos.machines.linux import CLOSED_PORT, Victim
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation
 
-CLOSED_PORT = 9
 PROBE = "probe"
 """A simulated peer that is sent probes and does not listen."""
 UNWITNESSED = Effect("not-confirmed", "none of its peers answered before the fault, so nothing could be compared")

@@ -21,7 +21,7 @@ NFQUEUE = Mechanism(
 class Queued(LinkFault[OptionsT]):
     """Base class of faults that delay packets in an NFQUEUE. Subclasses implement :meth:`link` and ``verify``."""
 
-    undone = "delete its firewall rules and its packet queue (which lapse by themselves, too)"
+    undone = "remove its netem queue, or its firewall rules and its packet queue"
     needs = (NFQUEUE,)
     mechanism = "NFQUEUE"
     place: ClassVar[tuple[str, str]]

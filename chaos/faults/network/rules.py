@@ -9,8 +9,8 @@ from typing import ClassVar
 
 from blackstart.change import Effect, Step, step
 from blackstart.fault import Harm, OptionsT
-from chaos.faults.network.links import CLOSED_PORT, LinkFault, plausible, sample_size
-from chaos.machines.linux import Victim
+from chaos.faults.network.links import LinkFault, plausible, sample_size
+from chaos.machines.linux import CLOSED_PORT, Victim
 from chaos.machines.mechanism import Mechanism
 from chaos.machines.nft import REJECT, node_filter
 

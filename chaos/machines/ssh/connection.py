@@ -28,6 +28,7 @@ from paramiko.pkey import UnknownKeyType
 from cluster.runtime.base import RuntimeUnusable
 
 CONNECT_TIMEOUT_S = 10.0
+TOO_SLOW = "it did not answer in time (ConnectTimeout in the ssh configuration allows more)"
 
 # Without a handler it prints a traceback for each error that it also raises.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
@@ -52,6 +53,10 @@ class SshSettings:
 
     def __getitem__(self, name: str) -> str:
         return next(iter(self.all(name)), "")
+
+    @property
+    def timeout_s(self) -> float:
+        return max(CONNECT_TIMEOUT_S, int(text) if (text := self["connecttimeout"]).isdecimal() else 0)
 
     def expand(self, text: str) -> str:
         tokens = {"h": self["hostname"], "p": self["port"], "r": self["user"], "n": self.host, "%": "%"}
@@ -79,7 +84,7 @@ def dial(settings: SshSettings) -> socket.socket:
     elif settings["proxycommand"]:
         argv = ["sh", "-c", f"exec {settings.expand(settings['proxycommand'])}"]
     else:
-        direct = socket.create_connection((settings["hostname"], int(settings["port"])), CONNECT_TIMEOUT_S)
+        direct = socket.create_connection((settings["hostname"], int(settings["port"])), settings.timeout_s)
         direct.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return direct
     ours, theirs = socket.socketpair()
@@ -157,7 +162,10 @@ def connect(settings: SshSettings) -> paramiko.Transport:
             transport = failing.enter_context(paramiko.Transport(dial(settings)))
             offer, types = transport.get_security_options(), {kind for kind, _ in known}
             offer.key_types = sorted(offer.key_types, key=lambda it: re.sub(r"^rsa-.*", "ssh-rsa", it) not in types)
-            transport.start_client(timeout=CONNECT_TIMEOUT_S)
+            transport.banner_timeout = transport.handshake_timeout = settings.timeout_s + 1
+            transport.start_client(timeout=settings.timeout_s)
+            if not transport.initial_kex_done:
+                raise TimeoutError(TOO_SLOW)
             key = transport.get_remote_server_key()
             if (key.get_name(), key.get_base64()) not in known:
                 raise RuntimeUnusable(

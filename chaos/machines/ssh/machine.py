@@ -17,7 +17,7 @@ from blackstart.errors import FaultRefused, PlatformError
 from blackstart.machine import sparing
 from blackstart.nodes import Pair
 from chaos.machines import nft
-from chaos.machines.linux import MARK, PROBE_TIMEOUT_S, Linux, Victim, for_each
+from chaos.machines.linux import CLOSED_PORT, MARK, PROBE_TIMEOUT_S, Linux, Victim, for_each
 from chaos.machines.record import TargetRecord
 from chaos.machines.ssh.session import SshHost
 from cluster.runtime.base import Process, RuntimeFailed
@@ -93,11 +93,16 @@ class SshMachine(Linux):
     def _also_spared(self, node: str) -> list[str]:
         return list(self.nodes[node].settings.get("spare", ()))
 
+    def _probe_port(self, node: str, service_port: int) -> int:
+        """A port that shows a network fault. Firewalls let sshd's through, and a closed one may still send a reset."""
+        ports = (service_port, self._ssh_connection(node)[1])
+        return next((port for port in ports if port and str(port) not in self._also_spared(node)), CLOSED_PORT)
+
     def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
         victim, service = super().victim(lease, node, peers, everybody=everybody), self.service(node)
-        spared = controller, ssh_port = self._ssh_connection(node)
-        # If the service's port is unknown, sshd answers, and firewalls let its port through.
-        others = [(address, port or ssh_port) for address, port in victim.others] or [(controller, 0)] * everybody
+        spared = controller, _ = self._ssh_connection(node)
+        others = [(address, self._probe_port(node, port)) for address, port in victim.others]
+        others = others or [(controller, 0)] * everybody
         cgroup = victim.host.call("service_cgroup", service=service)
         victim = replace(victim, spared=spared, also_spared=self._also_spared(node))
         return replace(victim, network=None, cgroup=cgroup, others=others, service=service)
@@ -202,7 +207,7 @@ class SshMachine(Linux):
 
     def probe(self, links: Sequence[Link]) -> list[str]:
         def probe(link: Link) -> str:
-            to = {"address": link.address, "port": self.nodes[link.target].port or self._ssh_connection(link.target)[1]}
+            to = {"address": link.address, "port": self._probe_port(link.target, self.nodes[link.target].port)}
             return str(self.host_of(link.source).call("reach", network=None, timeout_s=PROBE_TIMEOUT_S, **to)["result"])
 
         return list(for_each(links, probe).values())

@@ -13,7 +13,7 @@ from typing import Any
 
 import paramiko
 
-from chaos.machines.ssh.connection import CONNECT_TIMEOUT_S, SshSettings, connect
+from chaos.machines.ssh.connection import TOO_SLOW, SshSettings, connect
 from cluster.runtime.base import RuntimeUnusable
 from cluster.runtime.host import ANSWER_TIMEOUT_S, HostError
 from cluster.runtime.victimops.programs import BOOTSTRAP, first_line
@@ -37,17 +37,18 @@ class SshSession:
         greeting: Future[Any] = Future()
         self._waiting = {b"0": greeting}
         try:
-            self._channel = self._transport.open_session(timeout=CONNECT_TIMEOUT_S)
+            self._channel = self._transport.open_session(timeout=settings.timeout_s)
             self._channel.exec_command(AGENT)
             threading.Thread(target=self._listen, name=f"ssh {settings.host}", daemon=True).start()
             with contextlib.suppress(OSError):  # the agent has exited; its stderr has the reason
                 self._channel.sendall(first_line("serve_controller"))
-            told = greeting.result(2 * CONNECT_TIMEOUT_S)["ok"]
+            told = greeting.result(2 * settings.timeout_s)["ok"]
             if told["python"] < PYTHON_MIN or len(told["ssh"]) != 4:
                 raise OSError(f"it has Python {'.'.join(map(str, told['python']))}, SSH_CONNECTION {told['ssh']}")
         except LOST as error:
             self.close()
-            raise RuntimeUnusable(f"{settings.host}: {NEEDS}: {self._last_words or error}") from None
+            why = TOO_SLOW if isinstance(error, TimeoutError) else f"{NEEDS}: {self._last_words or error}"
+            raise RuntimeUnusable(f"{settings.host}: {why}") from None
         self.controller, _, self.address, port = told["ssh"]
         self.port = int(port)
 

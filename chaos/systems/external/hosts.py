@@ -52,8 +52,9 @@ def _as_found(hosts: SshMachine, name: str) -> MachineNode:
         )
     try:
         if (process := hosts.process(name)) is None:
-            named = member.settings.get("unit") or member.settings["pidfile"]
-            raise InputError(f"{name} cannot be a target: its service is not running, by {named}; start it first")
+            named = f"the unit {unit}" if (unit := member.settings.get("unit")) else member.settings["pidfile"]
+            hint = f"Check that {named} exists there, and start the service."
+            raise InputError(f"{name} cannot be a target: its service is not running", hint=hint)
         if (start := member.settings.get("start")) and hosts.execute(name, [*IS_PROGRAM, start[0]], LOOK_S)[0]:
             raise InputError(f"nodes.{name}: 'start' could not bring it back: the host has no program {start[0]}")
         session.call("family", process=[process.pid, process.started])  # which refuses sshd

@@ -41,6 +41,8 @@ def own_disk(process: Process, path: str) -> dict[str, Any]:
     """Describe the target's mount at ``path``; raise unless it is an entire ext4 file system and no system volume."""
     seen = mounts(pid_of(process))
     mount = next((one for one in reversed(seen) if one["path"] == os.path.normpath(path)), None)
+    if mount is None and not os.path.lexists(f"/proc/{process[0]}/root{path}"):
+        raise OpFailed(f"{path} is not a file system of its own: it does not exist")
     if mount is None or mount["root"] != "/":
         raise OpFailed(f"{path} is not a file system of its own: mount one there")
     for other in (*seen, *mounts(1), *mounts("self")):

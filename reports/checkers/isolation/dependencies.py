@@ -104,9 +104,9 @@ class Dependencies(ABC):
     def _report(self, kind: str, what: str, *txns: int) -> None:
         self.anomalies.append(Anomaly(kind, what, txns))
 
-    def _report_unrepeatable(self, reader: int, key: str) -> None:
+    def _report_unrepeatable(self, reader: int, key: str, *writers: int) -> None:
         what = f"{self.txns[reader].name} read two versions of key {key}, which only read committed allows"
-        self.anomalies.append(Anomaly("internal", what, (reader,), Level.SNAPSHOT_ISOLATION))
+        self.anomalies.append(Anomaly("internal", what, (reader, *writers), Level.SNAPSHOT_ISOLATION))
 
     def _report_unwritten(self, reader: int, key: str, value: Hashable, aborted: int | None) -> None:
         what = f"{self.txns[reader].name} read {value!r} in {key}"

@@ -84,7 +84,8 @@ class ListDependencies(Dependencies):
                 self._report("internal", f"{self.txns[number].name} read {key} without its own append", number)
                 continue
             if found.setdefault(key, length) != length:
-                self._report_unrepeatable(number, key)
+                writer = self.keys[key].writers.get(read[found[key]]) if length > found[key] else None
+                self._report_unrepeatable(number, key, *([writer.txn] if writer and writer.txn != number else []))
             yield from self._note_read(number, key, read, length)
 
     def _note_read(self, number: int, key: str, read: list[str], length: int) -> Iterator[int]:

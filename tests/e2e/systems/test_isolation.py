@@ -96,6 +96,8 @@ def test_postgresql_has_the_anomalies_that_its_manual_allows(command, postgresql
     seen, models = examine(command, postgresql)
     assert set(seen["read committed"]) >= {"lost-update", "G-single", "G2-item"}
     assert G0_AND_G1.isdisjoint(seen["read committed"])
+    if unrepeatable := seen["read committed"].get("internal"):
+        assert len(unrepeatable["operations"]) == 2, "the example needs the writer too"
     assert set(seen["repeatable read"]) == {"G2-item"}
     assert sum(line.endswith("COMMIT;") for line in seen["repeatable read"]["G2-item"]["sql"]) == 2
     assert all(name.endswith(("-process", "-realtime")) for name in seen["serializable"])

@@ -13,9 +13,8 @@ from blackstart.errors import FaultRefused
 from blackstart.options import Strict
 from chaos.faults.fields import NAME_PATTERN
 from chaos.faults.kind import Simulated
-from chaos.faults.network.links import CLOSED_PORT
 from chaos.faults.network.rules import Filter
-from chaos.machines.linux import Victim
+from chaos.machines.linux import CLOSED_PORT, Victim
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

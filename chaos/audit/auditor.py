@@ -63,7 +63,8 @@ class Auditor:
                 if took_s > first.seen.waited_s / 2:  # it was only slow
                     pending = {name: it for name, it in pending.items() if not it.lasting}
         for it in pending.values():
-            why, blocks = f"seen once, but not again: {it.what}", it.kind == "loss" or bool(again.trouble)
+            # A store that lost data or stayed down even once has not passed.
+            why, blocks = f"seen once, but not again: {it.what}", experiment.writes or bool(again.trouble)
             self._result.untested.append(Untested(f"untested:{it.id}", why, blocks))
 
     def _full_wait_s(self, experiment: Experiment) -> float:
@@ -88,6 +89,9 @@ class Auditor:
             if not analysis.trouble:
                 break
             self._runner.sandbox.say(f"this play of {experiment.name} proved nothing: {analysis.trouble}")
+            if attempt == 1:  # an earlier fault may have had a late effect, which a new copy hides
+                why = f"the copy had to be replaced for {experiment.name}: {analysis.trouble}"
+                self._result.untested.append(Untested(f"untested:before:{experiment.name}", why))
         return analysis
 
     def _replay(self, first: Analysis, suspects: Sequence[Suspect]) -> Analysis:

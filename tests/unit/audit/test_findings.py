@@ -100,6 +100,7 @@ UNCONFIRMED = seen(trouble="the fault is not-confirmed")
         (CRASH, [replace(seen(ERROR, ERROR), ended_s=27), seen(ERROR, healthy_s=40)], "passed"),
         (CRASH, [seen(ERROR, ERROR), seen(ERROR), seen(ERROR, ERROR)], "failed"),
         (CUT_POWER, [seen(down={"db": "refused"}), LOST, LOST], "failed"),
+        (CUT_POWER, [seen(down={"db": "refused"}), KEPT, KEPT], "invalid"),
         (CUT_POWER, [LOST, KEPT, LOST], "failed"),
         (CUT_POWER, [LOST, *[KEPT] * 12], "invalid"),
         (CUT_POWER._replace(service="redis"), [LOST], "passed"),

@@ -77,7 +77,7 @@ def duration_s(experiment: Experiment, layout: Layout, timeout_s: float) -> floa
 def _load(experiment: Experiment, layout: Layout) -> tuple[Document, float]:
     """The load, and how long it runs before the fault."""
     if experiment.writes and (store := layout.services[experiment.service].store):
-        if store.kind == "rabbitmq":  # one queue, old enough that the broker has stored its definition
+        if store.kind == "rabbitmq":  # slowly, so that one queue lasts until the fault
             return {"rate": 20, "users": 8, "keys": 1}, 10.0
         # With so many keys, no later write hides a lost one.
         return {"profile": "puts", "rate": 100, "users": 8, "keys": KEYS_MAX}, BEFORE_S

@@ -7,11 +7,13 @@ from typing import Annotated
 
 import typer
 
-from blackstart.errors import Deviation
+from blackstart.errors import Deviation, InputError
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
 from chaos.commands.show import show_plan
+from chaos.commands.terminal import console
 from chaos.nemesis.availability import refuse_on_host
-from cluster.runtime import engine
+from chaos.planning.prepare import Prepared
+from cluster.runtime import choose, engine
 from cluster.runtime.host import is_root
 
 app = typer.Typer(add_completion=False)
@@ -33,13 +35,35 @@ def plan(
     environment = Environment(runtime, cluster, targets)
     environment.check()
     prepared = environment.prepare(playbook, seed, values or ())
-    if runtime == "docker" and not (is_root() or prepared.topology.engines or engine.missing()):
-        from chaos.machines.docker.machine import temporary_helper
-
-        refuse_on_host(prepared.plan.actions, temporary_helper)  # root has tried them already, and a run has its helper
+    if runtime == "docker":
+        _try_in_helper(prepared)
     if as_json:
         print(json.dumps(prepared.plan.to_json(), indent=2))
     else:
         show_plan(prepared)
+    if not any(environment):
+        _warn_unless_playable(prepared)
     if prepared.unworkable:
         raise Deviation(f"this game day would be invalid: {prepared.unworkable[0]}")
+
+
+def _try_in_helper(prepared: Prepared) -> None:
+    """Root has tried the faults' mechanisms already. Other users have them in the helper container."""
+    if not (is_root() or prepared.topology.engines or engine.missing()):
+        from chaos.machines.docker.machine import temporary_helper
+
+        refuse_on_host(prepared.plan.actions, temporary_helper)
+
+
+def _warn_unless_playable(prepared: Prepared) -> None:
+    """Check the runtime that ``run`` would choose. It is no error, since the playbook may be meant for another."""
+    if prepared.topology.engines:
+        return
+    runtime = choose().kind
+    try:
+        Environment().refuse(prepared, runtime)
+        if runtime == "docker":
+            _try_in_helper(prepared)
+    except InputError as refusal:
+        warning = f"warning: 'blackstart run' would choose the runtime {runtime}, and refuse: {refusal}"
+        console().print(warning, markup=False, soft_wrap=True)

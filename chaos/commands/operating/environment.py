@@ -57,13 +57,17 @@ class Environment(NamedTuple):
             cluster = attach(existing(self.cluster).id)
             runtime, running, nodes = cluster.kind, cluster.topology, node_refs(cluster)
         prepared = prepare(playbook, seed=seed, values=values, shared=shared, running=running, nodes=nodes)
+        self.refuse(prepared, runtime)
+        return prepared
+
+    def refuse(self, prepared: Prepared, runtime: str | None) -> None:
+        """Raise :class:`InputError` for actions and probes that a runtime cannot run on this machine."""
         refuse_unplayable(prepared.plan.actions, runtime)
         if prepared.topology.engines and runtime not in ONE_PROCESS:
             self._check_engines(prepared)
         elif runtime in ("docker", "local"):
             refuse_on_machines(prepared.plan.actions)
         refuse_unprobeable(prepared.playbook, runtime)
-        return prepared
 
     def _check_engines(self, prepared: Prepared) -> None:
         from cluster.runtime.swarm.runtime import free_overlay

@@ -20,8 +20,8 @@ class DiskReadOnly(BrokenDisk[NoOptions]):
     def missing_on(cls, host: Host) -> str | None:
         try:
             error = host.call("try_abort")
-        except HostError:  # only the trial needs a loop device; the fault itself is still verified
-            return None
+        except HostError as failure:
+            return f"not every kernel can turn ext4 read-only, and the trial on a loop device failed: {failure}"
         if error in cls.errors:
             return None
         return f"this kernel's ext4 fails with {error or 'no error'} instead of turning read-only; use disk-error"

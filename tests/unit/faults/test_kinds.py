@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from types import SimpleNamespace
 
 import pytest
 
@@ -127,3 +128,16 @@ def test_a_kernel_whose_disks_do_not_turn_read_only_is_named_by_the_plan(tmp_pat
     monkeypatch.setitem(hostops.OPS, "try_abort", lambda: "EIO")
     assert cli.run(["plan", day(tmp_path, "disk-read-only"), "--runtime", "local"]) == 2
     assert "fails with EIO instead of turning read-only" in said(capsys)
+
+
+def test_a_fault_whose_trial_cannot_run_is_not_approved(tmp_path, capsys, monkeypatch):
+    def fail():
+        raise OSError("no free loop device")
+
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    monkeypatch.setitem(hostops.OPS, "try_abort", fail)
+    assert cli.run(["plan", day(tmp_path, "disk-read-only"), "--runtime", "local"]) == 2
+    assert "no free loop device" in said(capsys)
+    monkeypatch.setattr("chaos.commands.plan.choose", lambda: SimpleNamespace(kind="local"))
+    assert cli.run(["plan", day(tmp_path, "disk-read-only")]) == 0
+    assert "would choose the runtime local, and refuse" in said(capsys)

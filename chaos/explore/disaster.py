@@ -20,6 +20,7 @@ from cluster.sim.simulation import ConditionNotMet
 ARCHIVED_S: Final = 6.0
 """By then idle groups are archived to their end."""
 RESTORED_S: Final = 60.0
+WRITING_S: Final = 2.0
 
 
 def unrecovered(cluster: ExploredCluster) -> str:
@@ -53,7 +54,19 @@ def _played(cluster: ExploredCluster, rng: Random) -> str:
         return "the table serves, but its missing segment was not reported" if _serves(cluster) else ""
     back = _items(cluster)
     wrong = sorted(key for key in held | back if held.get(key) != back.get(key))
-    return f"{len(wrong)} items are not what they were, {wrong[0]!r} first" if wrong else ""
+    if wrong:
+        return f"{len(wrong)} items are not what they were, {wrong[0]!r} first"
+    return _diverged(cluster)
+
+
+def _diverged(cluster: ExploredCluster) -> str:
+    """Write in both regions again, if there are two: the recovered one must send and receive as before."""
+    if cluster.second_region is None:
+        return ""
+    cluster.set_load()
+    cluster.sim.run_for(WRITING_S)
+    cluster.set_load(0)
+    return next((result.why for result in cluster.second_region.judge() if result.result != "ok"), "")
 
 
 def _lose_segment(cluster: ExploredCluster, found: Inventory, rng: Random) -> bool:

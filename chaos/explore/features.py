@@ -262,8 +262,8 @@ def _splits(scenario: Scenario, rng: Random) -> Scenario:
 
 
 def _regions(scenario: Scenario, rng: Random) -> Scenario:
-    """Add a second region and a global table to a scenario. Disables archive recovery, which needs a single region."""
-    return _with_actions(msgspec.structs.replace(scenario, regions=True, disaster=""), rng, lambda: regions.draw(rng))
+    """Add a second region and a global table to a scenario."""
+    return _with_actions(msgspec.structs.replace(scenario, regions=True), rng, lambda: regions.draw(rng))
 
 
 def _backups(scenario: Scenario, rng: Random) -> Scenario:

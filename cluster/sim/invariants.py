@@ -11,7 +11,7 @@ They judge with the eyes of a god: true time, and the bytes that are on the disk
 :mod:`cluster.core.paxos.group` and :mod:`cluster.core.paxos.leadership`. They read and never write: a run with them is
 the same to the bit as one without.
 
-How. Wherever a host makes a replica, a few of that replica's methods are wrapped on the object itself: a turn is
+How. Wherever a host makes a replica, a few of its probes are intercepted (:mod:`cluster.probes`): a turn is
 followed by a look at its group, a vote is looked at before it leaves. That costs microseconds per turn, where asking
 every replica at every step would cost more than the cluster. A violation is noted at once and raised when time is
 about to pass, from the loop's ``watchers``, so that it never unwinds a node's own code.
@@ -35,6 +35,7 @@ from cluster.core.transactions import LEDGER, unpack_pending
 from cluster.node.replicas.driver import GroupDriver
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
+from cluster.probes import Step, intercept
 from cluster.sim.decisions import Decisions, stamp_of
 from cluster.sim.simulation import Simulation
 from cluster.sim.splits import Succession
@@ -168,16 +169,15 @@ class Invariants:
         self._regions[host.name] = host.config.later_region
         host.on_replica.append(self._adopt)
         host.on_log_replica.append(self._adopt)
-        outbox = host.send
 
-        def watched(node: str, replica: GroupDriver, to: int, message: Message) -> None:
+        def watched(outbox: Step, node: str, replica: GroupDriver, to: int, message: Message) -> None:
             if type(message) in _VOTES:
                 self._voted(replica, message)  # type: ignore[arg-type]
             elif type(message) is AskReply and message.free:
                 self._heard_nobody(replica, to, message.token)
             outbox(node, replica, to, message)
 
-        host.send = watched  # type: ignore[method-assign]
+        intercept(host, "message-send", watched)
 
     def _name_of(self, replica: GroupDriver) -> str:
         """Return a replica's group name, made unique across regions: all control planes use the same group name."""
@@ -185,8 +185,8 @@ class Invariants:
         return f"{replica.spec.group}@{region}" if region else replica.spec.group
 
     def begin_generation(self) -> None:
-        """Forget all groups after every disk was wiped: the new system group shares only its name with the old one."""
-        self._groups.clear()
+        """Forget the first region's groups once its disks are wiped: the new system group keeps only its name."""
+        self._groups = {name: group for name, group in self._groups.items() if "@" in name}
         self.decisions.archived()
 
     def decided(self, group: str) -> int:
@@ -474,13 +474,13 @@ class Invariants:
 
 def _wrap(replica: GroupDriver, view: _View, watch: Invariants) -> None:
     """Wrap a replica's consensus methods so that the invariant checker sees its state changes and log writes."""
-    turn, persist, truth = replica.turn, replica._persist, view.truth
+    truth = view.truth
 
-    def watched_turn(now: float) -> None:
+    def watched_turn(turn: Step, now: float) -> None:
         turn(now)
         watch.looked(view)
 
-    def watched_persist(effects: Any) -> None:
+    def watched_persist(persist: Step, effects: Any) -> None:
         persist(effects)
         for _, message, _ in effects.sends:
             if type(message) is AcceptReply:
@@ -491,63 +491,60 @@ def _wrap(replica: GroupDriver, view: _View, watch: Invariants) -> None:
             for at, (_, record) in enumerate(effects.persist, -len(effects.persist)):
                 truth.pending.append((replica.persisting[at][0], record))
 
-    replica.turn = watched_turn  # type: ignore[method-assign]
-    replica._persist = watched_persist  # type: ignore[method-assign]
+    intercept(replica, "replica-turn", watched_turn)
+    intercept(replica, "records-persist", watched_persist)
 
 
 def _wrap_rows(replica: Replica, view: _View, watch: Invariants) -> None:
     """Wrap a storage replica so that the invariant checker sees its applied writes, proposals and hand-overs."""
-    advance, apply = replica.rows.advance, replica.rows.apply
-    installed, proposed, relinquish = replica.installed, replica.proposer.proposed, replica.relinquish
 
-    def watched_installed(slot: int) -> None:
+    def watched_installed(installed: Step, slot: int) -> None:
         installed(slot)
         if slot >= view.position:
             watch._set_position(view, slot)
 
-    def watched_advance(position: int) -> None:
+    def watched_advance(advance: Step, position: int) -> None:
         watch.advanced(view, position)
         advance(position)
 
-    def watched_apply(position: int, key: bytes, image: bytes | None) -> None:
+    def watched_apply(apply: Step, position: int, key: bytes, image: bytes | None) -> None:
         if view.state is not None:
             view.state = hash((view.state, position, key, image))  # only ever compared, within this process
         apply(position, key, image)
 
-    def watched_relinquish(to: int | None = None, why: str = causes.ASKED) -> None:
+    def watched_relinquish(relinquish: Step, to: int | None = None, why: str = causes.ASKED) -> None:
         if to is not None:
             watch.handed_over(view, to)
         relinquish(to, why)
 
-    def watched_proposed(slot: int, ballot: Ballot) -> None:
+    def watched_proposed(proposed: Step, slot: int, ballot: Ballot) -> None:
         proposed(slot, ballot)
         waiters: list[Callable[[str], None]] = replica.proposer._in_flight[slot].waiters
         waiters.append(lambda code: watch.acknowledged(view, slot, ballot, code))
 
-    replica.relinquish = watched_relinquish  # type: ignore[method-assign]
-    replica.installed = watched_installed  # type: ignore[method-assign]
-    replica.rows.advance = watched_advance  # type: ignore[method-assign]
-    replica.rows.apply = watched_apply  # type: ignore[method-assign]
-    replica.proposer.proposed = watched_proposed  # type: ignore[method-assign]
+    intercept(replica, "leadership-relinquish", watched_relinquish)
+    intercept(replica, "snapshot-install", watched_installed)
+    intercept(replica.rows, "rows-advance", watched_advance)
+    intercept(replica.rows, "row-apply", watched_apply)
+    intercept(replica.proposer, "batch-propose", watched_proposed)
 
 
 def _wrap_transactions(replica: Replica, view: _View, watch: Invariants) -> None:
     """Wrap a replica to check transaction atomicity as it applies ledger rows and releases item intents."""
-    apply, advance, held = replica.rows.apply, replica.rows.advance, replica.proposer.held_applied
     written: list[tuple[bytes, bytes | None]] = []
     is_ledger = replica.spec.table == LEDGER
 
-    def watched_advance(position: int) -> None:
+    def watched_advance(advance: Step, position: int) -> None:
         written.clear()
         advance(position)
 
-    def watched_apply(position: int, key: bytes, image: bytes | None) -> None:
+    def watched_apply(apply: Step, position: int, key: bytes, image: bytes | None) -> None:
         apply(position, key, image)
         written.append((key, image))
         if is_ledger and (text := watch.decisions.recorded(key, image)):
             watch.fail(ATOMIC, f"{view.where}: {text}", view)
 
-    def watched_held(key: bytes, row: bytes | None) -> None:
+    def watched_held(held: Step, key: bytes, row: bytes | None) -> None:
         before = replica.proposer._applied_held.get(key)
         held(key, row)
         text = ""
@@ -561,9 +558,9 @@ def _wrap_transactions(replica: Replica, view: _View, watch: Invariants) -> None
         if text:
             watch.fail(ATOMIC, f"{view.where}: {text}", view)
 
-    replica.rows.advance = watched_advance  # type: ignore[method-assign]
-    replica.rows.apply = watched_apply  # type: ignore[method-assign]
-    replica.proposer.held_applied = watched_held  # type: ignore[method-assign]
+    intercept(replica.rows, "rows-advance", watched_advance)
+    intercept(replica.rows, "row-apply", watched_apply)
+    intercept(replica.proposer, "intent-apply", watched_held)
 
 
 def _intersect(old: Configuration, new: Configuration) -> bool:

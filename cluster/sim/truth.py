@@ -12,6 +12,7 @@ from typing import Any
 from cluster.core.paxos.ballot import NO_BALLOT, Ballot
 from cluster.core.paxos.log import Log
 from cluster.core.paxos.messages import Accepted, Installed, Promised, Record
+from cluster.probes import Step, intercept
 from cluster.store.wal import Wal
 
 
@@ -75,16 +76,15 @@ class DurableLog:
         self._files = files
         self._batches: deque[tuple[Any, int, int]] = deque()
         self._durable = 0
-        write = wal._write
 
-        def watched() -> tuple[int, int]:
+        def watched(write: Step) -> tuple[int, int]:
             self.durable()  # before bit rot can truncate a file that was synced
-            result = write()
+            result: tuple[int, int] = write()
             content = self._files[self._wal._file.name]
             self._batches.append((content, content.size, self._wal._appended))
             return result
 
-        wal._write = watched  # type: ignore[method-assign]
+        intercept(wal, "log-write", watched)
 
     def durable(self) -> int:
         """Return the position up to which the write-ahead log is really on disk."""

@@ -27,6 +27,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any
 
+from cluster.probes import probe
 from cluster.store.batch import ENTRY, GROUP_BYTES_MAX, HARD_STATE, seal
 from cluster.store.files import Offload, Uncached
 from cluster.store.recovery import (
@@ -287,6 +288,7 @@ class Wal:
             self._flying = False
             self._wake()
 
+    @probe("log-write")
     def _write(self) -> tuple[int, int]:
         """Encode the pending records as one batch and write it to the log file, without syncing."""
         if self._entries:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
+from cluster.probes import Step, intercept
 
 HELD_BACK_S = 2.0
 
@@ -11,11 +12,11 @@ HELD_BACK_S = 2.0
 def install(node: Node) -> None:
     host = getattr(node.role, "host", None)
     if isinstance(host, ReplicaHost) and node.config.role == "storage":
-        host._sync_forever = lambda: _say_durable(host)  # type: ignore[method-assign]
-        host._mark_forever = _never  # type: ignore[method-assign]
+        intercept(host, "sync-loop", lambda _: _say_durable(host))
+        intercept(host, "mark-loop", _never)
 
 
-async def _never() -> None:
+async def _never(_: Step) -> None:
     """The durable mark would be honest."""
 
 

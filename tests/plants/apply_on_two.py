@@ -6,6 +6,7 @@ from cluster.core.side import is_side
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
+from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:
@@ -15,11 +16,10 @@ def install(node: Node) -> None:
 
 
 def _skip_some(replica: Replica) -> None:
-    apply = replica.rows.apply
     met: dict[bytes, int] = {}
 
-    def planted(position: int, key: bytes, image: bytes | None) -> None:
+    def planted(apply: Step, position: int, key: bytes, image: bytes | None) -> None:
         if is_side(key) or met.setdefault(key, len(met)) % 3:
             apply(position, key, image)
 
-    replica.rows.apply = planted  # type: ignore[method-assign]
+    intercept(replica.rows, "row-apply", planted)

@@ -8,6 +8,7 @@ from cluster.node.process import Node
 from cluster.node.replicas.archiving.archiver import Archiver
 from cluster.node.replicas.archiving.lane import ArchiveLane, Segment
 from cluster.node.replicas.replica import Replica
+from cluster.probes import Step, intercept
 
 STUCK_S = 0.4
 
@@ -16,15 +17,13 @@ def install(node: Node) -> None:
     archiver = getattr(node.role, "archiver", None)
     if not isinstance(archiver, Archiver):
         return
-    cut = archiver._cut
-    decided = archiver._entries
     since: dict[str, tuple[int, float]] = {}
     taken: dict[tuple[str, int, int], list[Entry]] = {}
 
-    def entries(replica: Replica, first: int, last: int) -> list[Entry]:
+    def entries(decided: Step, replica: Replica, first: int, last: int) -> list[Entry]:
         return taken.get((replica.spec.group, first, last)) or decided(replica, first, last)
 
-    def planted(lane: ArchiveLane) -> Segment | None:
+    def planted(cut: Step, lane: ArchiveLane) -> Segment | None:
         found = cut(lane)
         group, now = lane.replica.group, node.world.now()
         commit, began = since.get(group.name, (-1, now))
@@ -38,5 +37,5 @@ def install(node: Node) -> None:
             lane.whole = found = Segment(whole, 0, 0, now)
         return found
 
-    archiver._cut = planted  # type: ignore[method-assign]
-    archiver._entries = entries  # type: ignore[method-assign]
+    intercept(archiver, "segment-cut", planted)
+    intercept(archiver, "segment-read", entries)

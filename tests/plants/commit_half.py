@@ -6,6 +6,7 @@ from typing import Any
 
 from cluster.node.process import Node
 from cluster.node.router.node import Router
+from cluster.probes import Step, intercept
 
 ONE_IN = 4
 """So many transactions are whole for each that is not: the database looks well."""
@@ -15,10 +16,9 @@ def install(node: Node) -> None:
     if not isinstance(node.role, Router):
         return
     coordinator = node.role.services._coordinator
-    honest = coordinator._finish
     seen = 0
 
-    async def finish(method: str, entry: Any, groups: list[Any], actions: Any) -> bool:
+    async def finish(honest: Step, method: str, entry: Any, groups: list[Any], actions: Any) -> bool:
         nonlocal seen
         seen += 1
         if method != "txn-commit" or len(groups) < 2 or seen % ONE_IN:
@@ -26,4 +26,4 @@ def install(node: Node) -> None:
         done = await honest("txn-commit", entry, groups[:-1], actions)
         return await honest("txn-cancel", entry, groups[-1:], actions) and done
 
-    coordinator._finish = finish  # type: ignore[method-assign]
+    intercept(coordinator, "transaction-finish", finish)

@@ -10,19 +10,19 @@ from cluster.node.process import Node
 from cluster.node.replicas import payload
 from cluster.node.replicas.archiving.archiver import Archiver
 from cluster.node.replicas.archiving.lane import ArchiveLane
+from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:
     archiver = getattr(node.role, "archiver", None)
     if not isinstance(archiver, Archiver):
         return
-    put = archiver._put
 
-    async def planted(lane: ArchiveLane, manifest: Manifest, data: bytes) -> None:
+    async def planted(put: Step, lane: ArchiveLane, manifest: Manifest, data: bytes) -> None:
         if not dropped(manifest, data):
             await put(lane, manifest, data)
 
-    archiver._put = planted  # type: ignore[method-assign]
+    intercept(archiver, "segment-upload", planted)
 
 
 def dropped(manifest: Manifest, data: bytes) -> bool:

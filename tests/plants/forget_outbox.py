@@ -8,6 +8,7 @@ from cluster.node.replicas.index_outbox import SentChange
 from cluster.node.storage.index_sender import GroupSender
 from cluster.node.storage.node import StorageNode
 from cluster.node.storage.range_reads import read_rows
+from cluster.probes import Step, intercept
 
 HELD_BACK_S = 0.5
 """How long a window of changes is held back, so that a change of leaders meets some."""
@@ -26,11 +27,16 @@ class Forgetful(GroupSender):
         self.outbox.recovered([], self._bound)
         return self.alive()
 
-    async def _deliver(self, target: str, window: list[SentChange]) -> bool:
-        await self._world.sleep(HELD_BACK_S)
-        return await super()._deliver(target, window)
-
 
 def install(node: Node) -> None:
+    async def late(deliver: Step, target: str, window: list[SentChange]) -> bool:
+        await node.world.sleep(HELD_BACK_S)
+        return await deliver(target, window)
+
+    def make(*arguments: object) -> GroupSender:
+        sender = Forgetful(*arguments)
+        intercept(sender, "index-deliver", late)
+        return sender
+
     if isinstance(node.role, StorageNode):
-        node.role.propagator.make = Forgetful
+        node.role.propagator.make = make

@@ -9,6 +9,7 @@ from cluster.node.process import Node
 from cluster.node.replicas import codec
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.router.node import Router
+from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:
@@ -17,9 +18,8 @@ def install(node: Node) -> None:
     host = getattr(node.role, "host", None)
     if not isinstance(host, ReplicaHost) or node.config.role != "storage":
         return
-    restore = host._restore
 
-    async def planted(group: str, bodies: list[bytes], quarantined: bool) -> None:
+    async def planted(restore: Step, group: str, bodies: list[bytes], quarantined: bool) -> None:
         host.liveness.quiet_until = host.world.now()
         history = codec.decode_history(bodies)
         if history is not None:
@@ -27,4 +27,4 @@ def install(node: Node) -> None:
             bodies = [codec.encode_statement(spec, [r for r in records if not isinstance(r, Promised)])]
         await restore(group, bodies, quarantined)
 
-    host._restore = planted  # type: ignore[method-assign]
+    intercept(host, "replica-recover", planted)

@@ -9,6 +9,7 @@ from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
 from cluster.node.storage.scrub_service import ScrubService
+from cluster.probes import Step, intercept
 
 EVERY_S = 4.0
 
@@ -34,10 +35,9 @@ def install(node: Node) -> None:
 
 
 def _miss_some(replica: Replica) -> None:
-    apply = replica.rows.apply
 
-    def planted(position: int, key: bytes, image: bytes | None) -> None:
+    def miss(apply: Step, position: int, key: bytes, image: bytes | None) -> None:
         if key[15] % 8:
             apply(position, key, image)
 
-    replica.rows.apply = planted  # type: ignore[method-assign]
+    intercept(replica.rows, "row-apply", miss)

@@ -8,22 +8,22 @@ from typing import Any
 from cluster.core.paxos.messages import Accept
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
+from cluster.probes import Step, intercept
 
 
 def hold_back_entries(
     host: ReplicaHost, seconds: float, when: Callable[[Replica], bool] = lambda replica: True
 ) -> None:
     """Have the entries of groups that ``host`` leads leave it only after some time."""
-    send = host.send
 
-    def send_late(to_node: str, replica: Replica, to: int, message: Any) -> None:
+    def send_late(send: Step, to_node: str, replica: Replica, to: int, message: Any) -> None:
         if isinstance(message, Accept) and message.entries and replica.leading and when(replica):
-            host.world.call_at(host.world.now() + seconds, lambda: late(to_node, replica, to, message))
+            host.world.call_at(host.world.now() + seconds, lambda: late(send, to_node, replica, to, message))
         else:
             send(to_node, replica, to, message)
 
-    def late(to_node: str, replica: Replica, to: int, message: Any) -> None:
+    def late(send: Step, to_node: str, replica: Replica, to: int, message: Any) -> None:
         send(to_node, replica, to, message)
         host._send_outbox()
 
-    host.send = send_late  # type: ignore[method-assign,assignment]
+    intercept(host, "message-send", send_late)

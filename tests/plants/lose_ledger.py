@@ -9,6 +9,7 @@ from typing import Any
 
 from cluster.node.process import Node
 from cluster.node.router.node import Router
+from cluster.probes import Step, intercept
 
 ONE_IN = 25
 """Of so many transactions one loses its coordinator in the middle of its commits."""
@@ -21,10 +22,9 @@ def install(node: Node) -> None:
         return
     role, world = node.role, node.world
     coordinator, recovery = role.services._coordinator, role.recovery
-    honest = coordinator._finish
     seen = 0
 
-    async def finish(method: str, entry: Any, groups: list[Any], actions: Any) -> bool:
+    async def finish(honest: Step, method: str, entry: Any, groups: list[Any], actions: Any) -> bool:
         nonlocal seen
         seen += 1
         if method != "txn-commit" or len(groups) < 2 or seen % ONE_IN:
@@ -40,5 +40,5 @@ def install(node: Node) -> None:
         async def known(self) -> None:
             """There is no ledger to scan."""
 
-    coordinator._finish = finish  # type: ignore[method-assign]
+    intercept(coordinator, "transaction-finish", finish)
     recovery._ledger = Empty()  # type: ignore[assignment]

@@ -11,6 +11,7 @@ from typing import Any
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
+from cluster.probes import Step, intercept
 
 HONEST_SLOTS = 10
 """The log is synced until every table here has taken this many entries: the table itself is there after the power cut.
@@ -44,7 +45,7 @@ def install(node: Node) -> None:
     create = directory.create
     directory.create = lambda name: Unsynced(create(name), host)  # type: ignore[method-assign,assignment,return-value]
     host.trees.open_tree = _empty_tree(host)  # type: ignore[method-assign]
-    host._mark_forever = _never  # type: ignore[method-assign]
+    intercept(host, "mark-loop", _never)
     kept = False
 
     def keep_mark(_: Replica) -> None:
@@ -67,17 +68,17 @@ def _empty_tree(host: ReplicaHost) -> Any:
     return open_tree
 
 
-async def _never() -> None:
+async def _never(_: Step) -> None:
     """Marks are synced files of their own; with fsync off there are none."""
 
 
 def _keep_mark(host: ReplicaHost) -> None:
     wal = host.wal
-    write, mark = wal._write, wal._synced
+    mark = wal._synced
 
-    def planted() -> tuple[int, int]:
+    def planted(write: Step) -> tuple[int, int]:
         if not honest(host):
             wal._synced = mark
         return write()
 
-    wal._write = planted  # type: ignore[method-assign]
+    intercept(wal, "log-write", planted)

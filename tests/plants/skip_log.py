@@ -6,6 +6,7 @@ from cluster.core.paxos.messages import Installed, Promised
 from cluster.node.process import Node
 from cluster.node.replicas import codec
 from cluster.node.replicas.host import ReplicaHost
+from cluster.probes import Step, intercept
 from cluster.store.btree import Tree
 
 
@@ -13,9 +14,8 @@ def install(node: Node) -> None:
     host = getattr(node.role, "host", None)
     if not isinstance(host, ReplicaHost) or node.config.role != "storage":
         return
-    restore = host._restore
 
-    async def planted(group: str, bodies: list[bytes], quarantined: bool) -> None:
+    async def planted(restore: Step, group: str, bodies: list[bytes], quarantined: bool) -> None:
         history = codec.decode_history(bodies)
         if history is not None:
             spec, records = history
@@ -26,5 +26,5 @@ def install(node: Node) -> None:
     async def empty(group: str) -> tuple[Tree, None]:
         return await host.trees.new_tree(group), None
 
-    host._restore = planted  # type: ignore[method-assign]
+    intercept(host, "replica-recover", planted)
     host.trees.open_tree = empty  # type: ignore[method-assign]

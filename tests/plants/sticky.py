@@ -9,15 +9,15 @@ from typing import Any
 
 from cluster.core.routing import Route
 from cluster.node.router.dispatch import Dispatch
+from cluster.probes import Step, intercept
 
 
 def keep_routes(dispatch: Dispatch) -> None:
     """Stay with the first leader that was named for each group."""
-    find = dispatch._route
     first: dict[str, Route] = {}
 
-    async def planted(table: Any, key: bytes) -> Route:
+    async def planted(find: Step, table: Any, key: bytes) -> Route:
         route = await find(table, key)
         return first.setdefault(route.group, route) if route.leader else route
 
-    dispatch._route = planted  # type: ignore[method-assign]
+    intercept(dispatch, "route-find", planted)

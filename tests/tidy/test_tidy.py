@@ -194,3 +194,16 @@ def crowded(modules: Iterable[Path]) -> dict[Path, int]:
 
 def test_only_the_api_with_its_module_for_each_operation_is_a_crowded_folder() -> None:
     assert list(crowded(sources(*PACKAGES, "blackstart", "benchmarks", "tests"))) == [ROOT / "cluster" / "api"]
+
+
+def test_seeded_bugs_and_invariants_replace_no_private_method() -> None:
+    nodes = sources("cluster/node", "cluster/core")
+    private = {name for path in nodes for name, _ in module(path).functions if name[0] == "_" and name[1] != "_"}
+    replaced = [
+        f"{path.name}: {ast.unparse(target)}"
+        for path in sources("tests/plants", "cluster/sim", "chaos/explore")
+        for node in statements(ast.parse(path.read_text()))
+        for target in getattr(node, "targets", ())
+        if getattr(target, "attr", "") in private and ast.unparse(target.value) != "self"
+    ]
+    assert not replaced, "intercept a probe instead"

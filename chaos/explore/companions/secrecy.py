@@ -12,6 +12,7 @@ from cluster.core.shape import INDEX_SEPARATOR
 from cluster.core.side import is_side
 from cluster.node.replicas import payload
 from cluster.node.replicas.replica import Replica
+from cluster.probes import Step, intercept
 from cluster.store.cipher import nonce_of
 
 PLAIN: Final = b'"pk":{"S"'
@@ -31,14 +32,13 @@ class Secrecy:
     def watch(self, replica: Replica) -> None:
         if replica.spec.table.partition(INDEX_SEPARATOR)[0] != TABLE:
             return
-        take_batch = replica.proposer.take_batch
 
-        def watched(wall_ms: int) -> bytes:
-            body = take_batch(wall_ms)
+        def watched(take_batch: Step, wall_ms: int) -> bytes:
+            body: bytes = take_batch(wall_ms)
             self._wrong = self._wrong or self._flaw(replica.spec.group, body)
             return body
 
-        replica.proposer.take_batch = watched  # type: ignore[method-assign]
+        intercept(replica.proposer, "batch-take", watched)
 
     def _flaw(self, group: str, body: bytes) -> str:
         images = [image for key, image in payload.decode(body).writes if image and not is_side(key)]

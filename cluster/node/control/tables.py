@@ -49,6 +49,7 @@ from cluster.node.control.streams.answers import STREAM_ANSWERS
 from cluster.node.control.streams.lifecycle import check_format, stream_settled
 from cluster.node.control.table_changes import TableChanges
 from cluster.node.rpc import RpcError
+from cluster.probes import probe
 
 CREATE_TIMEOUT_S = 2.0
 CAMPAIGN_TIMEOUT_S = 3.0
@@ -186,6 +187,7 @@ class TableWork:
                     raise
         return {}
 
+    @probe("table-delete")
     async def _delete(self, name: str) -> dict[str, Any]:
         """Start deleting a table. Preconditions are checked under the catalog lock, so a table that was just given
         deletion protection or a new index is kept."""

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from cluster.core.paxos.messages import Accepted
 from cluster.node.replicas import codec
+from cluster.probes import probe
 from cluster.store.batch import HARD_STATE
 
 if TYPE_CHECKING:
@@ -58,6 +59,7 @@ class GroupDriver:
         self._timer_at = 0.0
         self._wake_at: float | None = None
 
+    @probe("replica-turn")
     def turn(self, now: float) -> None:
         """Process the replica's pending work without blocking."""
         raise NotImplementedError
@@ -88,6 +90,7 @@ class GroupDriver:
 
     # --- a turn's parts ---
 
+    @probe("records-persist")
     def _persist(self, effects: Effects) -> None:
         if not effects.persist:
             return

@@ -34,6 +34,7 @@ from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.transfer import Transfer
 from cluster.node.replicas.trees import Trees
 from cluster.node.rpc import MALFORMED, Responder, Rpc, RpcError
+from cluster.probes import probe
 from cluster.store import lost_votes
 from cluster.store.batch import HARD_STATE
 from cluster.store.btree import Tree
@@ -211,6 +212,7 @@ class ReplicaHost:
 
     # --- replicas ---
 
+    @probe("replica-recover")
     async def _restore(self, group: str, bodies: list[bytes], quarantined: bool) -> None:
         history = codec.decode_history(bodies)
         if history is None:
@@ -395,6 +397,7 @@ class ReplicaHost:
         if self._outbox:
             self._send_outbox()
 
+    @probe("message-send")
     def send(self, node: str, replica: GroupDriver, to: int, message: Message) -> None:
         """Queue a Paxos message, to be sent with the current batch. A message sent to several members in a row is
         encoded only once."""
@@ -446,6 +449,7 @@ class ReplicaHost:
         unsynced, self._unsynced = self._unsynced, {}
         return unsynced
 
+    @probe("sync-loop")
     async def _sync_forever(self) -> None:
         """Sync the log on demand until :class:`DiskFailed`; never retry (:mod:`cluster.node.disk_trouble`)."""
         while True:
@@ -462,6 +466,7 @@ class ReplicaHost:
                     self._unsynced[replica.stream] = replica
             self._turns()
 
+    @probe("mark-loop")
     async def _mark_forever(self) -> None:
         await self.wal.keep_marked(self.world.sleep)
 

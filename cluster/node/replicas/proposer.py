@@ -32,6 +32,7 @@ from cluster.node.replicas.index_outbox import IndexOutbox
 from cluster.node.replicas.payload import Write
 from cluster.node.replicas.rows import MISS, Miss, Rows
 from cluster.node.replicas.write_batch import WriteBatch
+from cluster.probes import probe
 from cluster.store.cipher import ImageCipher
 
 Done = Callable[[str, Any], None]
@@ -291,6 +292,7 @@ class Proposer:
         self._proposed[side_key] = (row, batch)
         self._hold_again(key)
 
+    @probe("intent-apply")
     def held_applied(self, key: bytes, row: bytes | None) -> None:
         """Record that a transaction's intent on an item, or its removal, was applied from the log."""
         if row is None:
@@ -368,12 +370,14 @@ class Proposer:
         else:
             done("", outcome)
 
+    @probe("batch-take")
     def take_batch(self, wall_ms: int) -> bytes:
         """Encode the write batch as a log entry's payload; follow with :meth:`proposed` or :meth:`refused`."""
         if self._batch.stamped:
             self._batch.writes.append((CLOCK, self.clock.to_bytes(8, "big")))
         return self._batch.encode(wall_ms)
 
+    @probe("batch-propose")
     def proposed(self, slot: int, ballot: Ballot) -> None:
         """The batch has been given ``slot`` in the log, under the leader's ``ballot``."""
         batch, self._batch = self._batch, WriteBatch(self._batch.number + 1)

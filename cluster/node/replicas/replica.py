@@ -32,6 +32,7 @@ from cluster.node.replicas.group_time import GroupTime
 from cluster.node.replicas.linger import linger_s
 from cluster.node.replicas.proposer import Done, Proposer
 from cluster.node.replicas.rows import MISS, Generation, Rows
+from cluster.probes import probe
 from cluster.wire.json import CODEC
 from cluster.world import Handle
 
@@ -172,6 +173,7 @@ class Replica(GroupDriver):
         self.group.campaign(self.host.world.now())
         self.host.touch(self)
 
+    @probe("leadership-relinquish")
     def relinquish(self, to: int | None = None, why: str = causes.ASKED) -> None:
         """Stop leading at once; ``to`` is a member that was found ready (:mod:`cluster.node.replicas.hand_over`)."""
         self.group.relinquish(self.host.world.now(), to, why)
@@ -538,6 +540,7 @@ class Replica(GroupDriver):
         self.rows.written(generation)
         self.tree_position = generation.upto
 
+    @probe("snapshot-install")
     def installed(self, slot: int) -> None:
         """The B-tree was replaced by an image at ``slot``; what was applied beyond it stays in memory to be written."""
         if slot > self.applied:

@@ -14,6 +14,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import islice
 
+from cluster.probes import probe
+
 ROW_OVERHEAD_BYTES = 120
 
 
@@ -83,11 +85,13 @@ class Rows:
         """One iterator over a key range for each non-empty memtable, newest first."""
         return [g.between(start, end, reverse) for g in reversed(self._generations) if g.rows]
 
+    @probe("row-apply")
     def apply(self, position: int, key: bytes, image: bytes | None) -> None:
         newest = self._generations[-1]
         newest.upto = position
         newest.rows[key] = image
 
+    @probe("rows-advance")
     def advance(self, position: int) -> None:
         """Advance the active memtable's log position without writing a row."""
         self._generations[-1].upto = position

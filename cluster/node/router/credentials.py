@@ -18,6 +18,7 @@ from cluster.core.access.policy import Principal, read_policy
 from cluster.node.access.client import CALL_TIMEOUT_S, REFRESH_AFTER_S, IdentityClient, IdentityUnavailable
 from cluster.node.config import NodeConfig
 from cluster.node.rpc import Rpc, RpcError
+from cluster.probes import probe
 from cluster.wire.sigv4 import Trust
 from cluster.world import World
 
@@ -116,6 +117,7 @@ class CredentialCache:
         with suppress(IdentityUnavailable):
             await self.fetch(access_key)
 
+    @probe("secret-refresh")
     async def _refresh(self, access_key: str, entry: _Entry) -> None:
         try:
             await self.fetch(access_key)

@@ -24,6 +24,7 @@ from cluster.core.splits.lineage import PARTED
 from cluster.node.config import NodeConfig
 from cluster.node.routes import CachedTable, MapUnavailable, Routes
 from cluster.node.rpc import TIMEOUT, Rpc, RpcError
+from cluster.probes import probe
 from cluster.world import World
 
 DEADLINE_S = 0.95
@@ -267,6 +268,7 @@ class Dispatch:
         for table, key in items:
             self._routes.expect(self._newest(table), [key])
 
+    @probe("route-find")
     async def _route(self, table: CachedTable, key: bytes) -> Route:
         route = self._routes.look(self._newest(table), key)
         if route is None:
@@ -324,6 +326,7 @@ class Dispatch:
         self._suspects[node] = self._world.now() + SUSPECT_S  # one probe gets through
         return False
 
+    @probe("command-send")
     async def _send(self, node: str, group: str, call: Call, timeout_s: float) -> Any:
         try:
             result = await self._rpc.start(node, call.method, (group, call.params), timeout_s, call.decoder)

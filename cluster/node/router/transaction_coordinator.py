@@ -43,6 +43,7 @@ from cluster.core.transactions import (
 from cluster.node.router.dispatch import Dispatch, Parted, may_have_happened, unavailable
 from cluster.node.router.transaction_ledger import LedgerRow, TransactionLedger
 from cluster.node.routes import CachedTable
+from cluster.probes import probe
 from cluster.world import World
 
 ATTEMPTS = 3
@@ -292,6 +293,7 @@ class TransactionCoordinator:
         if await self._finish("txn-cancel", row.entry, groups, actions):
             self._world.spawn(self._complete(row, False), "txn-complete")
 
+    @probe("transaction-finish")
     async def _finish(
         self, method: str, entry: LedgerEntry, groups: list[_Group], actions: Sequence[ItemAction]
     ) -> bool:

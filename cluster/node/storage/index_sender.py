@@ -19,6 +19,7 @@ from cluster.node.replicas.index_outbox import IndexOutbox, SentChange
 from cluster.node.routes import CachedTable, MapUnavailable, Routes
 from cluster.node.rpc import RpcError
 from cluster.node.storage.range_reads import read_rows
+from cluster.probes import probe
 
 if TYPE_CHECKING:
     from cluster.node.replicas.host import ReplicaHost
@@ -132,6 +133,7 @@ class GroupSender:
                 self._signals[""].set()
         self._signals.pop(target, None)
 
+    @probe("index-deliver")
     async def _deliver(self, target: str, window: list[SentChange]) -> bool:
         """Send a batch of index changes until all are acknowledged. False if the term ends or the index is gone."""
         left = window

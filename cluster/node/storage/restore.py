@@ -28,6 +28,7 @@ from cluster.node.replicas.reference import read_manifests
 from cluster.node.rpc import Responder
 from cluster.node.storage.range_reads import read_rows
 from cluster.node.storage.transaction_participant import cancel, commit
+from cluster.probes import probe
 from cluster.world import ObjectFailed
 
 if TYPE_CHECKING:
@@ -140,6 +141,7 @@ class Restorer:
 
     # --- the archive ---
 
+    @probe("restore-plan")
     async def _steps(self, place: ChainOwner, source: RestoreSource) -> tuple[Manifest, ...]:
         """List the archived segments and images to restore. Raises :class:`Damaged` on unexpected gaps."""
         return steps_of(place, await self._manifests(place), source)

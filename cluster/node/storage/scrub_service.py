@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from cluster.node.replicas.answers import replica_of
 from cluster.node.rpc import RpcError
 from cluster.node.storage.scrub_group import DIGEST_S, ReplicaDifference, Scrubbed, scrub_group
+from cluster.probes import probe
 
 if TYPE_CHECKING:
     from cluster.node.replicas.host import ReplicaHost
@@ -139,6 +140,7 @@ class ScrubService:
             return False
         return last is None or self._host.world.now() >= last[0]
 
+    @probe("replicas-compare")
     async def _compare(self, replica: Replica) -> None:
         group = replica.spec.group
         members = [member.node for member in replica.group.config.voting()]

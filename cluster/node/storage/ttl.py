@@ -23,6 +23,7 @@ from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import RpcError
 from cluster.node.storage.range_reads import decrypted, read_range
+from cluster.probes import probe
 from cluster.wire.json import CODEC, encode
 
 ROWS_PER_S = 2_000
@@ -89,6 +90,7 @@ class Expirer:
         if self.expired > before:
             self._host.world.event("ttl-expired", group=replica.spec.group, items=self.expired - before)
 
+    @probe("items-expire")
     async def _expire(self, replica: Replica, shape: Shape, rows: tuple[tuple[bytes, bytes], ...]) -> None:
         """Delete those of the rows that have expired, and wait until it is decided."""
         now = self.time_of(replica)

@@ -5,17 +5,17 @@ from __future__ import annotations
 from cluster.core.capacity.buckets import OVERLOADED_S, PARTITION, PartitionBuckets
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
+from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:
     if node.config.role != "storage":
         return
     admission = node.role.admission  # type: ignore[attr-defined]
-    refusal = admission._refusal
 
-    def planted(replica: Replica, buckets: PartitionBuckets, write: bool) -> str:
+    def planted(refusal: Step, replica: Replica, buckets: PartitionBuckets, write: bool) -> str:
         limit: str = refusal(replica, buckets, write)
         overloaded = admission.node_buckets[write].level_s(node.world.now()) <= OVERLOADED_S
         return "" if limit != PARTITION and buckets.burst > 0 and not overloaded else limit
 
-    admission._refusal = planted
+    intercept(admission, "request-admit", planted)

@@ -8,6 +8,7 @@ from cluster.core.errors import ApiError
 from cluster.node.control.node import ControlPlaneNode
 from cluster.node.control.state import NotActing
 from cluster.node.process import Node
+from cluster.probes import Step, intercept
 
 HELD_BACK_S = 5.0
 """How long the decision is held back, so that a power cut meets some."""
@@ -17,20 +18,19 @@ def install(node: Node) -> None:
     if not isinstance(node.role, ControlPlaneNode):
         return
     world, tables = node.world, node.role.admin._tables
-    honest = tables._delete
 
-    async def decide(name: str) -> None:
+    async def decide(honest: Step, name: str) -> None:
         await world.sleep(HELD_BACK_S)
         try:
             await honest(name)
         except (ApiError, NotActing):
             pass
 
-    async def delete(name: str) -> dict[str, Any]:
+    async def delete(honest: Step, name: str) -> dict[str, Any]:
         record = tables._find(name)
         if record.status != "ACTIVE":
             return await honest(name)
-        world.spawn(decide(name), "hasty-deletion")
+        world.spawn(decide(honest, name), "hasty-deletion")
         return {"description": tables._describe(record)}
 
-    tables._delete = delete  # type: ignore[method-assign]
+    intercept(tables, "table-delete", delete)

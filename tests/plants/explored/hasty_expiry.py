@@ -8,7 +8,7 @@ from cluster.core.shape import Shape
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
 from cluster.node.storage.node import StorageNode
-from cluster.node.storage.ttl import Expirer
+from cluster.probes import Step, intercept
 
 HELD_BACK_S = 1.5
 """Between seeing and deleting, so that some are written anew in between."""
@@ -27,12 +27,10 @@ class Unasked:
         return getattr(self._replica, name)
 
 
-class Hasty(Expirer):
-    async def _expire(self, replica: Replica, shape: Shape, rows: tuple[tuple[bytes, bytes], ...]) -> None:
-        await self._host.world.sleep(HELD_BACK_S)
-        await super()._expire(Unasked(replica), shape, rows)  # type: ignore[arg-type]
-
-
 def install(node: Node) -> None:
+    async def hasty(expire: Step, replica: Replica, shape: Shape, rows: tuple[tuple[bytes, bytes], ...]) -> None:
+        await node.world.sleep(HELD_BACK_S)
+        await expire(Unasked(replica), shape, rows)
+
     if isinstance(node.role, StorageNode):
-        node.role.expirer.__class__ = Hasty
+        intercept(node.role.expirer, "items-expire", hasty)

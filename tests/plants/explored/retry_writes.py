@@ -9,6 +9,7 @@ from cluster.node.process import Node
 from cluster.node.router.dispatch import Dispatch
 from cluster.node.router.node import Router
 from cluster.node.rpc import RpcError
+from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:
@@ -18,9 +19,8 @@ def install(node: Node) -> None:
 
 def install_client(dispatch: Dispatch) -> None:
     """Take silence for a refusal."""
-    send = dispatch._send
 
-    async def planted(node: str, group: str, command: Command, timeout_s: float, *more: Any) -> Outcome:
+    async def planted(send: Step, node: str, group: str, command: Command, timeout_s: float, *more: Any) -> Outcome:
         try:
             return await send(node, group, command, timeout_s, *more)
         except RpcError as error:
@@ -28,4 +28,4 @@ def install_client(dispatch: Dispatch) -> None:
                 raise RpcError("not-leader", "") from error
             raise
 
-    dispatch._send = planted  # type: ignore[method-assign]
+    intercept(dispatch, "command-send", planted)

@@ -6,6 +6,7 @@ from cluster.core.archive import ChainOwner, Manifest
 from cluster.core.remains import RestoreSource, remains_of
 from cluster.node.process import Node
 from cluster.node.storage.restore import Restorer
+from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:
@@ -14,7 +15,7 @@ def install(node: Node) -> None:
         return
     manifests = restorer._manifests
 
-    async def planted(place: ChainOwner, source: RestoreSource) -> tuple[Manifest, ...]:
+    async def planted(_: Step, place: ChainOwner, source: RestoreSource) -> tuple[Manifest, ...]:
         return remains_of(place, await manifests(place), {}).steps
 
-    restorer._steps = planted  # type: ignore[method-assign]
+    intercept(restorer, "restore-plan", planted)

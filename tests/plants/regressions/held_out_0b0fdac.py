@@ -7,34 +7,35 @@ from __future__ import annotations
 
 from cluster.core.archive import Tip
 from cluster.node.process import Node
-from cluster.node.replicas.archiving.archiver import Archiver
 from cluster.node.replicas.archiving.lane import ArchiveLane
 from cluster.node.replicas.replica import Replica
+from cluster.probes import Step, intercept
 
 
 class _TooEarly(Exception):
     """Ends a child's step before it looks at its log."""
 
 
-class _OneAfterAnother(Archiver):
-    async def _awaits_parent(self, lane: ArchiveLane) -> bool:
-        if await super()._awaits_parent(lane):
-            raise _TooEarly
-        return False
-
-    async def _step(self, lane: ArchiveLane) -> None:
-        try:
-            await super()._step(lane)
-        except _TooEarly:
-            return
+async def _stop_at_parent(awaits_parent: Step, lane: ArchiveLane) -> bool:
+    if await awaits_parent(lane):
+        raise _TooEarly
+    return False
 
 
-async def _never(replica: Replica, tip: Tip) -> bool:
+async def _end_early(step: Step, lane: ArchiveLane) -> None:
+    try:
+        await step(lane)
+    except _TooEarly:
+        return
+
+
+async def _never(_: Step, replica: Replica, tip: Tip) -> bool:
     return False
 
 
 def install(node: Node) -> None:
     archiver = getattr(node.role, "archiver", None)
     if archiver is not None:
-        archiver.__class__ = _OneAfterAnother
-        archiver.holes._others_lack = _never
+        intercept(archiver, "parent-await", _stop_at_parent)
+        intercept(archiver, "archive-step", _end_early)
+        intercept(archiver.holes, "lost-log-ask", _never)

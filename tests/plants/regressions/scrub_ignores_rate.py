@@ -8,17 +8,18 @@ from __future__ import annotations
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
 from cluster.node.storage.node import StorageNode
-from cluster.node.storage.scrub_service import ScrubService
-
-
-class _Hasty(ScrubService):
-    async def _compare(self, replica: Replica) -> None:
-        await super()._compare(replica)
-        _, slot = self._compared.get(replica.spec.group, (0, 0))
-        if slot and slot not in replica.digests:
-            self._compared[replica.spec.group] = (self._host.world.now() + self._config.every_s, slot)
+from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:
-    if isinstance(node.role, StorageNode):
-        node.role.scrubber.__class__ = _Hasty
+    if not isinstance(node.role, StorageNode):
+        return
+    scrubber = node.role.scrubber
+
+    async def hasty(compare: Step, replica: Replica) -> None:
+        await compare(replica)
+        _, slot = scrubber._compared.get(replica.spec.group, (0, 0))
+        if slot and slot not in replica.digests:
+            scrubber._compared[replica.spec.group] = (node.world.now() + scrubber._config.every_s, slot)
+
+    intercept(scrubber, "replicas-compare", hasty)

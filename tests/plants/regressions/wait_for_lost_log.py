@@ -8,13 +8,14 @@ from __future__ import annotations
 from cluster.core.archive import Tip
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
+from cluster.probes import Step, intercept
 
 
-async def _never(replica: Replica, tip: Tip) -> bool:
+async def _never(_: Step, replica: Replica, tip: Tip) -> bool:
     return False
 
 
 def install(node: Node) -> None:
     archiver = getattr(node.role, "archiver", None)
     if archiver is not None:
-        archiver.holes._others_lack = _never
+        intercept(archiver.holes, "lost-log-ask", _never)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from cluster.node.access.client import IdentityUnavailable
 from cluster.node.process import Node
 from cluster.node.router.node import Router
+from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:
@@ -12,10 +13,10 @@ def install(node: Node) -> None:
         return
     credentials = node.role._credentials
 
-    async def refresh(access_key: str, entry: object) -> None:
+    async def refresh(_: Step, access_key: str, entry: object) -> None:
         try:
             await credentials.fetch(access_key)
         except IdentityUnavailable:
             credentials._entries.pop(access_key, None)
 
-    credentials._refresh = refresh  # type: ignore[method-assign]
+    intercept(credentials, "secret-refresh", refresh)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import shlex
 from pathlib import Path
@@ -18,7 +19,9 @@ from chaos.explore.generator import generate
 from chaos.explore.play import Finding, play
 from chaos.explore.scenario import HIT, Action, Scenario, Trigger, from_yaml, to_yaml
 from chaos.explore.subjects.knobs import KNOBS
+from cluster import probes
 from cluster.node.config import Limits
+from cluster.node.control.state import ControlState, NotActing
 from cluster.sim.probes import DISTURBANCES_MAX, MESSAGE_DELAYS_S, Buggify
 
 CALM = Scenario(seed=1, clients=1, rate=8.0, keys=4, safety_s=1.5)
@@ -139,3 +142,36 @@ def test_a_soak_has_fresh_seeds_and_fails_on_an_unreached_probe(monkeypatch, cap
 @pytest.mark.parametrize("path", sorted(Path(__file__).with_name("saved").glob("*.yaml")), ids=lambda path: path.stem)
 def test_a_scenario_of_an_earlier_generator_that_was_once_misjudged_passes(path):
     assert play(from_yaml(path.read_text(), path.name)).finding is None
+
+
+def test_a_probe_is_intercepted_on_one_object_also_where_a_subclass_overrides_its_method():
+    class Base:
+        @probes.probe("step")
+        def _step(self, number):
+            raise NotImplementedError
+
+    class Doubler(Base):
+        def _step(self, number):
+            return 2 * number
+
+    subject = Doubler()
+    probes.intercept(subject, "step", lambda proceed, number: proceed(number + 1))
+    probes.intercept(subject, "step", lambda proceed, number: -proceed(number))
+    assert (subject._step(1), Doubler()._step(1)) == (-4, 2)
+    with pytest.raises(LookupError, match="Doubler has no probe 'stop'"):
+        probes.intercept(subject, "stop", print)
+
+
+def test_a_move_that_an_expired_control_plane_refuses_is_no_finding(monkeypatch):
+    revise, refused = ControlState.revise, []
+
+    async def expired(state, *arguments):
+        if "explorer-move" in asyncio.current_task().get_name():
+            refused.append(state)
+            raise NotActing
+        return await revise(state, *arguments)
+
+    monkeypatch.setattr(ControlState, "revise", expired)
+    move = Action("move", 0.3, 0.0, [], {"of": 0, "pick": 0})
+    assert play(replace(CALM, storage=6, method=[move])).finding is None
+    assert refused

@@ -32,6 +32,7 @@ from cluster.node.replicas.missing_log import MissingLogReader
 from cluster.node.replicas.reference import place_of, read_manifests
 from cluster.node.rpc import RpcError
 from cluster.node.spool import Spool
+from cluster.probes import probe
 from cluster.world import ObjectFailed, ObjectStore
 
 if TYPE_CHECKING:
@@ -167,6 +168,7 @@ class Archiver:
             lane = self._lanes[replica.spec.group] = ArchiveLane(replica, place, self._span_ms)
         return lane
 
+    @probe("archive-step")
     async def _step(self, lane: ArchiveLane) -> None:
         """Upload or verify the next few log segments of a group."""
         now = self._world.now()
@@ -190,6 +192,7 @@ class Archiver:
                 return
         self._wake.set()  # there may be more, after the other groups had their turn
 
+    @probe("parent-await")
     async def _awaits_parent(self, lane: ArchiveLane) -> bool:
         """Whether a split's child must wait until the parent's log, which its archive refers to, is archived."""
         birth = lane.replica.birth
@@ -233,6 +236,7 @@ class Archiver:
             with contextlib.suppress(NotLeader, Busy):  # the next look finds the same, or another leader does
                 replica.tell_time(begun_ms + self._span_ms)
 
+    @probe("segment-cut")
     def _cut(self, lane: ArchiveLane) -> Segment | None:
         """The next whole segment of this replica's log, if it is there."""
         if lane.whole is not None:
@@ -258,6 +262,7 @@ class Archiver:
             return self._entries(lane.replica, first, last)
         return lane.spooled[first - lane.spooled[0].slot : last + 1 - lane.spooled[0].slot]
 
+    @probe("segment-read")
     def _entries(self, replica: Replica, first: int, last: int) -> list[Entry]:
         """Committed entries, as this replica's log has them: never others."""
         return replica.group.decided(first, last)
@@ -343,6 +348,7 @@ class Archiver:
                     return [f"the entry at slot {entry.slot} writes key {key.hex()}, which belongs elsewhere"]
         return wrong
 
+    @probe("segment-upload")
     async def _put(self, lane: ArchiveLane, manifest: Manifest, data: bytes) -> None:
         await self._store.put(archive.object_name(lane.place, manifest.first, "log"), data)
         await self._store.put(archive.manifest_name(lane.place, manifest.first), archive.encode_manifest(manifest))

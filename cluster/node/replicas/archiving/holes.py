@@ -17,6 +17,7 @@ from cluster.core.formats import BACKUPS, LACKING_LOG
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.node.replicas.archiving.lane import ArchiveLane, find_tip
 from cluster.node.rpc import Responder, RpcError
+from cluster.probes import probe
 from cluster.store.page_vfs import ImageDamaged
 from cluster.store.snapshot import SnapshotExpired
 from cluster.world import ObjectStore
@@ -69,6 +70,7 @@ class Holes:
                 lane.replica.end_segment()
                 lane.ended_for_peers = True
 
+    @probe("lost-log-ask")
     async def _others_lack(self, replica: Replica, tip: Tip) -> bool:
         """Whether every other storage replica confirms that it also lacks the log after ``tip``."""
         host, now = self._host, self._world.now()

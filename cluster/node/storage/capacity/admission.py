@@ -19,6 +19,7 @@ from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.reports import REPORT_INTERVAL_S
 from cluster.node.rpc import Responder
 from cluster.node.storage.capacity.peers import PeerBuckets
+from cluster.probes import probe
 
 Allocations = dict[str, tuple[float, float]]
 """By table: the reads and writes a second that each of its partitions is allocated."""
@@ -97,6 +98,7 @@ class Admission:
         # Transactions pay for their ledger by costing double, and must be able to finish.
         return self._host.format >= CAPACITY and replica.spec.table != LEDGER and not replica.closed
 
+    @probe("request-admit")
     def _refusal(self, replica: Replica, buckets: PartitionBuckets, write: bool) -> str:
         return buckets.refusal(self.node_buckets[write], self.peers.of(replica) if write else (), self._world.now())
 

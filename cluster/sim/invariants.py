@@ -108,6 +108,8 @@ class _Group:
     states: dict[int, int] = field(default_factory=dict)
     """A checksum over all writes up to each position."""
     truths: dict[int, Truth] = field(default_factory=dict)
+    zones: dict[int, str] = field(default_factory=dict)
+    """Of the storage replicas."""
     views: list[_View] = field(default_factory=list)
     free: dict[tuple[int, int], set[int]] = field(default_factory=dict)
     """By member and question whether others hear a leader: who answered that they hear none. Answers may leave late."""
@@ -223,6 +225,7 @@ class Invariants:
         view = _View(replica, group, truth, journal, node.lives, log.base_slot)
         if isinstance(replica, Replica):
             self._set_position(view, replica.applied)
+            group.zones[replica.spec.replica] = replica.host.config.az
         for other in [other for other in group.views if not other.alive]:
             group.views.remove(other)
             del self._views[id(other.replica)]
@@ -335,12 +338,13 @@ class Invariants:
 
     def _short_of_quorum(self, view: _View, slot: int, ballot: Ballot) -> str:
         """Return an empty string if a log entry is durable on a quorum, else a text naming the voters that have it. The
-        required second zone may be that of a replica for which a voting log replica substitutes."""
+        required second zone may be that of a storage replica without a vote."""
         truths, config = view.group.truths, view.replica.group.config
         copies = [m for m in config.members() if m.replica in truths and truths[m.replica].acked.get(ballot, 0) >= slot]
         for voters in config.voter_sets():
             have = [m for m in voters if m in copies]
-            zones = {m.zone for m in copies if any(m.replica in (one.replica, one.stands_for) for one in voters)}
+            zones = {m.zone for m in have}
+            zones.update(az for it, az in view.group.zones.items() if truths[it].acked.get(ballot, 0) >= slot)
             spans = len(zones) > 1 or len({m.zone for m in voters}) == 1
             if len(have) <= len(voters) // 2 or not spans:
                 return f"{_names(have) or 'nobody'} of {_names(voters)} having it on disk"

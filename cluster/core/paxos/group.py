@@ -174,6 +174,11 @@ class Group:
         """
         return membership.propose_config(self._state, change, now)
 
+    def expect_member(self, member: Member, now: float) -> None:
+        """If a majority shares a zone, send the log to a future member at once, and count its copy for its zone.
+        Without it, losing the voter in the other zone would block even its replacement. Repeat it until that votes."""
+        replication.expect_member(self._state, member, now)
+
     def persisted(self, seq: int, now: float) -> None:
         """Report that records up to sequence number ``seq`` are durable, so this replica's votes may count."""
         if seq > self._state.seq:

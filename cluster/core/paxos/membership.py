@@ -39,6 +39,8 @@ def on_commit(state: PaxosState, leading: Leading) -> None:
     if log.config.joint:
         _append(state, leading, configuration.left(log.config))
         return
+    if leading.newcomer not in log.config.learners:
+        leading.newcomer = None
     gone = [replica for replica in leading.progress if log.config.find(replica) is None]
     for replica in gone:
         _tell_removed(state, leading.progress[replica])

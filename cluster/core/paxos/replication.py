@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 from cluster.core.paxos import causes, leadership, membership
 from cluster.core.paxos.ballot import NO_BALLOT
+from cluster.core.paxos.configuration import Member
 from cluster.core.paxos.errors import Busy, NotLeader, ProtocolBroken
 from cluster.core.paxos.log import weight
 from cluster.core.paxos.messages import (
@@ -25,6 +26,7 @@ from cluster.core.paxos.messages import (
     Refuse,
     Snapshot,
 )
+from cluster.core.paxos.quorum import Quorum
 from cluster.core.paxos.state import Candidacy, Leading, MemberProgress, PaxosState, check_payloads
 
 # --- the leader -------------------------------------------------------------------------------------------------------
@@ -69,6 +71,16 @@ def propose(state: PaxosState, payloads: Sequence[bytes], now: float) -> int:
     return state.append(leading, [(DATA, payload) for payload in payloads])
 
 
+def expect_member(state: PaxosState, member: Member, now: float) -> None:
+    """See :meth:`cluster.core.paxos.group.Group.expect_member`."""
+    leading = state.leading
+    if leading is None or leading.newcomer == member or member.replica == state.me or not state.quorum.crowded:
+        return
+    state.now, state.changed, leading.newcomer = now, True, member
+    leading.progress.setdefault(member.replica, MemberProgress(member, next=state.log.last_slot + 1)).poke = True
+    decide(state, leading)
+
+
 def on_persisted(state: PaxosState, now: float) -> None:
     """Count the leader's newly durable entries towards the quorum, and advance the commit index if possible."""
     leading = state.leading
@@ -82,7 +94,8 @@ def on_persisted(state: PaxosState, now: float) -> None:
 def decide(state: PaxosState, leading: Leading) -> None:
     """Commit what a quorum has durably, once that includes an entry of the own ballot: a majority holding an *older*
     ballot's entry proves nothing (Ongaro, section 3.6.2), since a greater log may still replace it."""
-    slot = state.quorum.decided(leading.acked)
+    quorum = state.quorum if leading.newcomer is None else Quorum(state.log.config, leading.newcomer)
+    slot = quorum.decided(leading.acked)
     if slot > state.commit and slot >= leading.first_slot:
         leading.uncommitted_bytes -= weight(state.log.slice(state.commit + 1, slot))
         state.commit_to(slot)

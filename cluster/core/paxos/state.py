@@ -224,6 +224,8 @@ class Leading:
     cause: Cause
     progress: dict[int, MemberProgress] = field(default_factory=dict)
     acked: dict[int, int] = field(default_factory=dict)
+    newcomer: Member | None = None
+    """A replica whose copy counts for its zone before it votes."""
     uncommitted_bytes: int = 0
     seen_through: Configuration | None = None
     """The committed configuration whose consequences were drawn."""

@@ -53,7 +53,8 @@ class Repair:
             if group is None or moved >= SWAPS_PER_STEP_MAX:
                 continue
             if group.swap is not None:
-                moved += 1
+                # Groups without a leader may wait for ever, and must not keep the others from being repaired.
+                moved += self._state.fleet.leading(name) is not None
                 await self._advance(group, group.swap)
             else:
                 lost, why = self._lost(group)
@@ -70,7 +71,7 @@ class Repair:
     def _is_whole(self, catalog: Catalog) -> bool:
         """Whether every replica is where it should be, as far as is known, and no node is waited for."""
         there = all(self._state.fleet.report(node) is not None for node in catalog.load())
-        return there and not self._missing and not catalog.drains
+        return there and not (self._missing or catalog.drains or any(it.swap for it in catalog.groups.values()))
 
     async def _clear_away(self) -> bool:
         """Destroy replicas that the catalog does not know: left behind by a replacement, or by a table deleted
@@ -287,7 +288,9 @@ class Repair:
             await self._abandon(group, swap)  # its node is well without it: its votes are lost, as with a disk
             return
         claim = fleet.leading(group.group)
-        if claim is None:
+        # Two members in one zone elect a leader, but that serves only once a second zone has its log.
+        stalled = [it.node for it in crowded([m.candidate for m in group.members]) if fleet.report(it.node)]
+        if claim is None and not stalled:
             return
         member = (swap.add.replica, swap.add.node, swap.add.az, swap.add.rack)
         try:
@@ -297,6 +300,10 @@ class Repair:
                 # Before the group hears of it: whoever acts next must not make it anew once it can have promised.
                 group = msgspec.structs.replace(group, swap=msgspec.structs.replace(swap, created=True))
                 await self._state.commit(groups=(group,))
+            if claim is None:
+                for node in stalled:
+                    self._state.rpc.notify(node, "swap", (group.group, member, swap.remove))
+                return
             await self._state.rpc.call(claim[0].node, "swap", (group.group, member, swap.remove), CHANGE_TIMEOUT_S)
         except RpcError as error:
             if error.code == "lost-votes":

@@ -171,9 +171,11 @@ class GroupServices:
     async def _swap(self, sender: str, params: tuple[str, Member, int]) -> bool:
         """Bring in a new member for another: learner, catch up, joint configuration. Repeatable at any point."""
         group, add, remove = params
-        replica = self._leading(group)
+        replica = replica_of(self._host, group)
         deadline = self._world.now() + CHANGE_WAIT_S
         while self._world.now() < deadline:
+            replica.group.expect_member(add, self._world.now())  # also by a leader that cannot commit its first entry
+            replica.stepped()
             self._leading(group)
             config = replica.group.config
             if not config.joint and replica.group.config_committed:

@@ -68,3 +68,10 @@ def test_a_decision_and_a_promise_share_a_member(
     slot = quorum.decided(acked)
     if slot and quorum.won(promised):
         assert any(acked.get(replica, 0) >= slot for replica in promised)
+
+
+@given(configs, st.sampled_from("abc"), st.dictionaries(anybody, st.integers(0, 3)))
+def test_a_newcomer_supplies_a_zone_but_never_a_vote(config: Configuration, zone: str, acked: dict[int, int]) -> None:
+    slot = Quorum(config, Member(10, "n10", zone, zone)).decided(acked | {10: 3})
+    assert slot >= Quorum(config).decided(acked)
+    assert not slot or Quorum(config).won([replica for replica in acked if acked[replica] >= slot])

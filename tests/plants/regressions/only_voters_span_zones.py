@@ -23,6 +23,7 @@ class VotersOnly(Quorum):
     """Counts the zones of voters alone."""
 
     __slots__ = ()
+    crowded = False  # or a newcomer's copy would count
 
     def __init__(self, config: Configuration) -> None:
         super().__init__(_Unreplaced(*config))

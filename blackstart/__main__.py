@@ -19,17 +19,22 @@ def home() -> Path:
     return inside if inside.is_dir() else PACKAGE.parent
 
 
-def main() -> None:
-    """Run the ``blackstart`` command, after putting the internal packages on the import path."""
-    if sys.platform == "win32":
-        print(f"error: {NEEDS_WSL}", file=sys.stderr)
-        sys.exit(2)
+def expose() -> None:
+    """Let this process and its children import the internal packages."""
     place = str(home())
     sys.path.insert(0, place)
     inherited = os.environ.get("PYTHONPATH")
     os.environ["PYTHONPATH"] = os.pathsep.join([place, inherited] if inherited else [place])
     # Otherwise `python -m` would search the working directory first.
     os.environ["PYTHONSAFEPATH"] = "1"
+
+
+def main() -> None:
+    """Run the ``blackstart`` command, after putting the internal packages on the import path."""
+    if sys.platform == "win32":
+        print(f"error: {NEEDS_WSL}", file=sys.stderr)
+        sys.exit(2)
+    expose()
     from cluster.real.open_files import raise_open_files_limit
 
     raise_open_files_limit()

@@ -9,6 +9,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import ClassVar, Literal, NamedTuple, Protocol
 
 from blackstart.change import Change, Lease
@@ -80,6 +81,28 @@ class Network(Machine):
     def packets_stopped(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> int | None:
         """The number of packets that a network partition has blocked; None if they are not counted."""
         return None
+
+
+class Program(Protocol):
+    """A started program, as :class:`subprocess.Popen` describes it."""
+
+    def poll(self) -> int | None: ...
+    def terminate(self) -> None: ...
+    def kill(self) -> None: ...
+
+
+class Clients(Machine):
+    """The capability of a machine to run load and canaries in its nodes' zones, instead of beside the controller."""
+
+    @abstractmethod
+    def client_zones(self) -> Sequence[str]:
+        """Where it can run them; if nowhere, they run beside the controller."""
+
+    @abstractmethod
+    def launch(
+        self, az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path, env: Mapping[str, str]
+    ) -> Program:
+        """Start a program in a zone. It sees the ``mounts`` at the same paths, and one of them contains ``log``."""
 
 
 READ_BYTES_MAX = 16 << 20

@@ -6,6 +6,7 @@ A machine must start and stop nodes, and say whether they run. It may also inher
 
 from __future__ import annotations
 
+import socket
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
@@ -66,6 +67,10 @@ class Machine(ABC):
     """As ``blackstart fault list`` shows it. A plug-in's has the form ``vendor.machine``."""
     external: ClassVar[bool] = True
     """Whether others own the nodes, and may restart them during a fault."""
+    missing_hint: ClassVar[str] = ""
+    """What to do about a fault that it cannot inject."""
+    deploys_agents: ClassVar[bool] = False
+    """Whether inspecting nodes starts programs beside them. A plan then leaves that to the game day."""
 
     def __init__(self, id: str, nodes: Iterable[MachineNode], state_dir: Path | None) -> None:
         self.id = id
@@ -99,6 +104,10 @@ class Machine(ABC):
         """Run a program on a node, for a probe or health check: its exit code and output. Raises TimeoutError."""
         raise PlatformError(f"the machine {self.name} cannot run commands on its nodes")
 
+    def open_connection(self, node: str, port: int, timeout_s: float) -> socket.socket:
+        """Connect to a TCP port of a node, for a probe or health check. Raises OSError."""
+        return socket.create_connection((self.address(node), port), timeout_s)
+
     def health_check(self, node: str) -> HealthCheck | None:
         """The result of the platform's own health check, if the node has one."""
         return None
@@ -125,6 +134,10 @@ class Machine(ABC):
 
     def check(self, fault: str, nodes: Sequence[str], disturbs: Collection[Resource]) -> None:
         """Raise :class:`~blackstart.errors.FaultRefused` if the fault would affect anything but these nodes."""
+
+    def over_budget(self, down: Collection[str]) -> str:
+        """Why the platform's own rules forbid these nodes to be down together; empty if they allow it."""
+        return ""
 
     def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
         """Prepare a change that suspends automatic restarts before a fault ends processes; its undo starts them.

@@ -35,7 +35,8 @@ class ClientCanary:
         self._config, self._orders_file, self._record = config, orders_file, record
         self._nodes = orders.nodes
         self._client = load_client(orders.client, settings=orders.settings)
-        self._rounds = [Rounds(f"{orders.prefix}canary-{node.name}", config.table, 1) for node in orders.nodes]
+        prefix = orders.prefix + orders.name("canary")
+        self._rounds = [Rounds(f"{prefix}-{node.name}", config.table, 1) for node in orders.nodes]
         self._idle: list[list[ClientThread]] = [[] for _ in orders.nodes]
         self._lock = threading.Lock()
 

@@ -10,10 +10,12 @@ import sys
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import Annotated
 
 import typer
 from rich.markup import escape
 
+from chaos.commands.cluster import remote
 from chaos.commands.ownership import AsJson
 from chaos.commands.terminal import results
 from chaos.nemesis.availability import which
@@ -164,9 +166,33 @@ def install_line(findings: list[Diagnosis]) -> str | None:
 
 
 @app.command()
-def doctor(as_json: AsJson = False) -> None:
-    """Check what works on this machine. Exit code 4 if neither the docker nor the local runtime does."""
-    findings = examine()
+def doctor(
+    as_json: AsJson = False,
+    context: remote.Context = None,
+    namespace: remote.Namespace = None,
+    targets: Annotated[
+        Path | None, typer.Option(help="Take the settings from this target file.", rich_help_panel=remote.PANEL)
+    ] = None,
+    database: Annotated[
+        bool, typer.Option("--database", help="The namespace is for our cluster.", rich_help_panel=remote.PANEL)
+    ] = False,
+    print_rbac: Annotated[
+        bool,
+        typer.Option("--print-rbac", help="Print the least RBAC, for kubectl apply.", rich_help_panel=remote.PANEL),
+    ] = False,
+) -> None:
+    """Check what works on this machine, or in a Kubernetes cluster. Exit code 4 if game days on real nodes do not."""
+    advice = ""
+    if context or namespace or targets or database or print_rbac:
+        from chaos.kubernetes.doctor import ADVICE, Examination
+
+        examination, advice = Examination(context, namespace, targets, database=database), ADVICE
+        if print_rbac:
+            print(examination.rbac())
+            return
+        findings = [Diagnosis(what, not problem, problem or "yes") for what, problem in examination.requirements()]
+    else:
+        findings = examine()
     well = all(f.good for f in findings if f.needed)
     line = install_line(findings)
     if as_json:
@@ -181,6 +207,6 @@ def doctor(as_json: AsJson = False) -> None:
         if line is not None:
             out.print(f"\nInstall what is missing:\n  [bold]{escape(line)}[/]", soft_wrap=True)
         remembered = all(f.good for f in findings if f.what == RECORDS)
-        out.print("\nGame days can run here." if well else ANYWHERE if remembered else SIMULATED)
+        out.print("\nGame days can run here." if well else advice or (ANYWHERE if remembered else SIMULATED))
     if not well:
         raise typer.Exit(4)

@@ -10,6 +10,7 @@ from typing import Annotated, Any, NamedTuple
 import typer
 
 from blackstart.errors import Deviation, ExitCode, InputError, PlatformError
+from chaos.commands.cluster import remote
 from chaos.commands.operating.environment import Environment, TargetsOption
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
 from chaos.commands.terminal import console, results
@@ -27,9 +28,10 @@ from chaos.playbook import Playbook
 from chaos.systems.dynamo.ad_hoc import inject_on_cluster
 from cluster.documents.problems import suggest
 from cluster.documents.units import format_duration
-from cluster.runtime import ON_MACHINES, attach, choose, list_clusters
+from cluster.runtime import ON_MACHINES, attach, choose, list_clusters, remote_kinds
 from cluster.runtime.base import Cluster, NoSuchCluster
 from cluster.runtime.embedded import EmbeddedCluster, ServerRefused
+from cluster.topology import parse
 from reports.rundir.clock import boot_s
 
 app = typer.Typer(add_completion=False, no_args_is_help=False, help="List, inject and heal ad hoc faults.")
@@ -225,14 +227,21 @@ def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, A
 @app.command()
 def selftest(
     kinds: Annotated[list[str] | None, typer.Argument(help="Only these; by default all, plug-ins included.")] = None,
-    runtime: Annotated[str | None, typer.Option(help="docker or local; by default the first that works.")] = None,
+    runtime: Annotated[
+        str | None, typer.Option(help="docker, local or kubernetes; by default the first that works.")
+    ] = None,
     as_json: AsJson = False,
+    context: remote.Context = None,
+    namespace: remote.Namespace = None,
+    image: remote.Image = None,
+    storage_class: remote.StorageClass = None,
 ) -> None:
     """On a temporary cluster: inject each fault, SIGKILL the controller, and prove nodes and host unchanged."""
     for kind in kinds or ():
         if kind not in test.testable():
             raise InputError(f"the self-test has no fault '{kind}'{suggest(kind, test.testable())}")
-    if runtime not in (None, *ON_MACHINES) or (chosen := choose(runtime)).kind not in ON_MACHINES:
+    real, flags = (*ON_MACHINES, *remote_kinds()), remote.flags_of(context, namespace, image, storage_class)
+    if runtime not in (None, *real) or (chosen := choose(runtime, parse(test.TOPOLOGY), flags)).kind not in real:
         raise InputError("the self-test needs the runtime docker or local", hint="See 'blackstart doctor'.")
     wanted = [kind for kind in test.testable() if not kinds or kind in kinds]
     outcomes, out = [], console() if as_json else results()

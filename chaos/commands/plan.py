@@ -8,6 +8,7 @@ from typing import Annotated
 import typer
 
 from blackstart.errors import Deviation, InputError
+from chaos.commands.cluster import remote
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
 from chaos.commands.show import show_plan
 from chaos.commands.terminal import console
@@ -23,16 +24,20 @@ app = typer.Typer(add_completion=False)
 def plan(
     playbook: Annotated[str, typer.Argument(help="A playbook file, or the name of one that comes with Blackstart.")],
     runtime: Annotated[
-        str | None, typer.Option(help="Validate for this runtime: docker, local, embedded or simulated.")
+        str | None, typer.Option(help="Validate for this runtime: docker, local, kubernetes, embedded or simulated.")
     ] = None,
     cluster: RunningOption = None,
     targets: TargetsOption = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Override the playbook's seed.")] = None,
     values: ValuesOption = None,
     as_json: Annotated[bool, typer.Option("--json", help="Print plan.json on stdout.")] = False,
+    context: remote.Context = None,
+    namespace: remote.Namespace = None,
+    image: remote.Image = None,
+    storage_class: remote.StorageClass = None,
 ) -> None:
     """Resolve a playbook: targets, times, what each fault does and how it is undone. Nothing is touched."""
-    environment = Environment(runtime, cluster, targets)
+    environment = Environment(runtime, cluster, targets, remote.flags_of(context, namespace, image, storage_class))
     environment.check()
     prepared = environment.prepare(playbook, seed, values or ())
     if runtime == "docker":

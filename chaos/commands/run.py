@@ -14,6 +14,7 @@ from rich.console import Console
 from rich.markup import escape
 
 from blackstart.errors import ExitCode, InputError
+from chaos.commands.cluster import remote
 from chaos.commands.live import Display
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
 from chaos.commands.ownership import ForceOption
@@ -43,7 +44,7 @@ def run(
             help="A playbook file, the name of one that comes with Blackstart, or what explore --shrink saved."
         ),
     ],
-    runtime: Annotated[str | None, typer.Option(help="docker, local, embedded or simulated.")] = None,
+    runtime: Annotated[str | None, typer.Option(help="docker, local, kubernetes, embedded or simulated.")] = None,
     cluster: RunningOption = None,
     targets: TargetsOption = None,
     force: ForceOption = False,
@@ -63,9 +64,13 @@ def run(
     silence: Annotated[
         bool, typer.Option("--silence", help="Silence the expected alarms in the Alertmanagers of --notify.")
     ] = False,
+    context: remote.Context = None,
+    namespace: remote.Namespace = None,
+    image: remote.Image = None,
+    storage_class: remote.StorageClass = None,
 ) -> None:
     """Run a game day: deploy, start the load, inject and revert faults, verify, and write a report."""
-    environment = Environment(runtime, cluster, targets)
+    environment = Environment(runtime, cluster, targets, remote.flags_of(context, namespace, image, storage_class))
     environment.check(plant=plant, keep=keep)
     scenario = None if cluster or targets else scenario_of(playbook)
     if notify is not None and (scenario is not None or runtime == "simulated"):
@@ -87,7 +92,7 @@ def run(
     if out.exists() and not out.is_dir():
         raise InputError(f"--out {out} is a file", hint="Give a directory; it is created if it does not exist.")
     environment.allow(force=force)
-    options = RunOptions(runtime=runtime, cluster=cluster, out=out, keep=keep)
+    options = RunOptions(runtime=runtime, cluster=cluster, out=out, keep=keep, flags=environment.flags)
     if planted is not None:
         options = replace(options, plant=planted.name, plant_path=planted.path)
     finish(*play(prepared, options, people, audience, no_human=no_human), as_json=as_json)
@@ -146,7 +151,7 @@ def game_on(prepared: Prepared, options: RunOptions, stop: StopRequest, display:
         return SimulatedDay(prepared, options, stop, tell, EmbeddedSystem)
     from chaos.systems.dynamo.deployed import ClusterSystem
 
-    refuse_on_machines(prepared.plan.actions, here=not prepared.topology.engines)
+    refuse_on_machines(prepared.plan.actions, here=not (prepared.topology.engines or options.flags))
     return GameDay(prepared, options, stop, tell, ClusterSystem(prepared, options, stop, display.progress))
 
 

@@ -53,10 +53,11 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
             "targets" if isinstance(prepared.subject, ExternalTarget) else "topology",
             f"{prepared.subject.name}: {', '.join(zoned + unzoned)}",
         ),
+        *(("", it) for it in (prepared.subject.places if isinstance(prepared.subject, ExternalTarget) else ())),
         *([("system", f"{system} is set up on these nodes, and torn down afterwards")] if system else []),
         ("load", load_text(prepared)),
         *([("promises", promise_text(prepared.promises))] if prepared.promises else []),
-        ("canaries", canary_text(playbook.canaries, foreign=isinstance(prepared.subject, ExternalTarget))),
+        ("canaries", canary_text(playbook.canaries, prepared.subject)),
         (
             "budget",
             f"{budget.az} {'zone' if zones else 'node'}{'s' if budget.az != 1 else ''}; "
@@ -121,10 +122,12 @@ def stop_text(condition: StopCondition) -> str:
     return f"{what} for {format_duration(condition.for_)} ({condition.name})"
 
 
-def canary_text(spec: CanarySpec, *, foreign: bool) -> str:
+def canary_text(spec: CanarySpec, subject: object) -> str:
     if not spec.enabled:
         return "none"
-    who, way = ("with your client", "each node") if foreign else ("in every zone", "the routers in turn")
+    who, way = "in every zone", "the routers in turn"
+    if isinstance(subject, ExternalTarget):
+        who, way = "in every zone " * subject.clients_in_zones + "with your client", "each node"
     return (
         f"one {who}, a round each {format_duration(spec.interval)} through {way}; alarm below "
         f"{spec.threshold:.0%} in 2 of 3 windows of {format_duration(spec.window)}"

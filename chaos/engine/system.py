@@ -48,6 +48,8 @@ class RunOptions:
     ask: Ask | None = None
     cluster: str | None = None
     """The id of a running cluster to play on."""
+    flags: Mapping[str, str] | None = None
+    """For a remote runtime."""
 
 
 # Time.

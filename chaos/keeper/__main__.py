@@ -15,7 +15,7 @@ from collections.abc import Mapping
 
 from chaos.keeper.process import END_S, directory_of
 from chaos.keeper.replacing import Replacing
-from cluster.runtime import ON_MACHINES, state
+from cluster.runtime import state
 
 LOOK_S = 0.5
 
@@ -25,7 +25,7 @@ def keep(cluster_id: str, commands: Mapping[str, list[str]]) -> None:
     directory = directory_of(cluster_id)
     record = directory.parent / state.RECORD
     known = state.load(cluster_id)
-    replacing = Replacing(known) if known is not None and known.kind in ON_MACHINES else None
+    replacing = Replacing(known) if known is not None and known.kind != "embedded" else None
     children: dict[str, subprocess.Popen[bytes]] = {}
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     try:

@@ -1,4 +1,4 @@
-"""A cluster that Blackstart has deployed on this host, in containers or in namespaces."""
+"""A cluster that Blackstart has deployed."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from blackstart.machine import MachineNode
 from blackstart.nodes import zones_within
 from chaos.machines.bridge import Bridged
 from chaos.machines.database import Call, Database
-from chaos.machines.linux import Victim
+from chaos.machines.linux import Linux, Victim
 from cluster.real.wall_clock import clock_file
 from cluster.runtime import control
 from cluster.runtime.base import PEER_PORT, Cluster, Process
@@ -24,11 +24,10 @@ STOP_TIMEOUT_S = 10.0
 PROBES_MAX = 3
 
 
-class ClusterMachine(Database, Bridged):
+class Deployed(Database, Linux):
     """The machine that injects faults into a cluster of the built-in database. A zone without power cuts off its
     canaries, but not its load drivers: they stand for customers, whom a regional endpoint sends to another zone."""
 
-    name = "cluster"
     meshed = True
 
     def __init__(self, cluster: Cluster) -> None:
@@ -61,6 +60,29 @@ class ClusterMachine(Database, Bridged):
     def close(self) -> None:
         self.cluster.host.close()
 
+    def shared_disk(self, node: str) -> str:
+        return "" if self.cluster.nodes[node].disk else "it has no disk of its own"
+
+    def own_disk_advice(self, node: str) -> str:
+        return "Choose nodes of the role storage."
+
+    def isolated_canaries(self, nodes: Sequence[str]) -> Sequence[str]:
+        return zones_within({name: node.az for name, node in self.nodes.items()}, nodes)
+
+    @contextmanager
+    def control(self) -> Iterator[Call]:
+        with control.Control(self.cluster.peers, self.cluster.key, self.id) as connection:
+            yield connection.call
+
+    def region_of(self, node: str) -> str:
+        return self.cluster.topology.region_of(self.nodes[node].az)
+
+
+class ClusterMachine(Deployed, Bridged):
+    """On this host, in containers or in namespaces."""
+
+    name = "cluster"
+
     def host_of(self, node: str) -> Host:
         return self.cluster.host_of(node)
 
@@ -82,15 +104,6 @@ class ClusterMachine(Database, Bridged):
             super().victim(lease, node, peers, everybody=everybody), cgroup=self.cgroup(node), clock_file=clock
         )
 
-    def shared_disk(self, node: str) -> str:
-        return "" if self.cluster.nodes[node].disk else "it has no disk of its own"
-
-    def own_disk_advice(self, node: str) -> str:
-        return "Choose nodes of the role storage."
-
-    def isolated_canaries(self, nodes: Sequence[str]) -> Sequence[str]:
-        return zones_within({name: node.az for name, node in self.nodes.items()}, nodes)
-
     def _canaries(self, nodes: Sequence[str]) -> dict[str, str]:
         zones = self.isolated_canaries(nodes)
         return {f"zone {az}'s canary at {it}": it for az in zones for it in self.cluster.canary_addresses(az)}
@@ -104,11 +117,3 @@ class ClusterMachine(Database, Bridged):
             return {}
         targets = {node: self.address(node) for node in nodes[:PROBES_MAX]} | self._canaries(nodes)
         return dict(zip(targets, self.probe([Link(source, *target) for target in targets.items()]), strict=True))
-
-    @contextmanager
-    def control(self) -> Iterator[Call]:
-        with control.Control(self.cluster.peers, self.cluster.key, self.id) as connection:
-            yield connection.call
-
-    def region_of(self, node: str) -> str:
-        return self.cluster.topology.region_of(self.nodes[node].az)

@@ -27,7 +27,8 @@ class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
     members: tuple[MachineNode, ...]
     engine: str = ""
     machine: str = ""
-    """The name of the plug-in that has the nodes, if any."""
+    """The name of the machine that has the nodes, unless they are containers or hosts."""
+    clients_in_zones: bool = False
     digest: str = ""
     """Hash of the file's content, since other variables select other nodes."""
 

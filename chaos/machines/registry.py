@@ -9,16 +9,19 @@ from functools import cache
 from blackstart.machine import Machine
 from blackstart.plugins import choose, plug_ins
 from chaos.machines import record as records
-from chaos.machines.cluster import ClusterMachine
+from chaos.machines.cluster import Deployed
 from cluster import runtime
 
 # By name, because importing docker or paramiko takes a second.
 BUILT_IN = {
     "cluster": "chaos.machines.cluster:ClusterMachine",
     "engines": "chaos.machines.swarm:SwarmMachine",
+    "kubernetes": "chaos.kubernetes.database.machine:DatabasePods",
     "simulator": "chaos.machines.simulated:SimulatedMachine",
     "containers": "chaos.machines.docker.machine:DockerMachine",
     "hosts": "chaos.machines.ssh.machine:SshMachine",
+    "pods": "chaos.kubernetes.machine:Pods",
+    "pods-with-agents": "chaos.kubernetes.machine:PodsWithAgents",
 }
 
 
@@ -32,16 +35,18 @@ def machine_types() -> dict[str, type[Machine]]:
     return {**{name: pkgutil.resolve_name(path) for name, path in BUILT_IN.items()}, **installed()}
 
 
-def machine_of(cluster: runtime.Cluster) -> ClusterMachine:
-    made: ClusterMachine = pkgutil.resolve_name(BUILT_IN["engines" if cluster.state.on_engines else "cluster"])(cluster)
+def machine_of(cluster: runtime.Cluster) -> Deployed:
+    name = cluster.kind if cluster.kind in BUILT_IN else "engines" if cluster.state.on_engines else "cluster"
+    made: Deployed = pkgutil.resolve_name(BUILT_IN[name])(cluster)
     return made
 
 
 def connect(record: records.TargetRecord) -> Machine:
-    """Create the machine that controls a target file's nodes: a plug-in, SSH hosts or Docker containers."""
+    """Create the machine that controls a target file's nodes."""
     made: Machine
     if record.machine:
-        made = choose("machine", record.machine, installed())(record.id, record.members, record.directory)
+        built_in = record.machine in BUILT_IN and pkgutil.resolve_name(BUILT_IN[record.machine])
+        made = (built_in or choose("machine", record.machine, installed()))(record.id, record.members, record.directory)
     elif record.on_hosts:
         made = pkgutil.resolve_name(BUILT_IN["hosts"])(record)
     else:

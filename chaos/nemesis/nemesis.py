@@ -89,7 +89,7 @@ class Nemesis:
         if missing := fault.missing(type(machine)):
             raise FaultRefused(
                 f"{kind} needs the capability {' and '.join(missing)}, which the machine '{machine.name}' lacks",
-                hint="'blackstart fault list' shows which faults work on which machines.",
+                hint=machine.missing_hint or "'blackstart fault list' shows which faults work on which machines.",
             )
         return fault
 

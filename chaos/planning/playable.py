@@ -2,23 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from blackstart.errors import InputError
 from chaos.faults.registry import faults
+from chaos.machines.cluster import ClusterMachine
+from chaos.machines.simulated import SimulatedMachine
 from chaos.planning.planned import Planned
 from chaos.playbook import Playbook
+from cluster.runtime import remote_kinds
 
 RUNTIMES = ("docker", "local", "embedded", "simulated")
+OWN_MACHINES = (ClusterMachine, SimulatedMachine)
 ONE_PROCESS = ("embedded", "simulated")
 """Runtimes whose network is the simulator's: no kernel answers for a node."""
 
 
 def check_runtime(name: str | None) -> None:
     """Raise :class:`InputError` for an unknown runtime name. None is valid: it selects the first usable runtime."""
-    if name not in (None, *RUNTIMES):
-        raise InputError(f"there is no runtime '{name}'", hint=f"The runtimes are {', '.join(RUNTIMES)}.")
+    if name not in (None, *RUNTIMES) and name not in remote_kinds():
+        known = ", ".join([*RUNTIMES, *remote_kinds()])
+        raise InputError(f"there is no runtime '{name}'", hint=f"The runtimes are {known}.")
 
 
 def lacking(kind: str, options: Mapping[str, Any]) -> str | None:
@@ -46,8 +51,13 @@ def refuse_on_engines(playbook: Playbook, actions: Iterable[Planned]) -> None:
         )
 
 
-def refuse_unplayable(actions: Iterable[Planned], runtime: str | None) -> None:
-    """If the runtime is simulated or embedded, raise :class:`InputError` listing any actions that it cannot run."""
+def refuse_unplayable(actions: Sequence[Planned], runtime: str | None) -> None:
+    """Raise :class:`InputError` for actions that no cluster can have, or none in one process."""
+    for action in actions:
+        if action.kind in faults() and all(faults()[action.kind].missing(it) for it in OWN_MACHINES):
+            raise InputError(
+                f"'{action.name}': {action.kind} is not for Blackstart's own database", hint="Give --targets."
+            )
     if runtime not in ONE_PROCESS:
         return
     why = {action.name: lacking(action.kind, action.options) for action in actions}

@@ -45,6 +45,9 @@ class ExternalTarget:
     workload: str | None
     """What the client does in place of the playbook's load profile."""
     urls: int
+    places: Sequence[str]
+    """Where each node is, if the target file does not show it."""
+    clients_in_zones: bool
 
 
 @dataclass(frozen=True, slots=True)

@@ -123,7 +123,7 @@ def rolling(action: RollingRestartAction, members: Sequence[NodeRef], number: in
     return [
         _action(
             name=f"{name}: {node.name}",
-            action="restart",
+            action=options.by,
             at=round(action.at + place * options.every, 3),
             for_=options.down,
             targets=node.name,

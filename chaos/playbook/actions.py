@@ -111,6 +111,7 @@ class RollingOptions(Strict):
 
     every: Duration = Field(default=4.0, description="from one node's stop to the next, at the earliest")
     down: Duration = Field(default=0.5, description="how long each stays down")
+    by: Literal["restart", "pod-evict", "pod-delete"] = Field(default="restart", description="the fault for each node")
     patience: Duration = Field(default=300.0, description="how long a node's turn may wait for the one before it")
 
 

@@ -6,6 +6,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from functools import cache
+from typing import Any
+
 from cluster.runtime.base import (
     HTTP_PORT,
     PEER_PORT,
@@ -16,6 +20,7 @@ from cluster.runtime.base import (
     NoSuchCluster,
     Process,
     Progress,
+    RemoteRuntime,
     Runtime,
     RuntimeFailed,
     RuntimeUnusable,
@@ -67,16 +72,31 @@ def runtime_of_kind(kind: str) -> Runtime:
         from cluster.runtime.embedded import EmbeddedRuntime
 
         return EmbeddedRuntime()
+    if kind in remote_kinds():
+        remote: RemoteRuntime = remote_kinds()[kind].load()()
+        return remote
     raise RuntimeFailed(f"there is no runtime '{kind}'; the runtimes are {', '.join(KINDS)}")
 
 
-def choose(kind: str | None = None, topology: Topology | None = None) -> Runtime:
+@cache
+def remote_kinds() -> Mapping[str, Any]:
+    """The entry points of the remote runtimes, by name."""
+    from importlib.metadata import entry_points
+
+    return {it.name: it for it in entry_points(group="blackstart.runtimes")}
+
+
+def choose(
+    kind: str | None = None, topology: Topology | None = None, flags: Mapping[str, str] | None = None
+) -> Runtime:
     """The runtime asked for, or by default docker where an engine answers, else local, else embedded. For a
     topology with engines of its own, docker means those.
 
     Raises :class:`RuntimeUnusable` that says what is missing where the one that was asked for cannot be used.
     """
     runtime: Runtime
+    if flags and kind not in remote_kinds():
+        raise RuntimeUnusable(f"--{min(flags)} goes with --runtime {' or '.join(remote_kinds())}")
     if topology is not None and topology.engines is not None and kind != "embedded":
         from cluster.runtime.swarm.runtime import SwarmRuntime
 
@@ -90,6 +110,8 @@ def choose(kind: str | None = None, topology: Topology | None = None) -> Runtime
     missing = runtime.missing()
     if missing is not None:
         raise RuntimeUnusable(f"the runtime {runtime.kind} cannot be used here: {missing}")
+    if isinstance(runtime, RemoteRuntime) and topology is not None:
+        runtime.configure(flags or {}, topology)
     return runtime
 
 
@@ -104,7 +126,7 @@ def why_embedded() -> str:
 def _home_of(record: ClusterState) -> Runtime:
     """The runtime that manages a cluster, using the Docker engine that it was started on, not the current one."""
     if record.kind != "docker" or not record.engine:
-        return choose(record.kind, record.topology)
+        return choose(record.kind, None if record.remote else record.topology)
     from cluster.runtime.docker import DockerRuntime
 
     runtime = DockerRuntime(engine_url=record.engine)

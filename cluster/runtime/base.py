@@ -19,7 +19,7 @@ from cluster.core.formats import NEWEST
 from cluster.runtime import processes, releases
 from cluster.runtime.elsewhere import Trace
 from cluster.runtime.releases import Release
-from cluster.runtime.state import ClusterState, Disk, add_nodes
+from cluster.runtime.state import ClusterState, Disk, NodeRecord, add_nodes
 
 if TYPE_CHECKING:
     from cluster.runtime.host import Host
@@ -336,13 +336,17 @@ class Cluster(ABC):
     def grow(self, racks: Sequence[str], format: int, introduce: Callable[[str], None]) -> list[str]:
         """Start a new storage node in each rack, and any that an interrupted call left unstarted; return their names.
         ``introduce`` announces a new node to the running ones."""
-        self.adopt(replace(add_nodes(self.id, racks, format), endpoints=self.state.endpoints))
+        self.adopt(replace(add_nodes(self.id, racks, format, self.addressed), endpoints=self.state.endpoints))
         first = {spec.name for spec in replace(self.topology, added=[]).nodes()}
         names = [name for name, node in self.nodes.items() if name not in first and not says_ready(node.events, 0)]
         for name in names:
             introduce(name)
         self._start_added(names)
         return names
+
+    def addressed(self, node: NodeRecord) -> NodeRecord:
+        """A new node with the address that the runtime gives it."""
+        return node
 
     def adopt(self, record: ClusterState) -> None:
         """Replace the cluster's state record with a newer one, and rebuild the node list from it."""
@@ -464,6 +468,22 @@ class Runtime(ABC):
     @abstractmethod
     def remove(self, cluster_id: str) -> None:
         """Remove all resources of the cluster with this id, even if only remnants are left."""
+
+
+class RemoteRuntime(Runtime):
+    """A runtime of the entry point group ``blackstart.runtimes``. Its nodes are elsewhere, so it is never a default."""
+
+    @abstractmethod
+    def configure(self, flags: Mapping[str, str], topology: Topology) -> None:
+        """Take the command's flags that say where new clusters go, and check that the topology can run there."""
+
+    @abstractmethod
+    def placement(self) -> Sequence[str]:
+        """Sentences for plans and reports on where the zones are."""
+
+    @abstractmethod
+    def resources(self, cluster_id: str) -> list[str]:
+        """All that exists of a cluster."""
 
 
 def says_ready(path: Path, offset: int) -> bool:

@@ -23,7 +23,7 @@ import re
 import secrets
 import shutil
 import socket
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -106,6 +106,8 @@ class ClusterState:
     """The URL of the engine that has its containers (docker only); another may be the current one by now."""
     generations: dict[str, int] = field(default_factory=dict)
     """By role: how often what its nodes hold began anew from the archive, the first time included; 1 if not said."""
+    remote: dict[str, Any] = field(default_factory=dict)
+    """Of a :class:`~cluster.runtime.base.RemoteRuntime`: its ``flags``, and whatever else it has to remember."""
 
     def __repr__(self) -> str:
         return f"ClusterState({self.id}, {self.kind}, {self.subnet}, {len(self.nodes)} nodes)"
@@ -125,13 +127,18 @@ class ClusterState:
         return self.kind == "docker" and self.topology.engines is not None
 
     def way_to(self, name: str, port: int) -> tuple[str, int]:
-        """The address and port at which this machine reaches a node's port. For remote engines that is the cluster's
+        """The address and port at which this machine reaches a node's port. For remote nodes that is the cluster's
         proxy (:mod:`cluster.runtime.swarm.link`), on a loopback range derived from the cluster id."""
         address = self.nodes[name].address
-        if not self.on_engines:
+        if not (self.on_engines or self.remote):
             return address, port
+        last = next(spec.host for spec in self.topology.nodes() if spec.name == name)
         second, third, _ = bytes.fromhex(self.id.removeprefix("bs"))
-        return f"127.{second or 1}.{third}.{address.rpartition('.')[2]}", LINK_PORTS + port
+        return f"127.{second or 1}.{third}.{last}", LINK_PORTS + port
+
+    def listen_address(self, node: NodeRecord) -> str:
+        """A remote node's address is a virtual one, which it cannot bind."""
+        return "0.0.0.0" if self.remote else node.address
 
     def node(self, name: str) -> NodeRecord:
         return self.nodes[name]
@@ -181,8 +188,9 @@ class ClusterState:
     def save(self) -> None:
         """Write the cluster's state record durably, replacing the previous one."""
         value: dict[str, Any] = {k: v for k, v in self._fields() if k not in {"directory", "topology", "nodes"}}
-        if not self.generations:
-            del value["generations"]  # the first release could not read it
+        for later in ("generations", "remote"):
+            if not value[later]:
+                del value[later]  # the first release could not read it
         value["schema"] = 1
         value["topology"] = self.topology.as_data()
         value["nodes"] = {name: asdict(node) for name, node in self.nodes.items()}
@@ -442,7 +450,7 @@ def write_configs(
             "role": node.role,
             "az": node.az,
             "rack": node.rack,
-            "listen": node.address,
+            "listen": state.listen_address(node),
             "data": node.data,
             "events": f"{listen_events or state.events}/{node.name}.jsonl",
             "key": state.key,
@@ -468,7 +476,9 @@ def write_configs(
         write_private(state.config_of(node.name), json.dumps(config).encode(), durable=durable)
 
 
-def add_nodes(cluster_id: str, racks: Sequence[str], format: int) -> ClusterState:
+def add_nodes(
+    cluster_id: str, racks: Sequence[str], format: int, addressed: Callable[[NodeRecord], NodeRecord] = lambda it: it
+) -> ClusterState:
     """Put one more storage node for each rack into a cluster's configurations and its record. Each is configured like
     the first of its zone, with a disk of ``format`` that is still to be made."""
     with lock():
@@ -480,13 +490,19 @@ def add_nodes(cluster_id: str, racks: Sequence[str], format: int) -> ClusterStat
         for spec in [spec for spec in topology.nodes() if spec.name not in nodes]:
             like = min((it for it in nodes.values() if it.role == "storage"), key=lambda it: it.az != spec.az)
             data_of = None if like.data.endswith(like.name) else like.data
-            node = _record(spec, topology, state.directory, state.subnet.rsplit(".", 1)[0], data_of)
+            node = addressed(_record(spec, topology, state.directory, state.subnet.rsplit(".", 1)[0], data_of))
             nodes[node.name] = node if like.disk is not None else replace(node, disk=None)
             for config in configs.values():
                 if any(peer["name"] == like.name for peer in config["peers"]):
                     config["peers"] = [*(it for it in config["peers"] if it["name"] != node.name), node.as_added_peer()]
             events = str(Path(configs[like.name]["events"]).with_stem(node.name))
-            own = {"name": node.name, "az": node.az, "rack": node.rack, "listen": node.address, "data": node.data}
+            own = {
+                "name": node.name,
+                "az": node.az,
+                "rack": node.rack,
+                "listen": state.listen_address(node),
+                "data": node.data,
+            }
             configs[node.name] = configs[like.name] | own | {"events": events, "format": format}
         for name, config in configs.items():
             write_private(state.config_of(name), json.dumps(config).encode())

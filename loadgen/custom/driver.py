@@ -13,23 +13,24 @@ import sys
 import threading
 import time
 from collections import deque
+from collections.abc import Sequence
 from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
-from functools import partial
 from pathlib import Path
 
 from loadgen.arrivals import Arrivals, LoadCurve, arrival_times
-from loadgen.custom.objects import OBJECTS
+from loadgen.custom.objects import OBJECTS, ObjectWorkload
 from loadgen.custom.plugin import BadClient, ClientThread, PluginAnswer, PluginCall, has, load_client
-from loadgen.custom.recorder import ORDERS_VARIABLE, Recorder, read_orders
+from loadgen.custom.recorder import ORDERS_VARIABLE, Orders, Recorder, read_orders
+from loadgen.custom.share import WorkloadShare
 from loadgen.custom.workload import LISTS, PluginWorkload
-from reports.rundir.clock import boot_ns, boot_s
+from reports.rundir.clock import boot_ns, boot_s, wait_out_error
 from reports.rundir.history import CHANGES, read_history
 
 PATIENCE_S = 1.0
 TICK_S = 0.1
 SWEEPERS_A_NODE = 4
 KINDS_OF_ERROR_MAX = 50
-SWEPT = "sweep.json"
+FINAL_READS, SWEPT = "final-reads.json", "sweep.jsonl"
 
 
 class PluginDriver:
@@ -41,9 +42,9 @@ class PluginDriver:
         self.stopping = threading.Event()
         name = self.orders.promises.workload
         self._client = load_client(self.orders.client, _functions(self.orders.profile, name), self.orders.settings)
-        registers = partial(PluginWorkload, conditional=has(self._client, "compare_and_set"))
-        self._workload = OBJECTS[name](self.orders) if name in OBJECTS else registers(self.orders)
-        self._recorder = Recorder(Path(self.orders.run), writer)
+        self._workload = _workload_of(self.orders, conditional=has(self._client, "compare_and_set"))
+        self._share = WorkloadShare(self._workload, self.orders)
+        self._recorder = Recorder(self.orders, writer)
         self._lock = threading.Lock()
         self._errors: set[str] = set()
 
@@ -69,20 +70,19 @@ class PluginDriver:
         while True:
             with self._lock:
                 now = boot_s() - began_s
-                self._recorder.skip(self.orders.nodes[node].az, arrivals.expire(now))
+                self._recorder.skip(self.orders.nodes[node].az, skipped := arrivals.expire(now))
                 due = arrivals.take(now)
             if due is None or self.stopping.wait(max(0.0, due - now)):
                 return connection.close()
             with self._lock:
-                call = self._workload.next(read_only=read_only)
+                call = self._share.next(skipped, read_only=read_only)
             answer = self._perform(connection, node, call, min(boot_ns(), round((began_s + due) * 1e9)))
             with self._lock:
                 self._workload.learn(call, answer)
 
-    def sweep(self, limit_s: float) -> dict[str, int]:
-        """Read every key that may have been written, through each node that may lag and through any one of the rest."""
-        changes = [it for it in read_history(Path(self.orders.run, "history"))[0] if it.op in CHANGES]
-        reads = dict.fromkeys(read for change in changes for read in self._workload.final_reads(change))
+    def sweep(self, reads: Sequence[PluginCall], limit_s: float) -> dict[str, int]:
+        """Do the final reads through each node that may lag and through any one of the rest."""
+        wait_out_error()
         promises, deadline = self.orders.promises, time.monotonic() + limit_s
         lagging = [] if promises.workload == "queue" else promises.lagging  # a queue can be drained only once
         groups = [node.name if node.name in lagging else "" for node in self.orders.nodes]
@@ -128,6 +128,17 @@ class PluginDriver:
         return answer
 
 
+def _workload_of(orders: Orders, *, conditional: bool = False) -> PluginWorkload | ObjectWorkload:
+    name = orders.promises.workload
+    return OBJECTS[name](orders) if name in OBJECTS else PluginWorkload(orders, conditional=conditional)
+
+
+def final_reads(orders: Orders) -> list[PluginCall]:
+    """A read of every key that any driver may have written."""
+    workload, history = _workload_of(orders), read_history(Path(orders.run, "history"))[0]
+    return list(dict.fromkeys(read for it in history if it.op in CHANGES for read in workload.final_reads(it)))
+
+
 def _functions(profile: str, workload: str) -> list[str]:
     """What a client must support."""
     if workload in OBJECTS:
@@ -142,7 +153,8 @@ def main(mode: str, *arguments: str) -> None:
     orders = Path(os.environ[ORDERS_VARIABLE])
     driver = PluginDriver(orders, mode)
     if mode == "sweep":
-        orders.with_name(SWEPT).write_text(json.dumps(driver.sweep(float(arguments[0]))))
+        reads = [PluginCall(*it) for it in json.loads(orders.with_name(FINAL_READS).read_bytes())]
+        orders.with_name(SWEPT).write_text(json.dumps(driver.sweep(reads, float(arguments[0]))))
     else:
         signal.signal(signal.SIGTERM, lambda *_: driver.stopping.set())
         driver.load()

@@ -22,7 +22,7 @@ from locust.clients import HttpSession
 from locust.contrib.fasthttp import FastHttpSession
 
 from loadgen.custom.ports import confine
-from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Recorder, in_words, read_orders
+from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Orders, Recorder, in_words, read_orders
 from reports.rundir.clock import boot_ns
 from reports.rundir.history import REQUEST
 
@@ -33,9 +33,9 @@ TICK_S = 0.1
 class LocustRecorder:
     """Records Locust requests in a history. A request that ends after ``timeout_s`` keeps Locust's reported result."""
 
-    def __init__(self, run: Path, timeout_s: float) -> None:
-        self._recorder = Recorder(run, "locust")
-        self._timeout_ns = timeout_s * 1e9
+    def __init__(self, orders: Orders) -> None:
+        self._recorder = Recorder(orders, "locust")
+        self._timeout_ns = orders.timeout_s * 1e9
         self._pending: dict[object, tuple[str, int]] = {}
         """The name and the start of each request in progress."""
 
@@ -84,7 +84,7 @@ class LocustRecorder:
 
 def record(**_: Any) -> None:
     orders = read_orders(Path(os.environ[ORDERS_VARIABLE]))
-    recorder = LocustRecorder(Path(orders.run), orders.timeout_s)
+    recorder = LocustRecorder(orders)
     for client in (HttpSession, FastHttpSession):
         client.request = recorder.tracking(client.request)  # type: ignore[method-assign]
     events.request.add_listener(recorder.ended)  # type: ignore[no-untyped-call]

@@ -30,12 +30,12 @@ class ObjectWorkload:
 
     def __init__(self, orders: Orders) -> None:
         self._orders = orders
-        self._rng = Random(orders.seed)
+        self.rng = Random(orders.seed)
         self._writes: Counter[int] = Counter()
         self._values = (f"v{number}" for number in itertools.count(1))
 
     def next(self, *, read_only: bool = False) -> PluginCall:
-        if read_only or self._rng.random() < 0.4:  # under a half, so that a queue has messages to lose
+        if read_only or self.rng.random() < 0.4:  # under a half, so that a queue has messages to lose
             return PluginCall(self.read, self._key(writes=False))
         return PluginCall(self.write, self._key(writes=True), json.dumps(self._argument()))
 
@@ -58,7 +58,7 @@ class ObjectWorkload:
         return PluginAnswer("ok", None if observed is None else json.dumps(observed))
 
     def _key(self, *, writes: bool) -> str:
-        slot = self._rng.randrange(min(self._orders.keys, KEYS_MAX))
+        slot = self.rng.randrange(min(self._orders.keys, KEYS_MAX))
         generation = self._writes[slot] // WRITES_A_KEY
         self._writes[slot] += writes
         return f"{self._orders.prefix}key{slot}-{generation}"
@@ -78,7 +78,7 @@ class Counters(ObjectWorkload):
     returns = int
 
     def _argument(self) -> int:
-        return self._rng.randint(1, 3)
+        return self.rng.randint(1, 3)
 
 
 class Queues(ObjectWorkload):
@@ -94,8 +94,8 @@ class Banks(ObjectWorkload):
     ACCOUNTS, AMOUNT_MAX = "abcde", 5
 
     def _argument(self) -> dict[str, object]:
-        source, target = self._rng.sample(self.ACCOUNTS, 2)
-        return {"from": source, "to": target, "amount": self._rng.randint(1, self.AMOUNT_MAX)}
+        source, target = self.rng.sample(self.ACCOUNTS, 2)
+        return {"from": source, "to": target, "amount": self.rng.randint(1, self.AMOUNT_MAX)}
 
     def _observed(self, call: PluginCall, result: dict[str, int]) -> dict[str, int]:
         return {name: WRITES_A_KEY * self.AMOUNT_MAX + result.get(name, 0) for name in [*self.ACCOUNTS, *result]}
@@ -106,7 +106,7 @@ class Lists(ObjectWorkload):
     returns = list[list[str]]
 
     def next(self, *, read_only: bool = False) -> PluginCall:
-        appends = [not read_only and self._rng.random() < 0.5 for _ in range(self._rng.randint(1, 4))]
+        appends = [not read_only and self.rng.random() < 0.5 for _ in range(self.rng.randint(1, 4))]
         steps = [["append" if it else "r", self._key(writes=it), self._argument() if it else None] for it in appends]
         return PluginCall("txn" if any(appends) else "rtxn", "", json.dumps(steps))
 

@@ -15,7 +15,6 @@ from reports.rundir.history import CONDITION_FAILED, HistoryWriter
 from reports.rundir.records import Promises
 
 TABLE = "load"
-STATISTICS = "own.jsonl"
 ORDERS_VARIABLE = "BLACKSTART_LOAD_ORDERS"
 """Names the file with the :class:`Orders`."""
 ERROR_CHARACTERS = 200
@@ -43,6 +42,18 @@ class Orders(msgspec.Struct, frozen=True, kw_only=True):
     urls: list[str] = []
     ports: dict[int, str] = {}
     """Where the load's connections to a port of localhost go instead, as ``ROLE:PORT``."""
+    zones: tuple[str, ...] = ("",)
+    """Where the load's drivers run. The controller's machine has no name."""
+    zone: str = ""
+    """Where this one runs. ``rate`` and ``users`` are its own."""
+
+    def name(self, stem: str) -> str:
+        """A name that the drivers of other zones do not use."""
+        return f"{stem}-{self.zone}" if self.zone else stem
+
+    @property
+    def statistics(self) -> Path:
+        return Path(self.run, "load", f"{self.name('own')}.jsonl")
 
 
 def read_orders(path: Path) -> Orders:
@@ -58,9 +69,9 @@ def in_words(error: BaseException) -> str:
 class Recorder:
     """Writes a custom driver's operation history, and a line of statistics per zone and second. Thread-safe."""
 
-    def __init__(self, run: Path, writer: str) -> None:
-        self._history = HistoryWriter(run / "history" / f"{writer}.log", writer)
-        self._statistics = run / "load" / STATISTICS
+    def __init__(self, orders: Orders, writer: str) -> None:
+        self._history = HistoryWriter(Path(orders.run, "history", f"{orders.name(writer)}.log"), orders.name(writer))
+        self._statistics, self._zone = orders.statistics, orders.zone
         self._lock = threading.Lock()
         self._windows: defaultdict[str, LoadSecond] = defaultdict(LoadSecond)
         self._open: dict[int, tuple[str, str, int]] = {}
@@ -80,13 +91,14 @@ class Recorder:
     ) -> int:
         """Record the start of an operation in the history and return its ID; call it before sending the request."""
         with self._lock:
-            place = {"az": node.az, "endpoint": node.name}
+            az = self._zone or node.az
+            place = {"az": az, "endpoint": node.name}
             number = self._history.invoke(
                 op, TABLE, key, value, expect, intended_ns=due_ns, t_ns=None, session=session, **place
             )
-            self._open[number] = (node.az, op, due_ns)
-            self._windows[node.az].offered += 1
-            self._windows[node.az].sent += 1
+            self._open[number] = (az, op, due_ns)
+            self._windows[az].offered += 1
+            self._windows[az].sent += 1
             return number
 
     def complete(self, number: int, outcome: OutcomeName, value: str | None = None, error: str | None = None) -> None:
@@ -98,8 +110,9 @@ class Recorder:
     def skip(self, az: str, arrivals: int) -> None:
         """Count scheduled operations that were skipped because no simulated user was free in time."""
         with self._lock:
-            self._windows[az].offered += arrivals
-            self._windows[az].skipped += arrivals
+            window = self._windows[self._zone or az]
+            window.offered += arrivals
+            window.skipped += arrivals
 
     def flush(self, **extra: int) -> None:
         """Write the statistics of the second that has ended, if one has, with ``extra`` fields in each line."""

@@ -64,7 +64,7 @@ def get(url: str, orders: Orders) -> str | None:
 
 def drive(path: Path, stopping: threading.Event) -> None:
     orders = read_orders(path)
-    recorder = Recorder(Path(orders.run), "urls")
+    recorder = Recorder(orders, "urls")
 
     def request(route: str, url: str) -> None:
         number = recorder.invoke(OUTSIDE, REQUEST, route, due_ns=boot_ns())

@@ -42,15 +42,15 @@ class PluginWorkload:
         self._orders = orders
         self._conditional = conditional
         self._mix = mix_of(orders.profile)
-        self._rng = Random(orders.seed)
+        self.rng = Random(orders.seed)
         self._keys = make(profile_named(orders.profile).distribution, orders.keys)
         self._writes: Counter[str] = Counter()
         self._written = 0
         self._seen: dict[str, str | None] = {}
 
     def next(self, *, read_only: bool = False) -> PluginCall:
-        (op,) = ["get"] if read_only else self._rng.choices(list(self._mix), list(self._mix.values()))
-        slot = f"{'list' if op in ('twrite', 'tread') else 'key'}{self._keys.choose(self._rng)}"
+        (op,) = ["get"] if read_only else self.rng.choices(list(self._mix), list(self._mix.values()))
+        slot = f"{'list' if op in ('twrite', 'tread') else 'key'}{self._keys.choose(self.rng)}"
         key = f"{self._orders.prefix}{slot}-{self._writes[slot] // WRITES_A_KEY}"
         if op in ("get", "tread"):
             return PluginCall(op, key)

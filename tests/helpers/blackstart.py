@@ -64,8 +64,10 @@ class Blackstart:
         return sorted(p.name for p in path.iterdir()) if path.is_dir() else []
 
 
-def wait_until(what: Callable[[], bool], limit_s: float, why: Callable[[], str] = lambda: "") -> None:
+def wait_until(
+    what: Callable[[], bool], limit_s: float, why: Callable[[], str] = lambda: "", every_s: float = 0.1
+) -> None:
     deadline = time.monotonic() + limit_s
     while not what():
         assert time.monotonic() < deadline, why()
-        time.sleep(0.1)
+        time.sleep(every_s)

@@ -15,6 +15,7 @@ import typer
 
 from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.broken_pipe import hangup_interrupts
+from chaos.commands.cluster import remote
 from chaos.commands.cluster.reach import described, show_reach
 from chaos.commands.ownership import AsJson
 from chaos.commands.plants import for_game_days
@@ -46,7 +47,7 @@ def up(
         str | None, typer.Option(help="A shipped topology, or a file; by default small, or lean for embedded.")
     ] = None,
     runtime: Annotated[
-        str | None, typer.Option(help="docker, local or embedded; by default the first that works here.")
+        str | None, typer.Option(help="docker, local, kubernetes or embedded; by default the first that works here.")
     ] = None,
     plant: Annotated[str | None, typer.Option(help="Start with this seeded bug (see 'blackstart plants').")] = None,
     data: DataOption = None,
@@ -55,6 +56,10 @@ def up(
         bool, typer.Option("--observe", help="Start canaries, Prometheus and Alertmanager beside it, on loopback.")
     ] = False,
     as_json: AsJson = False,
+    context: remote.Context = None,
+    namespace: remote.Namespace = None,
+    image: remote.Image = None,
+    storage_class: remote.StorageClass = None,
 ) -> None:
     """Start a cluster, wait until it serves, and print how to reach it."""
     if data is not None and runtime not in (None, "embedded"):
@@ -63,7 +68,9 @@ def up(
         from chaos.keeper import observers
 
         observers.programs()
-    kind, chosen = choose("embedded" if data else runtime, topology)
+    kind, chosen = choose(
+        "embedded" if data else runtime, topology, remote.flags_of(context, namespace, image, storage_class)
+    )
     chosen = replace(chosen, any_credentials=True) if anybody else chosen
     plant_path = directory_of_plant(plant)
     begun = time.monotonic()
@@ -103,14 +110,14 @@ def up(
     results().print(f"[dim]blackstart cluster status {made.id}    blackstart cluster down {made.id}[/dim]")
 
 
-def choose(runtime: str | None, topology: str | None) -> tuple[Runtime, Topology]:
+def choose(runtime: str | None, topology: str | None, flags: dict[str, str] | None = None) -> tuple[Runtime, Topology]:
     """The requested runtime and topology, or this machine's defaults. Raises :class:`InputError`."""
-    if runtime is not None and runtime not in runtimes.KINDS:
-        raise InputError(f"there is no runtime '{runtime}'", hint=f"The runtimes are {', '.join(runtimes.KINDS)}.")
+    if runtime is not None and runtime not in (known := [*runtimes.KINDS, *runtimes.remote_kinds()]):
+        raise InputError(f"there is no runtime '{runtime}'", hint=f"The runtimes are {', '.join(known)}.")
     chosen = None if topology is None else load(topology)
     if chosen is not None:
         serving.refuse(serving.lacking(chosen), str(topology))
-    kind = runtimes.choose(runtime, chosen)
+    kind = runtimes.choose(runtime, chosen or load("small"), flags)
     return kind, chosen or load("lean" if kind.kind == "embedded" else "small")
 
 

@@ -1,4 +1,4 @@
-"""``blackstart init``: target files and playbooks for a Compose project."""
+"""``blackstart init``: target files and playbooks for a Compose project or a Kubernetes namespace."""
 
 from __future__ import annotations
 
@@ -8,8 +8,10 @@ from typing import Annotated
 
 import typer
 
+from blackstart.errors import InputError
 from chaos.audit import scaffold
 from chaos.audit.traffic import traffic_of
+from chaos.commands.cluster import remote
 from chaos.commands.compose.options import (
     RECOVERY_S,
     TIMEOUT_S,
@@ -23,6 +25,7 @@ from chaos.commands.compose.options import (
     Urls,
     make_directory,
 )
+from chaos.kubernetes.settings import Kubernetes, from_flags
 
 app = typer.Typer(add_completion=False)
 
@@ -37,13 +40,38 @@ def init(
     skipped: Skipped = None,
     allowed: Allowed = None,
     out: Annotated[Path, typer.Option(help="Where the files go.")] = Path("game-days"),
+    context: remote.Context = None,
+    namespace: remote.Namespace = None,
+    image: remote.Image = None,
 ) -> None:
-    """Write target files and playbooks for a Compose project, from a look at a private copy. Overwrites nothing."""
+    """Write target files and playbooks for a Compose project, from a look at a private copy, or for a Kubernetes
+    namespace. Overwrites nothing."""
+    if context or namespace or image:
+        if not (context and namespace) or any((files, urls, openapi, locustfile, profiles, skipped, allowed)):
+            raise InputError("for Kubernetes, give --context and --namespace, and none of the options for Compose")
+        _for_namespace(from_flags(context, namespace, image), out)
+        return
     subject = Subject(files, profiles, skipped, allowed)
     traffic, left_out = traffic_of(subject.project, urls or (), openapi, locustfile)
     make_directory(out)
     with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as runner:
         texts = dict(scaffold.files(subject.project.name, runner.layout, TIMEOUT_S, RECOVERY_S))
+    targets, playbook = write_new(texts, out)
+    for it in (*left_out, *runner.discovery.untested):
+        typer.echo(f"note: {it.why}", err=True)
+    print(f"To play one on a private copy: {subject.command} --play {playbook} --targets {targets}")
+
+
+def _for_namespace(settings: Kubernetes, out: Path) -> None:
+    from chaos.kubernetes.scaffold import files
+
+    targets, playbook = write_new(dict(files(settings)), out)
+    print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
+
+
+def write_new(texts: dict[str, str], out: Path) -> list[Path]:
+    """Returns the first two files: a target file and a playbook."""
+    make_directory(out)
     for name, text in texts.items():
         try:
             with (out / name).open("x", encoding="utf-8") as file:
@@ -51,7 +79,4 @@ def init(
             print(f"wrote {out / name}")
         except FileExistsError:
             print(f"kept  {out / name}, which exists")
-    for it in (*left_out, *runner.discovery.untested):
-        typer.echo(f"note: {it.why}", err=True)
-    targets, playbook = (out / name for name in list(texts)[:2])
-    print(f"To play one on a private copy: {subject.command} --play {playbook} --targets {targets}")
+    return [out / name for name in list(texts)[:2]]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, NamedTuple
 
@@ -14,7 +14,8 @@ from chaos.nemesis.availability import refuse_on_machines
 from chaos.planning.playable import ONE_PROCESS, check_runtime, refuse_on_engines, refuse_unplayable, refuse_unprobeable
 from chaos.planning.prepare import Prepared, prepare
 from chaos.planning.targets import node_refs
-from cluster.runtime import attach, choose
+from cluster.runtime import attach, choose, remote_kinds
+from cluster.runtime.base import RemoteRuntime
 
 TargetsOption = Annotated[
     Path | None,
@@ -32,16 +33,19 @@ RunningOption = Annotated[
 
 
 class Environment(NamedTuple):
-    """Where a playbook runs; at most one field is set."""
+    """Where a playbook runs; at most one of the first three fields is set."""
 
     runtime: str | None = None
     cluster: str | None = None
     targets: Path | None = None
+    flags: Mapping[str, str] | None = None
+    """For a remote runtime."""
 
     def check(self, **of_new_clusters: object) -> None:
         """Raise :class:`InputError` for flags that contradict each other."""
         check_runtime(self.runtime)
         flags = {"targets": self.targets, "cluster": self.cluster, "runtime": self.runtime, **of_new_clusters}
+        flags.update(self.flags or {})
         given = [f"--{name}" for name, value in flags.items() if value]
         if (self.cluster or self.targets) and len(given) > 1:
             raise InputError(f"{given[0]} uses a running system, so {given[1]} cannot go with it")
@@ -63,11 +67,22 @@ class Environment(NamedTuple):
     def refuse(self, prepared: Prepared, runtime: str | None) -> None:
         """Raise :class:`InputError` for actions and probes that a runtime cannot run on this machine."""
         refuse_unplayable(prepared.plan.actions, runtime)
-        if prepared.topology.engines and runtime not in ONE_PROCESS:
+        if self.flags or runtime in remote_kinds():
+            self._check_remote(prepared)
+        elif prepared.topology.engines and runtime not in ONE_PROCESS:
             self._check_engines(prepared)
         elif runtime in ("docker", "local"):
             refuse_on_machines(prepared.plan.actions)
         refuse_unprobeable(prepared.playbook, runtime)
+
+    def _check_remote(self, prepared: Prepared) -> None:
+        if prepared.playbook.release or any(it.kind == "deploy" for it in prepared.plan.actions):
+            raise InputError("other releases run only on the runtimes docker and local")
+        refuse_on_machines(prepared.plan.actions, here=False)
+        if self.cluster is None and isinstance(
+            runtime := choose(self.runtime, prepared.topology, self.flags), RemoteRuntime
+        ):
+            typer.echo(" ".join(runtime.placement()), err=True)
 
     def _check_engines(self, prepared: Prepared) -> None:
         from cluster.runtime.swarm.runtime import free_overlay

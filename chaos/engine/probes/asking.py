@@ -44,6 +44,13 @@ class ProbeTarget(NamedTuple):
 
     address: str = ""
     execute: Execute = execute_here
+    open_connection: Callable[[int, float], socket.socket] | None = None
+    """Takes a port of the node and a timeout."""
+
+    def connect(self, to: tuple[str, int], timeout_s: float, *_: object) -> socket.socket:
+        if self.open_connection and to[0] == self.address:
+            return self.open_connection(to[1], timeout_s)
+        return socket.create_connection(to, timeout_s)
 
 
 def objection(question: Question, who: ProbeTarget) -> str:
@@ -54,12 +61,12 @@ def objection(question: Question, who: ProbeTarget) -> str:
         return "the node is off"
     try:
         if question.tcp:
-            socket.create_connection((who.address, question.tcp), timeout_s).close()
+            who.connect((who.address, question.tcp), timeout_s).close()
             return ""
         if question.command:
             status, body = who.execute([word.replace(ADDRESS, who.address) for word in question.command], timeout_s)
         else:
-            status, body = _get(str(question.http).replace(ADDRESS, who.address), question, timeout_s)
+            status, body = _get(str(question.http).replace(ADDRESS, who.address), question, who, timeout_s)
     except TimeoutError:
         return late
     except (OSError, RuntimeFailed, PlatformError) as error:
@@ -74,7 +81,7 @@ def objection(question: Question, who: ProbeTarget) -> str:
     return late if time.monotonic() - began > timeout_s else ""
 
 
-def _get(url: str, question: Question, timeout_s: float) -> tuple[int, str]:
+def _get(url: str, question: Question, who: ProbeTarget, timeout_s: float) -> tuple[int, str]:
     """GET without proxies or redirects, which could reach a host that the user did not name."""
     parts, deadline = urlsplit(url), time.monotonic() + timeout_s
     headers = {}
@@ -82,6 +89,7 @@ def _get(url: str, question: Question, timeout_s: float) -> tuple[int, str]:
         headers["Authorization"] = Path(question.authorization_file).expanduser().read_text().strip()
     connect = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
     with contextlib.closing(connect(parts.netloc, timeout=timeout_s)) as connection:
+        connection._create_connection = who.connect  # type: ignore[attr-defined]
         connection.request("GET", f"{parts.path or '/'}?{parts.query}".removesuffix("?"), headers=headers)
         response, body = connection.getresponse(), bytearray()
         while len(body) < BODY_BYTES_MAX and (part := response.read1(1 << 16)):

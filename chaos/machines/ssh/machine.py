@@ -1,32 +1,27 @@
 """Injects faults over SSH into services, one per host. Hosts stay up, or nothing could restart their services.
 
-Each host's agent stores its part of an undo before the fault is injected, and applies it if the connection is lost or
-the lease ends. Hosts share no bridge, so each has its own nftables rules, and a cut is not atomic.
+An agent reverts its faults as soon as its connection is lost.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from blackstart.capabilities import CutMode, Damage, Link
+from blackstart.capabilities import CutMode, Link
 from blackstart.change import Change, Effect, Lease, Step, step
-from blackstart.errors import FaultRefused, PlatformError
-from blackstart.machine import sparing
 from blackstart.nodes import Pair
 from chaos.machines import nft
-from chaos.machines.linux import CLOSED_PORT, MARK, PROBE_TIMEOUT_S, Linux, Victim, for_each
+from chaos.machines.linux import CLOSED_PORT, MARK, Victim, for_each
 from chaos.machines.record import TargetRecord
+from chaos.machines.remote import DROP, Remote, unsynced_lost
 from chaos.machines.ssh.session import SshHost
 from cluster.runtime.base import Process, RuntimeFailed
 from cluster.runtime.host import HostError
 from cluster.runtime.hostops import EXT4_GOING_FLAGS_NOLOGFLUSH
 from cluster.runtime.victimops.units import STOP_TIMEOUT_S
 
-EXPIRED = "{} reverted the fault early: the connection was lost, or silent for longer than the lease"
-DROP = "counter name hit drop"
 CUT_RULES: dict[CutMode, dict[str, list[str]]] = {
     "drop": {"input": [DROP]},  # at the receiver, because the sender's kernel would report the drop
     "new": {"output": [nft.NEW_ONLY + DROP]},
@@ -34,9 +29,8 @@ CUT_RULES: dict[CutMode, dict[str, list[str]]] = {
 }
 
 
-class SshMachine(Linux):
+class SshMachine(Remote):
     name = "hosts"
-    staggers = False
 
     def __init__(self, record: TargetRecord) -> None:
         super().__init__(record.id, record.members, record.directory)
@@ -113,83 +107,28 @@ class SshMachine(Linux):
         disks = {node: self.disk(node) for node in nodes if remount}
         return Change(undo=[step("revive", nodes=list(nodes), disks=disks)])
 
-    def _by_node(self, undo: Sequence[Step]) -> dict[str, list[Step]]:
-        """Translate a fault's undo steps into the operations that each node's agent runs."""
-        found: dict[str, list[Step]] = {}
-        for operation, args in undo:
-            if operation == "on_nodes":
-                steps = args["steps"]
-            elif operation in ("start", "revive"):
-                disks = args.get("disks", {})
-                steps = {it: [step("revive", service=self.service(it), disk=disks.get(it))] for it in args["nodes"]}
-            else:
-                raise FaultRefused(f"a host that has lost its controller could not run the undo step '{operation}'")
-            for node, own in steps.items():
-                found.setdefault(node, []).extend(own)
-        return found
+    def _revival(self, node: str, args: Mapping[str, Any]) -> list[Step]:
+        return [step("revive", service=self.service(node), disk=args.get("disks", {}).get(node))]
 
-    @contextmanager
-    def holding(self, lease: Lease, undo: Sequence[Step]) -> Iterator[None]:
-        parts = self._by_node(undo)
-        with ExitStack() as stack:
-            for node in parts:  # the agent of a new connection would not know the undo
-                stack.enter_context(self.host_of(node).pinned())
-            self.on_nodes(
-                {it: [step("arm", tag=self.tag(lease, it), undo=parts[it], lease_s=lease.seconds)] for it in parts}
-            )
-            yield
-
-    def extend(self, lease: Lease, node: str) -> bool:
-        return bool(self.host_of(node).call("extend", tag=self.tag(lease, node), lease_s=lease.seconds))
-
-    def renew(self, lease: Lease, undo: Sequence[Step]) -> None:
-        held = for_each(self._by_node(undo), lambda node: self.extend(lease, node))
-        if expired := [node for node in held if not held[node]]:
-            raise PlatformError(EXPIRED.format(", ".join(expired)))
-
-    def revert(self, lease: Lease, undo: Sequence[Step], kept_down: Collection[str] = ()) -> Effect | None:
-        parts = self._by_node(sparing(undo, kept_down))
-
-        def revert(node: str) -> Effect | None:
-            host, steps, held = self.host_of(node), parts.get(node, []), self.extend(lease, node)
-            results = host.call("lift", undo=steps)
-            host.call("disarm", tag=self.tag(lease, node))
-            if not held:
-                return Effect("not-confirmed", EXPIRED.format("its host"))
-            for (_, args), size in zip(steps, results, strict=True):
-                if args.get("path") == self._mark(lease, node):
-                    return Effect.of(not size, f"what was not synced {'survived' if size else 'is gone'}")
-            return None
-
-        effects = {node: effect for node, effect in for_each(self._by_node(undo), revert).items() if effect}
-        return Effect.worst(effects) if effects else None
+    def _undone(self, lease: Lease, node: str, steps: Sequence[Step], results: Sequence[Any]) -> Effect | None:
+        sizes = (
+            it for (_, args), it in zip(steps, results, strict=True) if args.get("path") == self._mark(lease, node)
+        )
+        return next(map(unsynced_lost, sizes), None)
 
     def detach(self) -> None:
         self.on_nodes({node: [step("leave_unattended")] for node in self.nodes})
 
     # Network.
 
-    def check_cut(self, nodes: Sequence[str]) -> None:
-        for node in nodes:
-            if why := nft.REJECT.missing_on(self.host_of(node)):
-                raise FaultRefused(f"{node}: {why}")
+    def _network(self, node: str) -> None:
+        return None
 
-    def _filter(
-        self,
-        lease: Lease,
-        rules: Mapping[str, Sequence[str]],
-        peers: Mapping[str, Sequence[str] | None],
-        suffix: str = "",
-    ) -> Change:
-        """Build a change that applies nftables rules to each node's traffic with its peers (None: all traffic)."""
-        load, renew, undo = {}, {}, {}
-        for node, addresses in peers.items():
-            table = f"inet {self.tag(lease, node)}{suffix}"
-            text = nft.node_filter(table, rules, addresses, self._ssh_connection(node), self._also_spared(node))
-            renew[node] = [step("renew_table", network=None, table=table, lease_s=lease.seconds)]
-            load[node] = [step("run_in", network=None, argv=["nft", "-f", "-"], stdin=text), *renew[node]]
-            undo[node] = [step("delete_table", network=None, table=table)]
-        return Change(lambda: self.on_nodes(load), [step("on_nodes", steps=undo)], lambda: self.on_nodes(renew))
+    def _spared(self, node: str) -> tuple[tuple[str, int], list[str]]:
+        return self._ssh_connection(node), self._also_spared(node)
+
+    def _port_of(self, link: Link) -> int:
+        return self._probe_port(link.target, self.nodes[link.target].port)
 
     def _sides(self, pairs: Collection[Pair], how: CutMode) -> dict[str, list[str]]:
         """Map each node that needs firewall rules for a network partition to the peer addresses to block."""
@@ -205,18 +144,8 @@ class SshMachine(Linux):
         """The network link between two hosts, which exists even while their services are down."""
         return [Link(source, target, self.address(target))]
 
-    def probe(self, links: Sequence[Link]) -> list[str]:
-        def probe(link: Link) -> str:
-            to = {"address": link.address, "port": self._probe_port(link.target, self.nodes[link.target].port)}
-            return str(self.host_of(link.source).call("reach", network=None, timeout_s=PROBE_TIMEOUT_S, **to)["result"])
-
-        return list(for_each(links, probe).values())
-
     def packets_stopped(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> int:
-        def count(node: str) -> int:
-            return int(self.host_of(node).call("counters", network=None, table=f"inet {self.tag(lease, node)}")["hit"])
-
-        counts = for_each(self._sides(pairs, how), count).values()
+        counts = for_each(self._sides(pairs, how), lambda node: self._hits(lease, node)).values()
         return sum(counts) if all(counts) else 0  # one host's count says nothing about another's rules
 
     # Power.
@@ -270,12 +199,3 @@ class SshMachine(Linux):
 
     def data_path(self, node: str) -> str:
         return self.nodes[node].data
-
-    def remove_filler(self, nodes: Sequence[str], file: str) -> list[Step]:
-        return [step("on_nodes", steps={it: [step("take_file", path=f"{self.data_path(it)}/{file}")] for it in nodes})]
-
-    def corrupt(self, damage: Sequence[Damage]) -> Change:
-        """The change that corrupts files on one host. Refuses several hosts: the damage must be all or nothing."""
-        if (hosts := len({one.node for one in damage})) > 1:
-            raise FaultRefused(f"bit-rot damages one host at a time, not {hosts}", hint="Say 'mode: one'.")
-        return super().corrupt(damage)

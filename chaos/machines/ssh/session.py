@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import itertools
-import json
 import shlex
 import threading
 from collections.abc import Iterator
@@ -13,9 +11,9 @@ from typing import Any
 
 import paramiko
 
+from chaos.machines.session import AgentHost, AgentSession
 from chaos.machines.ssh.connection import TOO_SLOW, SshSettings, connect
 from cluster.runtime.base import RuntimeUnusable
-from cluster.runtime.host import ANSWER_TIMEOUT_S, HostError
 from cluster.runtime.victimops.programs import BOOTSTRAP, first_line
 
 AS_ROOT = '[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@" blackstart-agent "$SSH_CONNECTION"'
@@ -25,17 +23,14 @@ NEEDS = "it needs python3 (3.10 or newer), and root or sudo without a password"
 LOST = (OSError, EOFError, paramiko.SSHException)
 
 
-class SshSession:
-    """An SSH connection to the agent on a remote host. Any number of threads may wait for answers at once."""
+class SshSession(AgentSession):
+    lost = LOST
 
     def __init__(self, settings: SshSettings) -> None:
-        self.ended = False
+        super().__init__()
         self._transport = connect(settings)
-        self._numbers = itertools.count(1)
-        self._sending = threading.Lock()
         self._last_words = ""
-        greeting: Future[Any] = Future()
-        self._waiting = {b"0": greeting}
+        greeting = self._waiting[b"0"] = Future[Any]()
         try:
             self._channel = self._transport.open_session(timeout=settings.timeout_s)
             self._channel.exec_command(AGENT)
@@ -52,79 +47,20 @@ class SshSession:
         self.controller, _, self.address, port = told["ssh"]
         self.port = int(port)
 
-    def _listen(self) -> None:
-        with contextlib.suppress(ValueError, *LOST):
-            for line in self._channel.makefile("rb"):
-                number, mark, rest = line.partition(b' {"')
-                if mark and (waiting := self._waiting.get(number)) is not None:  # else it is login shell output
-                    waiting.set_result(json.loads(mark + rest))
-                    del self._waiting[number]
-            self._last_words = self._channel.recv_stderr(4096).decode(errors="replace").strip()[-300:]
-        self.close()
-        with self._sending:
-            for waiting in self._waiting.values():
-                waiting.set_exception(ConnectionError("the connection ended"))
+    def _send(self, line: bytes) -> None:
+        self._channel.sendall(line)
 
-    def call(self, operation: str, /, **args: Any) -> Any:
-        try:
-            answer = self._ask(operation, args)
-        except LOST as error:
-            self.close()
-            raise HostError(operation, f"{self.address}: {str(error) or 'no answer'}") from None
-        if "error" in answer:
-            raise HostError(operation, answer["error"])
-        return answer["ok"]
-
-    def _ask(self, operation: str, args: dict[str, Any]) -> Any:
-        answer: Future[Any] = Future()
-        with self._sending:
-            if self.ended:
-                raise ConnectionError("the connection ended")
-            number = b"%d" % next(self._numbers)
-            self._waiting[number] = answer
-            self._channel.sendall(b"%s %s\n" % (number, json.dumps({"op": operation, "args": args}).encode()))
-        return answer.result(ANSWER_TIMEOUT_S + args.get("timeout_s", 0.0))
+    def _lines(self) -> Iterator[bytes]:
+        yield from self._channel.makefile("rb")
+        self._last_words = self._channel.recv_stderr(4096).decode(errors="replace").strip()[-300:]
 
     def close(self) -> None:
         """Disconnect. The agent then runs any pending undo."""
-        self.ended = True
+        super().close()
         self._transport.close()
 
 
-class SshHost:
-    """Runs privileged operations on a remote host over SSH. Connects on first use, and again after a disconnect."""
-
+class SshHost(AgentHost[SshSession]):
     def __init__(self, name: str, config: str = "") -> None:
+        super().__init__(lambda: SshSession(SshSettings(name, config)))
         self.name = name
-        self._config = config
-        self._session: SshSession | None = None
-        self._connecting = threading.Lock()
-        self._pinned = False
-
-    @contextlib.contextmanager
-    def pinned(self) -> Iterator[None]:
-        """Keep to the current SSH session while the context is open: a lost connection is not reopened."""
-        self.session()
-        self._pinned = True
-        try:
-            yield
-        finally:
-            self._pinned = False
-
-    def session(self) -> SshSession:
-        """Return the SSH session, connecting or reconnecting if needed. Raises :class:`RuntimeUnusable`."""
-        with self._connecting:
-            if self._session is None or (self._session.ended and not self._pinned):
-                self._session = SshSession(SshSettings(self.name, self._config))
-            return self._session
-
-    def call(self, operation: str, /, **args: Any) -> Any:
-        try:
-            session = self.session()
-        except RuntimeUnusable as error:
-            raise HostError(operation, str(error)) from None
-        return session.call(operation, **args)
-
-    def close(self) -> None:
-        if self._session is not None:
-            self._session.close()

@@ -7,16 +7,18 @@ host are compared with their earlier state while the cluster still runs, because
 from __future__ import annotations
 
 import json
+import re
 import secrets
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from blackstart.change import Lease
 from blackstart.errors import PlatformError
 from chaos.faults.per_node import PerNode
 from chaos.faults.registry import faults as all_faults
+from chaos.machines.cluster import ClusterMachine
 from chaos.machines.database import Database
 from chaos.machines.linux import for_each
 from chaos.machines.registry import machine_of
@@ -25,9 +27,7 @@ from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect, difference
 from chaos.nemesis.lockout import refuse_if_locked
-from cluster.real.wall_clock import clock_file
 from cluster.runtime.victimops.inside import wait_until
-from cluster.runtime.victimops.limits import groups_of
 from cluster.topology import parse
 
 if TYPE_CHECKING:
@@ -41,7 +41,10 @@ disks: {storage: 128M, autoadmin: 128M}
 WITNESS = "storage-b1"
 """The peer of all targets; it gets no fault."""
 REAPED_WITHIN_S = 45.0
+REMOTE_START_S = 20.0
 HOST = "host"
+INSTANCE = re.compile(r"[0-9a-f_-]{36,}")
+"""The id of a container or pod, which a restart may replace."""
 DOCKER_DNS = "127.0.0.11"
 """The engine's rules for it have other ports after each start."""
 
@@ -59,7 +62,7 @@ def testable() -> list[str]:
     return [
         name
         for name, fault in sorted(all_faults().items(), key=lambda it: not issubclass(it[1], PerNode))
-        if not fault.permanent and Database not in fault.requires
+        if not fault.permanent and Database not in fault.requires and not fault.missing(ClusterMachine)
     ]
 
 
@@ -101,7 +104,9 @@ def play_round(cluster: Cluster, faults: Mapping[str, str]) -> Iterator[Selftest
     if not told:
         raise PlatformError(f"the controller ended before {', '.join(faults.values())} were injected")
     journal = Journal(cluster.state_dir)
-    wait_until(lambda: not journal.entries(), REAPED_WITHIN_S)
+    wait_until(
+        lambda: not journal.entries(), REAPED_WITHIN_S + len(faults) * REMOTE_START_S * bool(cluster.state.remote)
+    )
     stuck = {entry.kind for entry in journal.entries()}
     after = for_each(faults, lambda name: condition(cluster, name))
     for name, (state, detail) in json.loads(told).items():
@@ -118,26 +123,29 @@ def play_round(cluster: Cluster, faults: Mapping[str, str]) -> Iterator[Selftest
 
 def made_by_faults(cluster: Cluster) -> Snapshot:
     """Rules, control groups and processes on the host that are named after one of the cluster's faults."""
-    found, _ = collect(OwnerMarks(cluster.id), run=lambda argv: str(cluster.host.call("run", argv=argv)))
+    found, _ = collect(
+        OwnerMarks(cluster.id), run=lambda argv: str(cluster.host_of(min(cluster.nodes)).call("run", argv=argv))
+    )
     return {sort: [line for line in lines if f"{cluster.id}_" in line] for sort, lines in found.items()}
 
 
 def condition(cluster: Cluster, name: str) -> Snapshot:
     """Take a snapshot of the node state that a fault can change and a restart does not, to detect leftovers."""
-    node, call = cluster.nodes[name], cluster.host.call
+    node, call = cluster.nodes[name], cluster.host_of(name).call
     if (running := node.process()) is None:
         return {"process": []}
-    process, clock = [running.pid, running.started], clock_file(node.events)
-    offset = call("node_offset", process=process, file=str(clock)) if clock.exists() else (0, 0)
-    limits = [path for name in ("cpu", "memory", "io") for path in Path(node.cgroup() or "").glob(f"{name}.max")]
+    victim = machine_of(cluster).victim(Lease("selftest", 0.0), name, (), everybody=True)
+    process, files = victim.process, ("cpu.max", "memory.max", "io.max")
+    offset = call("node_offset", process=process, file=victim.clock_file)
+    limits = {file: call("read_setting", path=victim.cgroup, name=file) for file in files}
     rules = call("run_in", network=process, argv=["nft", "--stateless", "list", "ruleset"]).splitlines()
     links = json.loads(call("run_in", network=process, argv=["ip", "-j", "link"]))
     return {
         "links": [f"{link['ifname']} {link['mtu']} {link['qdisc']}" for link in links],
         "process": ["frozen" if call("is_frozen", cgroup=node.cgroup()) else "running"],
         "rules": [line.strip() for line in rules if DOCKER_DNS not in line],
-        "cgroups": [f"{controller} {path}" for controller, path in groups_of(running.pid).items()],
-        "limits": [f"{path.name} {it}" for path in limits for it in path.read_text().splitlines() if it[:3] != "max"],
+        "cgroups": INSTANCE.sub("ID", call("run", argv=["cat", f"/proc/{running.pid}/cgroup"])).splitlines(),
+        "limits": [f"{file} {it}" for file, text in limits.items() for it in text.splitlines() if it[:3] != "max"],
         "open files": [str(one["limit"]) for one in call("descriptors", process=process)],
         "disk": [call("try_disk", process=process, path=node.data) or "works"],
         "files": [file for file in call("list_files", directory=node.data_mount()) if "/" not in file],

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, Protocol, TypeVar
 
@@ -42,7 +43,7 @@ from chaos.systems.dynamo.system import DynamoSystem
 from chaos.systems.dynamo.traffic import Traffic
 from chaos.systems.dynamo.watch import Watcher
 from cluster.runtime import choose
-from cluster.runtime.base import Cluster, NetworkKept, RuntimeFailed
+from cluster.runtime.base import Cluster, NetworkKept, RemoteRuntime, RuntimeFailed
 from cluster.runtime.claims import GAME_DAY, Use
 from cluster.runtime.control import Control
 from cluster.runtime.engine import socket_path
@@ -76,12 +77,14 @@ class ClusterSystem(DynamoSystem):
         super().__init__(prepared, options)
         self.stop = stop
         self.progress = progress
-        self.runtime = choose(options.runtime, self.topology)
+        self.runtime = choose(options.runtime, self.topology, options.flags)
         if self.playbook.release is not None:
             self.runtime.release = build(self.playbook.release, engine=getattr(self.runtime, "api", None))
         self.about = About(
             self.runtime.kind, f"bs{secrets.token_hex(3)}", shared_in(self.topology), self.inapplicable_checks()
         )
+        if isinstance(self.runtime, RemoteRuntime):
+            self.about = replace(self.about, shared=self.runtime.placement(), unmarked="anywhere")
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
         self.cluster: Cluster | None = None
@@ -232,6 +235,9 @@ class ClusterSystem(DynamoSystem):
         self.records.run.write_leftovers(left)
 
     def _look_at_host(self) -> tuple[Snapshot, list[str]]:
+        if isinstance(self.runtime, RemoteRuntime):
+            here, errors = collect(self._marks)
+            return here | {self.runtime.kind: self.runtime.resources(self.about.cluster)}, errors
         if self.topology.engines is not None:
             from cluster.runtime.swarm.runtime import left_on_engines
 

@@ -14,7 +14,7 @@ from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.planning.prepare import Prepared
 from chaos.systems.dynamo.deployed import ClusterSystem, Progress
-from cluster.runtime import ON_MACHINES, claims, state
+from cluster.runtime import claims, state
 from cluster.runtime.base import Cluster
 from loadgen.table import Admin, TableFailed
 
@@ -26,7 +26,7 @@ OF_FAULTS = ("nft", "mounts")
 
 def refuse_in_use(cluster: Cluster) -> None:
     """Raise :class:`InputError` unless a game day can have the cluster, and its blast radius, to itself."""
-    if cluster.kind not in ON_MACHINES:
+    if cluster.kind == "embedded":
         raise InputError(f"cluster {cluster.id} is {cluster.kind}", hint="--cluster takes one on docker or local.")
     if cluster.topology.regions:
         raise InputError(f"cluster {cluster.id} has several regions", hint="--cluster takes one with a single region.")
@@ -45,7 +45,9 @@ class RunningCluster(ClusterSystem):
         self, prepared: Prepared, options: RunOptions, stop: StopRequest, progress: Progress, running: Cluster
     ) -> None:
         refuse_in_use(running)
-        super().__init__(prepared, replace(options, runtime=running.kind), stop, progress)
+        super().__init__(
+            prepared, replace(options, runtime=running.kind, flags=running.state.remote.get("flags")), stop, progress
+        )
         self.about = replace(self.about, cluster=running.id)
         self._running = running
         self._admin = Admin(list(running.endpoints.values()), running.access_key, running.secret_key, running.region)

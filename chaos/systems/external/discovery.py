@@ -24,11 +24,15 @@ PLACES = ("az", "rack", "role")
 
 
 def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
-    """Find the containers or hosts that a target file names. Raises :class:`InputError` if missing or unsuitable."""
+    """Find the nodes that a target file names. Raises :class:`InputError` if missing or unsuitable."""
     if targets.machine:
         nodes = tuple(targets.node(name, spec, spec.role or name) for name, spec in sorted(targets.nodes.items()))
         targets.refuse_unused_roles(nodes)
         return TargetRecord(id=record_id, source=str(path.resolve()), members=nodes, machine=targets.machine)
+    if targets.kubernetes:
+        from chaos.kubernetes import discovery
+
+        return discovery.discover(targets, path, record_id)
     if targets.on_hosts:
         from chaos.systems.external.hosts import discover_hosts
 

@@ -18,6 +18,7 @@ from blackstart.options import Strict
 from blackstart.plugins import NAME_PATTERN
 from chaos.errors import FileProblems
 from chaos.faults.fields import Duration, Selectors
+from chaos.kubernetes.settings import Kubernetes
 from chaos.playbook.load import SELECTOR
 from chaos.playbook.questions import ADDRESS, Question, Url, Words
 from cluster.documents import source
@@ -98,8 +99,9 @@ class TargetNode(Traits):
     """A target file's entry for one node, or for all containers of a scaled service."""
 
     service: str | None = Field(default=None, description="a service of the Compose project; by default, NAME")
-    container: str | None = Field(default=None, description="alternatively, a container's name")
-    labels: dict[str, str] = Field(default={}, description="alternatively, the containers with all these labels")
+    workload: str | None = Field(default=None, description="on Kubernetes, such as statefulset/etcd; by default, NAME")
+    container: str | None = Field(default=None, description="alternatively, a container's name; of a pod, which one")
+    labels: dict[str, str] = Field(default={}, description="alternatively, containers or pods with these labels")
     ssh: str | None = Field(default=None, pattern=r"^\w[\w@:./-]*$", description="alternatively, a host, as for ssh")
     address: IPv4Address | None = Field(
         default=None, description="the address that peers use, if not the SSH address; also with 'machine'"
@@ -170,6 +172,7 @@ class TargetFile(Strict):
     version: Literal[1] = Field(default=1, description="of this format")
     compose: str | None = Field(default=None, min_length=1, description="only containers of this Compose project")
     labels: dict[str, str] = Field(default={}, description="only containers with all these labels")
+    kubernetes: Kubernetes | None = None
     ssh_config: str | None = Field(default=None, description="for hosts: a file to use instead of ~/.ssh/config")
     spare: list[Spared] = Field(
         default=[], description="for hosts: ports and networks that network faults spare, such as a VPN's"
@@ -194,6 +197,10 @@ class TargetFile(Strict):
             raise ValueError("it names nothing: give 'compose', 'labels' or 'nodes'")
         if self.machine and not self.nodes:
             raise ValueError("'machine' needs 'nodes'")
+        if self.kubernetes and (self.compose or self.machine or self.on_hosts or not self.nodes):
+            raise ValueError("'kubernetes' needs 'nodes', and goes with none of 'compose', 'machine' and 'ssh'")
+        if not self.kubernetes and any(node.workload for node in self.nodes.values()):
+            raise ValueError("a 'workload' needs 'kubernetes: {context: NAME, namespace: NAME}'")
         if self.spare and not self.on_hosts:
             raise ValueError("spare: it belongs to hosts, with 'ssh'")
         for name, node in self.nodes.items():
@@ -252,6 +259,8 @@ class TargetFile(Strict):
         ignored: dict[str, Any] = dict.fromkeys(("system", "spare", "consistency", "durability"), True)
         ignored |= {"roles": {"__all__": {"consistency", "read_only"}}}
         ignored["load"] = {"workload", "settle", "settings", "urls", "ports"}
+        if not self.kubernetes:  # as earlier releases recorded it
+            ignored |= {"kubernetes": True, "nodes": {"__all__": {"workload"}}}
         return hashlib.sha256(self.model_dump_json(exclude=ignored).encode()).hexdigest()
 
     @property

@@ -36,7 +36,8 @@ class NodesView(View):
 
 def probe_target(machine: Machine, name: str) -> ProbeTarget:
     """A node's address and command runner, for probes. A stopped node gets no address: it may be reassigned."""
-    return ProbeTarget("" if machine.process(name) is None else machine.address(name), partial(machine.execute, name))
+    address = "" if machine.process(name) is None else machine.address(name)
+    return ProbeTarget(address, partial(machine.execute, name), partial(machine.open_connection, name))
 
 
 def groups_of(machine: Machine, roles: Mapping[str, TargetRole]) -> list[GroupView]:

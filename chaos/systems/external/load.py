@@ -1,20 +1,26 @@
-"""The user's own load, as the controller sees it: one process, and the statistics that it writes."""
+"""The user's own load, as the controller sees it: one process here or one in each zone, and their statistics."""
 
 from __future__ import annotations
 
 import importlib.util
 import json
+import math
+import os
 import secrets
+import shutil
 import sys
+import tempfile
 import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 
 import msgspec
 
 from blackstart import Node
+from blackstart.capabilities import Clients
 from blackstart.errors import InputError, PlatformError
 from blackstart.machine import Machine
 from blackstart.nodes import NodeRef, select
@@ -24,15 +30,17 @@ from chaos.engine.canary import RealCanaries
 from chaos.engine.load_window import within
 from chaos.engine.probes.asking import execute_here
 from chaos.engine.system import Line, RunRecords
+from chaos.machines.linux import for_each
 from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec, LoadSpec
 from chaos.playbook.questions import ADDRESS
 from chaos.systems.external.file import OwnLoad
 from cluster.runtime.base import RuntimeFailed, tail
 from cluster.runtime.state import write_private
+from loadgen.clients import PASSWORD_VARIABLE
 from loadgen.custom import urls
-from loadgen.custom.driver import SWEPT
-from loadgen.custom.recorder import ORDERS_VARIABLE, STATISTICS, TABLE, Orders
+from loadgen.custom.driver import FINAL_READS, SWEPT, final_reads
+from loadgen.custom.recorder import ORDERS_VARIABLE, TABLE, Orders
 from loadgen.custom.workload import LISTS, mix_of
 from loadgen.fleet import Credentials, Driver, on_this_host
 from loadgen.profiles import profile_named
@@ -42,8 +50,8 @@ from reports.rundir.history import read_history
 from reports.rundir.records import Promises
 from reports.rundir.tail import Tail
 
-DRIVER = (sys.executable, "-m", "loadgen.custom.driver")
-RECORDER = "loadgen.custom.locust_recorder"
+DRIVER = ("python", "-m", "loadgen.custom.driver")
+RECORDER = Path(urls.__file__).with_name("locust_recorder.py")
 START_S = 60.0
 STOP_S = 10.0
 LOOK_S = 0.1
@@ -73,7 +81,7 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
     if spec.users > USERS_MAX:
         raise InputError(f"load.users is {spec.users}; the limit for a client is {USERS_MAX}")
     try:
-        check = [*DRIVER, "check", own.client_from(beside), spec.profile, workload, *own.settings]
+        check = [sys.executable, *DRIVER[1:], "check", own.client_from(beside), spec.profile, workload, *own.settings]
         code, said = execute_here(check, START_S)
     except TimeoutError:
         code, said = 1, f"importing it took more than {START_S:g} s"
@@ -106,28 +114,47 @@ class CustomLoad:
         self.started = False
         self._own, self._cluster, self._emit = own, cluster, records.emit
         self._beside = prepared.topology_path.resolve().parent
+        self._mounts = [records.run.path.resolve()]
+        self._staged = ExitStack()
+        self._client = own.client_from(self._beside) if own else ""
+        self._locustfiles = [RECORDER, self._beside / own.locustfile] if own and own.locustfile else []
+        zones = tuple(cluster.client_zones() if isinstance(cluster, Clients) else ()) or ("",)
+        if any(zones):
+            self._stage_code()
         self._directory = records.run.load.resolve()
         self._history = records.run.history
         self._names = [node.name for node in select(own.select, prepared.plan.nodes)] if own else []
         spec = prepared.playbook.load
         self._orders = Orders(
             run=str(records.run.path.resolve()), nodes=[], prefix=f"blackstart-{secrets.token_hex(4)}-",
-            client=own.client_from(self._beside) if own else "", timeout_s=own.timeout if own else 0.0,
-            profile=spec.profile, rate=spec.rate, users=spec.users, keys=spec.keys, seed=prepared.seed,
-            promises=promises or Promises(), urls=own.urls if own else [],
+            client=self._client, zones=zones, timeout_s=own.timeout if own else 0.0,
+            profile=spec.profile, rate=spec.rate / len(zones), users=math.ceil(spec.users / len(zones)),
+            keys=spec.keys, seed=prepared.seed, promises=promises or Promises(), urls=own.urls if own else [],
             settings={name: str(value) for name, value in own.settings.items()} if own else {},
             ports={int(port): destination for port, destination in own.ports.items()} if own else {},
         )  # fmt: skip
         self._lines: defaultdict[str, list[Line]] = defaultdict(list)
-        self._process: Driver | None = None
+        self._drivers: dict[str, Driver] = {}
+        self._given: dict[Path, Orders] = {}
         self._stopping = threading.Event()
         self._follower = threading.Thread(target=self._follow, name="load-statistics", daemon=True)
 
+    def _stage_code(self) -> None:
+        """Gather the Python files that the zones need. The rest of the user's directory stays on this machine."""
+        file, _, name = self._client.rpartition(":")
+        if files := self._locustfiles or [Path(file)] * bool(file):
+            staged = Path(self._staged.enter_context(tempfile.TemporaryDirectory(prefix="blackstart-")))
+            for path in {*files, *files[-1].parent.glob("*.py")}:
+                shutil.copyfile(path, staged / path.name)
+            self._mounts.append(staged)
+            self._locustfiles = [staged / it.name for it in self._locustfiles]
+            self._client = file and f"{staged / Path(file).name}:{name}"
+
     def start(self) -> None:
         if self._own is not None:
-            self._launch(self._command(self._own))
+            self._launch(self._command(self._own), self._orders.zones)
             deadline = time.monotonic() + START_S
-            while not (self._directory / STATISTICS).exists():
+            while not all(self._orders_in(zone).statistics.exists() for zone in self._drivers):
                 if (why := self.died()) or time.monotonic() > deadline:
                     raise PlatformError(why or f"the load did not begin within {START_S:g} s")
                 time.sleep(LOOK_S)
@@ -136,42 +163,53 @@ class CustomLoad:
 
     def _command(self, own: OwnLoad) -> list[str]:
         if not own.locustfile:
-            return [*DRIVER, "load"] if own.client else [sys.executable, "-m", urls.__name__]
-        recorder = importlib.util.find_spec(RECORDER)
-        assert recorder is not None
-        # The recorder first: it applies load.ports before any of the user's code runs.
-        users, files = str(self._orders.users), f"{recorder.origin},{self._beside / own.locustfile}"
+            return [*DRIVER, "load"] if own.client else ["python", "-m", urls.__name__]
+        # The recorder is first: it applies load.ports before any of the user's code runs.
+        users, files = str(self._orders.users), ",".join(map(str, self._locustfiles))
         host = ["--host", own.host.replace(ADDRESS, self._cluster.nodes[self._names[0]].address)] if own.host else []
         quiet = ["--headless", "--only-summary", "--exit-code-on-error", "0"]
-        return [sys.executable, "-m", "locust", "-f", files, "--users", users, "--spawn-rate", users, *quiet, *host]
+        return ["python", "-m", "locust", "-f", files, "--users", users, "--spawn-rate", users, *quiet, *host]
 
-    def _launch(self, argv: Sequence[str]) -> None:
-        self._process = self._with_orders("", argv, mounts=(), log=self._directory / "own.log")
+    def _orders_in(self, zone: str) -> Orders:
+        members = map(self._cluster.nodes.__getitem__, self._names)
+        nodes = [Node(it.name, self._address(it.name), it.az, it.role) for it in members]
+        return msgspec.structs.replace(self._orders, zone=zone, nodes=nodes)
+
+    def _log(self, zone: str) -> Path:
+        return msgspec.structs.replace(self._orders, zone=zone).statistics.with_suffix(".log")
+
+    def _launch(self, argv: Sequence[str], zones: Sequence[str]) -> None:
+        def launch(zone: str) -> Driver:
+            return self._with_orders(zone, argv, mounts=(), log=self._log(zone))
+
+        # A local driver dies with the thread that started it.
+        self._drivers = for_each(zones, launch) if any(zones) else {"": launch("")}
 
     def _with_orders(self, az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path) -> Driver:
-        """Write the node addresses to ``orders.json``, and launch a program on this host that is given its path."""
-        self._directory.mkdir(exist_ok=True)
-        self._give_orders()
-        program = sys.executable if argv[0] == "python" else argv[0]
-        told = ["env", f"{ORDERS_VARIABLE}={self._directory / 'orders.json'}", program, *argv[1:]]
-        return on_this_host(az, told, mounts=mounts, log=log)
+        """Launch a program that is given the path of its orders, which are kept up to date beside its log."""
+        orders = self._orders_in(az if az in self._orders.zones else "")
+        path = log.resolve().with_name(f"{orders.name('orders')}.json")
+        path.parent.mkdir(exist_ok=True)
+        self._give(path, orders)
+        if orders.zone and isinstance(self._cluster, Clients):
+            env = {ORDERS_VARIABLE: str(path), PASSWORD_VARIABLE: os.environ.get(PASSWORD_VARIABLE, "")}
+            return self._cluster.launch(az, argv, mounts=self._mounts, log=log.resolve(), env=env)
+        return on_this_host(az, ["env", f"{ORDERS_VARIABLE}={path}", sys.executable, *argv[1:]], mounts=mounts, log=log)
 
     def canaries(self, spec: CanarySpec, run: RunDir) -> RealCanaries:
-        """Create one canary on this machine that probes the load's nodes through the user's client."""
+        """Create a canary beside each driver, which probes the load's nodes through the user's client."""
         endpoints = [Endpoint(self._cluster.nodes[name].az, name) for name in self._names]
         fleet = CanaryFleet(
-            run.canaries, run.path, [CANARY], endpoints, Credentials("", "", ""), table=TABLE,
-            interval_s=spec.interval, timeout_s=spec.timeout, window_s=spec.window, apart=True,
-            program="canaries.through_client",
+            run.canaries.resolve(), run.path, [zone or CANARY for zone in self._orders.zones], endpoints,
+            Credentials("", "", ""), table=TABLE, interval_s=spec.interval, timeout_s=spec.timeout,
+            window_s=spec.window, apart=True, program="canaries.through_client",
         )  # fmt: skip
         return RealCanaries(fleet, self._with_orders, spec, self._emit)
 
-    def _give_orders(self) -> None:
-        members = map(self._cluster.nodes.__getitem__, self._names)
-        nodes = [Node(it.name, self._address(it.name), it.az, it.role) for it in members]
-        if nodes != self._orders.nodes:
-            self._orders = msgspec.structs.replace(self._orders, nodes=nodes)
-            write_private(self._directory / "orders.json", msgspec.json.encode(self._orders))
+    def _give(self, path: Path, orders: Orders) -> None:
+        if self._given.get(path) != orders:
+            self._given[path] = orders
+            write_private(path, msgspec.json.encode(orders))
 
     def _address(self, name: str) -> str:
         """A node's address; empty if it is off, since the engine may reassign it to an unrelated container."""
@@ -181,38 +219,38 @@ class CustomLoad:
             return ""
 
     def _follow(self) -> None:
-        statistics = Tail(self._directory / STATISTICS)
+        tails = [Tail(self._orders_in(zone).statistics) for zone in self._orders.zones]
         while not self._stopping.wait(2 * LOOK_S):
-            self._give_orders()
-            for line in map(json.loads, statistics.lines()):
+            for path, given in list(self._given.items()):
+                self._give(path, self._orders_in(given.zone))
+            for line in (json.loads(it) for statistics in tails for it in statistics.lines()):
                 self._lines[line["az"]].append(line)
                 self._emit("load", **{key: it for key, it in line.items() if key not in ("boot", "by_op", "latency")})
-        statistics.close()
+        for statistics in tails:
+            statistics.close()
 
     def recent(self, seconds: float) -> list[Line]:
         return within(dict(self._lines), boot_s(), seconds)
 
     def died(self) -> str | None:
-        if self._process is None or self._process.poll() is None or self._stopping.is_set():
-            return None
-        return f"the load ended by itself: {self._said()}"
+        ended = [zone for zone, driver in self._drivers.items() if driver.poll() is not None]
+        return f"the load ended by itself: {self._said(ended[0])}" if ended and not self._stopping.is_set() else None
 
-    def _said(self) -> str:
-        return tail(self._directory / "own.log", 3)
+    def _said(self, zone: str) -> str:
+        return tail(self._log(zone), 3)
 
     def stop(self) -> list[str]:
         self._stopping.set()
-        if self._process is None:
-            return []
-        self._process.terminate()
+        for driver in self._drivers.values():
+            driver.terminate()
         return self._outwait(0.0, lambda: None)
 
     def in_vain(self) -> str | None:
         """A message if no operation of the load succeeded; None otherwise, or without a load."""
         told = (line["ok"] for lines in self._lines.values() for line in lines)  # lacks the last second
-        if self._process is None or any(told) or any(it.outcome == "ok" for it in read_history(self._history)[0]):
+        if not self._drivers or any(told) or any(it.outcome == "ok" for it in read_history(self._history)[0]):
             return None
-        return f"no operation of the load succeeded; see {self._directory / 'own.log'}"
+        return f"no operation of the load succeeded; see {self._log(self._orders.zones[0])}"
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
         nothing = {"keys": 0, "answered": 0}
@@ -222,25 +260,31 @@ class CustomLoad:
         while time.monotonic() < settled:
             check()
             time.sleep(LOOK_S)
-        self._launch([*DRIVER, "sweep", str(limit_s)])
+        (self._directory / FINAL_READS).write_text(json.dumps(final_reads(self._orders)))
+        zone = self._orders.zones[0]
+        self._launch([*DRIVER, "sweep", str(limit_s)], [zone])
         problems = self._outwait(limit_s, check)
         swept = nothing if problems else json.loads((self._directory / SWEPT).read_bytes())
         if swept["answered"] < swept["keys"]:
-            problems.append(f"the client's errors are in {self._directory / 'own.log'}: {self._said()}")
+            problems.append(f"the client's errors are in {self._log(zone)}: {self._said(zone)}")
         return {**swept, "problems": problems}
 
     def _outwait(self, limit_s: float, check: Callable[[], None]) -> list[str]:
-        assert self._process is not None
         deadline = time.monotonic() + limit_s + 2 * self._orders.timeout_s + STOP_S
-        while (code := self._process.poll()) is None and time.monotonic() < deadline:
+        while any(it.poll() is None for it in self._drivers.values()) and time.monotonic() < deadline:
             check()
             time.sleep(LOOK_S)
-        self.close()
-        return [] if code == 0 else [f"the load did not exit cleanly: {self._said()}"]
+        failed = [zone for zone, driver in self._drivers.items() if driver.poll() != 0]
+        self._kill()
+        return [f"the load did not exit cleanly: {self._said(zone)}" for zone in failed]
 
-    def close(self) -> None:
+    def _kill(self) -> None:
         self._stopping.set()
         if self._follower.is_alive():
             self._follower.join(STOP_S)
-        if self._process is not None:
-            self._process.kill()
+        for driver in self._drivers.values():
+            driver.kill()
+
+    def close(self) -> None:
+        with self._staged:
+            self._kill()

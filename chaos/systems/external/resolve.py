@@ -24,7 +24,7 @@ from chaos.machines.record import TargetRecord
 from chaos.machines.registry import connect, release
 from chaos.nemesis.availability import clash
 from chaos.nemesis.nemesis import Nemesis
-from chaos.planning.guard import assess, enforce
+from chaos.planning.guard import BeyondBudget, assess, enforce
 from chaos.planning.plan import RunPlan, to_guard
 from chaos.planning.planned import Planned
 from chaos.planning.prepare import ExternalTarget, Prepared, alarms_of, check_alarms, planned
@@ -37,6 +37,8 @@ from chaos.systems.external.load import check_load
 from chaos.systems.external.promises import promises_of
 from cluster.documents.source import name_of
 from cluster.documents.variables import Variables, settings
+
+FEWER = "Choose fewer targets, or say 'safety: {unsafe: true}' in the playbook."
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,6 +77,12 @@ def find(path: Path, variables: Variables) -> ResolvedTargets:
         targets.system,
         None if targets.workload == "register" else targets.workload,
         len(own.urls) if own else 0,
+        [
+            f"{it.name}: {it.container} on {it.rack} in zone {it.az}"
+            for it in record.members
+            if record.machine and it.container
+        ],
+        record.clients_in_zones,
         targets,
         record,
     )
@@ -104,7 +112,8 @@ def prepare_external(
     machine = connect(resolved.record)
     try:
         groups = groups_of(machine, resolved.targets.roles)
-        refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None)
+        running = resolved.system is None and not machine.deploys_agents
+        refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=running)
     finally:
         release(machine)
     promises = promises_of(resolved.targets, nodes)
@@ -162,6 +171,11 @@ def refuse_impossible(
                 raise InputError(f"'{action.name}' is refused: {action.kind} is a request to Blackstart's own database")
             enforce(f"'{action.name}'", assess(total, groups, by_name), safety.budget, unsafe=safety.unsafe)
             targets = _possible_leaders(action, plan, playbook, groups) if action.late else action.targets
+            down = set(total.down)
+            if action.late and faults()[action.kind](action.options).harm() == "down":
+                down.update([it for it in targets if it not in down][:1])
+            if not safety.unsafe and (why := machine.over_budget(down)):
+                raise BeyondBudget(f"'{action.name}' is refused: {why}", hint=FEWER)
             check(action.kind, Spec(action.name, targets, action.options))
 
 

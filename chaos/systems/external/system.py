@@ -37,6 +37,7 @@ FIRST_ANSWERS_S = 3.0
 HEALTHY_S = 30.0
 RECOVERED = "recovered"
 OUTSIDE = "Load and probes came from the controller's machine, which no partition cuts off."
+IN_ZONES = "Load and canaries ran in each zone. Probes came from the controller, which no partition cuts off."
 ONE_MACHINE = "All containers ran on one machine: they shared its kernel, its clocks, its disk and its processor."
 
 
@@ -80,6 +81,7 @@ class ExternalSystem(InstrumentedSystem):
         seen = seen | {"leftovers"} if self.record.engine else seen
         seen = seen | {"alarms"} if prepared.playbook.canaries.enabled else seen
         shared = [ONE_MACHINE, OUTSIDE] if self.record.engine else [OUTSIDE]
+        shared = [IN_ZONES] if self.record.clients_in_zones else shared
         unmarked: Unmarked = "containers" if self.record.engine else "anywhere"
         promises = promises_of(self.targets, prepared.plan.nodes)
         self.about = About(KIND, self.record.id, shared, frozenset(CHECKS) - seen, unmarked, promises)

@@ -17,11 +17,31 @@ from cluster.runtime.swarm.outpost import FILES
 from cluster.runtime.swarm.share import OutpostHost, Share
 
 
-class SwarmCluster(Cluster):
+class LinkedCluster(Cluster):
+    """A cluster on other machines, reached through a proxy here and an agent on each."""
+
+    poll_s = Share.poll_s
+
+    @property
+    def peers(self) -> Mapping[str, tuple[str, int]]:
+        return {name: self.state.way_to(name, PEER_PORT) for name in self.nodes}
+
+    def freezer_of(self, name: str, pid: int) -> str | None:
+        found: str | None = self.host_of(name).call("freezer_of", pid=pid)
+        return found
+
+    def environment(self, name: str) -> dict[str, str]:
+        process = self.process(name)
+        return {} if process is None else dict(self.host_of(name).call("environment", pid=process.pid))
+
+    def figures(self, name: str, process: Process) -> dict[str, float]:
+        return dict(self.host_of(name).call("figures", pid=process.pid, started=process.started))
+
+
+class SwarmCluster(LinkedCluster):
     """A cluster on several Docker engines. Each is connected on first use, so one that is down blocks no other."""
 
     kind = "docker"
-    poll_s = Share.poll_s
 
     def __init__(self, record: ClusterState) -> None:
         self.outposts = {place: OutpostHost(record, place) for place in record.topology.engine_places}
@@ -36,10 +56,6 @@ class SwarmCluster(Cluster):
     def _place_of(self, name: str) -> str:
         return self.topology.engine_of(self.nodes[name].az)
 
-    @property
-    def peers(self) -> Mapping[str, tuple[str, int]]:
-        return {name: self.state.way_to(name, PEER_PORT) for name in self.nodes}
-
     def host_of(self, name: str) -> Host:
         return self.outposts[self._place_of(name)]
 
@@ -48,17 +64,6 @@ class SwarmCluster(Cluster):
 
     def on_bridges(self, operation: str, /, **args: Any) -> list[Any]:
         return at_once(lambda host: host.call("on_bridge", call=operation, args=args), self.outposts.values())
-
-    def freezer_of(self, name: str, pid: int) -> str | None:
-        found: str | None = self.host_of(name).call("freezer_of", pid=pid)
-        return found
-
-    def environment(self, name: str) -> dict[str, str]:
-        process = self.process(name)
-        return {} if process is None else dict(self.host_of(name).call("environment", pid=process.pid))
-
-    def figures(self, name: str, process: Process) -> dict[str, float]:
-        return dict(self.host_of(name).call("figures", pid=process.pid, started=process.started))
 
     def process(self, name: str) -> Process | None:
         return self.share(self._place_of(name)).process(name)

@@ -16,7 +16,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import partial
 from pathlib import Path
 
@@ -25,7 +25,7 @@ from cluster.runtime import processes, state
 from cluster.runtime.base import HTTP_PORT, PEER_PORT, POLL_S, Process, RuntimeFailed, tail
 from cluster.runtime.docker import container_of
 from cluster.runtime.host import HostError, SocketHost
-from cluster.runtime.state import ARCHIVE_PORT, ClusterState
+from cluster.runtime.state import ARCHIVE_PORT, ClusterState, NodeRecord
 from cluster.runtime.swarm import mirror, outpost, tunnel
 from cluster.runtime.swarm.dial import docker_at
 
@@ -46,19 +46,19 @@ def running(record: ClusterState) -> Process | None:
     return None
 
 
-def ensure(record: ClusterState) -> None:
-    """Start the proxy to the cluster's engines if needed, and wait until it listens. Raises :class:`RuntimeFailed`."""
+def ensure(record: ClusterState, program: str = __name__) -> None:
+    """Start the proxy to the cluster's nodes if needed, and wait until it listens. Raises :class:`RuntimeFailed`."""
     with (record.directory / LOG).open("ab") as log, (record.directory / LOG).open("rb") as turn:
         fcntl.flock(turn, fcntl.LOCK_EX)
         if running(record):
             return
-        argv = [sys.executable, "-P", "-m", __name__, record.id]
+        argv = [sys.executable, "-P", "-m", program, record.id]
         child = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
         deadline = time.monotonic() + START_TIMEOUT_S
         while not running(record):
             if child.poll() is not None or time.monotonic() > deadline:
                 child.kill()
-                raise RuntimeFailed(f"the link to the engines did not come up\n{tail(record.directory / LOG)}")
+                raise RuntimeFailed(f"the link to the nodes did not come up\n{tail(record.directory / LOG)}")
             time.sleep(POLL_S)
 
 
@@ -69,6 +69,21 @@ def end(record: ClusterState) -> None:
             os.killpg(process.pid, signal.SIGKILL)
         while process.alive():
             time.sleep(POLL_S)
+
+
+def announce(record: ClusterState) -> None:
+    """Say that this process is the cluster's proxy, and listens."""
+    me = os.getpid()
+    state.write_private(record.directory / PROCESS, json.dumps([me, processes.start_time(me)]).encode())
+
+
+def forwards(record: ClusterState, nodes: Iterable[NodeRecord]) -> Iterator[tuple[tuple[str, int], str]]:
+    """Where the proxy listens for these nodes, and where each connection goes."""
+    for node in nodes:
+        for port in (PEER_PORT, METRICS_PORT, *([ARCHIVE_PORT] if node.role == "archive" else [])):
+            yield record.way_to(node.name, port), f"{node.address}:{port}"
+        if node == record.published_router(node.az) and (published := record.port_of(node.az)):
+            yield ("127.0.0.1", published), f"{node.address}:{HTTP_PORT}"
 
 
 class Line:
@@ -85,7 +100,8 @@ class Line:
         directory = os.open(self._socket.parent, os.O_PATH)
         short = f"/proc/self/fd/{directory}/{self._socket.name}"
         await asyncio.start_unix_server(partial(self._accept, outpost.SOCKET), short)
-        for here, target in self._forwards():
+        own = [it for it in self._record.nodes.values() if self._record.topology.engine_of(it.az) == self._place]
+        for here, target in forwards(self._record, own):
             await asyncio.start_server(partial(self._accept, target), *here)
         threading.Thread(target=self._follow_events, args=(asyncio.get_running_loop(),), daemon=True).start()
 
@@ -115,14 +131,6 @@ class Line:
     async def _accept(self, target: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await self._tunnel.carry(target, (reader, writer))
 
-    def _forwards(self) -> Iterator[tuple[tuple[str, int], str]]:
-        record = self._record
-        for node in (it for it in record.nodes.values() if record.topology.engine_of(it.az) == self._place):
-            for port in (PEER_PORT, METRICS_PORT, *([ARCHIVE_PORT] if node.role == "archive" else [])):
-                yield record.way_to(node.name, port), f"{node.address}:{port}"
-            if node == record.published_router(node.az) and (published := record.port_of(node.az)):
-                yield ("127.0.0.1", published), f"{node.address}:{HTTP_PORT}"
-
     def _follow_events(self, loop: asyncio.AbstractEventLoop) -> None:
         memory = self._socket.with_suffix(".json")
         events = mirror.EventMirror(SocketHost(self._socket), outpost.FILES, self._record.events, memory)
@@ -140,8 +148,7 @@ async def serve(record: ClusterState) -> None:
     lines = [Line(record, place) for place in record.topology.engine_places]
     for line in lines:
         await line.open()
-    me = os.getpid()
-    state.write_private(record.directory / PROCESS, json.dumps([me, processes.start_time(me)]).encode())
+    announce(record)
     await asyncio.gather(*(line.keep() for line in lines))
 
 

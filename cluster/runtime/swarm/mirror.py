@@ -6,7 +6,9 @@ import base64
 import contextlib
 import json
 import os
-from collections.abc import Iterable
+import threading
+import time
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from cluster.runtime.host import Host, HostError
@@ -111,3 +113,41 @@ def shifted(line: bytes, offset: Measurement) -> bytes:
         return json.dumps(event | {"boot": event["boot"] - offset.ahead_ns / 1e9}, separators=(",", ":")).encode()
     except (ValueError, KeyError, TypeError):
         return line  # torn: that is for its readers to say
+
+
+class ClientFiles:
+    """Remote copies of a client program's mounts. Control files next to its log are uploaded continuously, and its
+    records anywhere in that mount are downloaded. Other mounts are copied once."""
+
+    def __init__(self, host: Host, root: str, mounts: Sequence[Path], log: Path) -> None:
+        self._host = host
+        self._root = root
+        self._beside = log.parent
+        self._mirror = Mirror(host, root, next(path for path in mounts if log.is_relative_to(path)))
+        self._turn = threading.Lock()
+        self._closed = False
+        for other in (path for path in mounts if path != self._mirror.here):
+            Mirror(host, root, other).push(other.rglob("*"))
+        self._mirror.push(self._beside.iterdir())
+
+    def follow(self) -> None:
+        while not self._closed:
+            with self._turn, contextlib.suppress(HostError, OSError):  # what is missed now comes later
+                if not self._closed:
+                    self._mirror.push(self._beside.iterdir())
+                    self._mirror.pull()
+            time.sleep(PAUSE_S)
+        self._host.close()
+
+    def abandon(self) -> None:
+        """Stop following a client whose machine is lost."""
+        self._closed = True
+
+    def close(self) -> None:
+        """Fetch the client's last output; delete the remote copy. Raises :class:`HostError`, so no loss is silent."""
+        with self._turn:
+            if not self._closed:
+                self._mirror.pull()
+                if self._root:
+                    self._host.call("remove_files", directory=self._root)
+                self._closed = True

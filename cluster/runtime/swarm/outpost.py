@@ -103,7 +103,8 @@ def start_container(name: str, devices: Sequence[str]) -> None:
 
 @op
 def put_files(files: Mapping[str, str | None], owner: Sequence[int], directories: Sequence[str] = ()) -> None:
-    """Replace files whole with contents in base64; None removes one."""
+    """Replace files whole with contents in base64; None removes one. Only root gives them to ``owner``."""
+    owner = owner if os.geteuid() == 0 else (-1, -1)
     for directory in (*map(Path, directories), *(Path(name).parent for name in files)):
         for missing in [it for it in (*reversed(directory.parents), directory) if not it.exists()]:
             missing.mkdir(exist_ok=True)

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import secrets
 import threading
-import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -15,11 +13,11 @@ from typing import Any
 from cluster.runtime import engine, state
 from cluster.runtime.base import ClientProgram, Process
 from cluster.runtime.docker import DockerClient, DockerCluster, container_of, pid_of
-from cluster.runtime.host import Host, HostError, SocketHost
+from cluster.runtime.host import HostError, SocketHost
 from cluster.runtime.state import ClusterState
 from cluster.runtime.swarm import link
 from cluster.runtime.swarm.dial import naming
-from cluster.runtime.swarm.mirror import PAUSE_S, Mirror, offset_of
+from cluster.runtime.swarm.mirror import PAUSE_S, ClientFiles, Mirror, offset_of
 from cluster.runtime.swarm.outpost import FILES
 
 VOLUME = "files"
@@ -106,39 +104,6 @@ class Share(DockerCluster):
                 self._create_client(az, name, address, argv, output, binds, environment)
             self.api.start(container_of(self.id, name))
         return FarClient(files, self.api, container_of(self.id, name), az, name, address, output)
-
-
-class ClientFiles:
-    """Remote copies of a client program's mounts. Control files next to its log are uploaded continuously, and its
-    records anywhere in that mount are downloaded. Other mounts are copied once."""
-
-    def __init__(self, host: Host, root: str, mounts: Sequence[Path], log: Path) -> None:
-        self._host = host
-        self._root = root
-        self._beside = log.parent
-        self._mirror = Mirror(host, root, next(path for path in mounts if log.is_relative_to(path)))
-        self._turn = threading.Lock()
-        self._closed = False
-        for other in (path for path in mounts if path != self._mirror.here):
-            Mirror(host, root, other).push(other.rglob("*"))
-        self._mirror.push(self._beside.iterdir())
-
-    def follow(self) -> None:
-        while not self._closed:
-            with self._turn, contextlib.suppress(HostError, OSError):  # what is missed now comes later
-                if not self._closed:
-                    self._mirror.push(self._beside.iterdir())
-                    self._mirror.pull()
-            time.sleep(PAUSE_S)
-        self._host.close()
-
-    def close(self) -> None:
-        """Fetch the client's last output; delete the remote copy. Raises :class:`HostError`, so no loss is silent."""
-        with self._turn:
-            if not self._closed:
-                self._mirror.pull()
-                self._closed = True
-                self._host.call("remove_files", directory=self._root)
 
 
 class FarClient(DockerClient):

@@ -14,7 +14,7 @@ import sys
 import syslog
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -113,6 +113,20 @@ def reap() -> None:
                     _armed.pop(tag, None)
 
 
+def is_armed() -> bool:
+    return bool(_armed)
+
+
+def revert_all(unattended: Callable[[], bool]) -> None:
+    """Return when no fault is left. Unless ``unattended`` says so, those left on purpose last out their leases."""
+    while _armed:
+        for fault in _armed.values():
+            if not fault.attempts and (unattended() or not fault.unattended):
+                fault.due = 0.0
+        reap()
+        time.sleep(LOOK_S)
+
+
 @op
 def connection() -> dict[str, Any]:
     """``$SSH_CONNECTION``, which is our argument because sudo clears the environment, and the version of Python."""
@@ -155,10 +169,5 @@ def serve_controller() -> None:
         reap()
         time.sleep(LOOK_S)
     workers.shutdown(cancel_futures=True)  # an injection that is under way would land behind its undo
-    while _armed:
-        for fault in _armed.values():
-            if not fault.attempts and (told_to_end.is_set() or not fault.unattended):
-                fault.due = 0.0
-        reap()
-        time.sleep(LOOK_S)
+    revert_all(unattended=told_to_end.is_set)
     os._exit(0)

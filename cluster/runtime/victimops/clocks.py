@@ -48,7 +48,7 @@ def clock_readers(process: Process) -> list[dict[str, Any]]:
 @op
 def set_clock(process: Process, file: str, ours: bool, offset_s: float) -> None:
     """Set the target's wall clock ``offset_s`` seconds ahead of the machine's."""
-    if ours:
+    if ours and os.path.isdir(os.path.dirname(file)):  # a pod's goes with it
         write_offset(file, offset_s)
         kill([process], signal.SIGURG)
     elif alive(process):

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from blackstart import Client, DidNotHappen, Node, Replaced
-from loadgen.custom.driver import PluginDriver
+from loadgen.custom.driver import PluginDriver, final_reads
 from loadgen.custom.plugin import HANGING_MAX, BadClient, ClientThread, PluginCall
 from loadgen.custom.recorder import Orders
 from loadgen.custom.workload import WRITES_A_KEY, PluginWorkload
@@ -96,7 +96,7 @@ def test_load_and_sweep_give_a_history_by_which_loss_is_found(tmp_path: Path, fo
     load._client.enough = load.stopping.set
     load.load()
     sweep._client.items = {} if forgets else load._client.items
-    sweep.sweep(30.0)
+    sweep.sweep(final_reads(sweep.orders), 30.0)
     history = History.read(tmp_path / "history")
     results = {checker.check(history).result for checker in (durability, linearizability, transactions)}
     assert results == {"failed" if forgets else "ok"}

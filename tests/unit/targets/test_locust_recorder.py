@@ -50,5 +50,5 @@ def test_requests_that_hang_count_while_others_are_answered(tmp_path: Path, site
         subprocess.run([sys.executable, "-m", "locust", "-f", files, *options], env=environment, check=True, timeout=50)
     failed = sorted(it.key for it in read_history(tmp_path / "history")[0] if it.outcome != "ok")
     assert failed == ["GET /fast", "GET /late", "GET spawned"]
-    lines = (tmp_path / "load" / recorder.STATISTICS).read_text().splitlines()
+    lines = (tmp_path / "load" / "own.jsonl").read_text().splitlines()
     assert LoadWindow([*map(json.loads, lines)]).overdue == 2

@@ -69,7 +69,8 @@ def played(tmp_path, monkeypatch, workload, *, forgets):
     load.load()
     if forgets:
         Store.logs.clear()
-    driver.PluginDriver(path, "sweep").sweep(30.0)
+    sweep = driver.PluginDriver(path, "sweep")
+    sweep.sweep(driver.final_reads(sweep.orders), 30.0)
     return run, History.read(run.history)
 
 

@@ -1,0 +1,60 @@
+"""``blackstart convert``: Chaos Mesh manifests as playbooks."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+import yaml
+
+from blackstart.errors import InputError
+from chaos.audit.playbooks import as_yaml
+from chaos.commands.cluster import remote
+from chaos.commands.compose.init import write_new
+from chaos.kubernetes.chaos_mesh import Conversion, Unconvertible
+from chaos.kubernetes.settings import from_flags
+from chaos.playbook.load import parse
+from cluster.documents.source import read_text
+
+app = typer.Typer(add_completion=False)
+
+
+@app.command()
+def convert(
+    manifest: Annotated[Path, typer.Argument(help="A file of PodChaos, NetworkChaos, StressChaos or DNSChaos.")],
+    context: Annotated[str, typer.Option(help="For the target files; the cluster is not contacted.")],
+    image: remote.Image = None,
+    out: Annotated[Path, typer.Option(help="Where the files go.")] = Path("game-days"),
+) -> None:
+    """Convert each Chaos Mesh manifest of a file to a playbook and its target file. Overwrites nothing."""
+    texts: dict[str, str] = {}
+    for it in _conversions(manifest):
+        if f"{it.name}.yaml" in texts:
+            raise InputError(f"{manifest} has two manifests of the name {it.name}")
+        where = from_flags(context, it.namespace, image).model_dump(exclude_defaults=True)
+        notes = "".join(f"# Unlike in Chaos Mesh, {' '.join(note.split())}.\n" for note in it.notes)
+        texts[f"{it.name}.targets.yaml"] = as_yaml({"kubernetes": where, "nodes": it.nodes})
+        texts[f"{it.name}.yaml"] = notes + as_yaml(it.playbook)
+        parse(texts[f"{it.name}.yaml"], f"the playbook for {it.name}")
+        typer.echo(notes.replace("# U", f"{it.name}: u"), err=True, nl=False)
+    targets, playbook = write_new(texts, out)
+    print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
+
+
+def _conversions(path: Path) -> list[Conversion]:
+    try:
+        documents = list(filter(None, yaml.safe_load_all(read_text(path))))
+    except (yaml.YAMLError, RecursionError) as error:
+        raise InputError(f"{path} is not YAML: {error}") from None
+    if not documents or not all(isinstance(it, dict) for it in documents):
+        raise InputError(f"{path} is not a Kubernetes manifest")
+    done, problems = [], []
+    for number, document in enumerate(documents, 1):
+        try:
+            done.append(Conversion(document))
+        except Unconvertible as error:
+            problems.append(f"{path}{f', manifest {number}' * (len(documents) > 1)}: {error}")
+    if problems:
+        raise InputError("\n".join(problems), hint="Nothing was written.")
+    return done

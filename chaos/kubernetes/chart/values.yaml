@@ -1,0 +1,18 @@
+# Blackstart's image. Required.
+image: ""
+imagePullSecrets: []
+# Values of topology.kubernetes.io/zone. Each gets a prober that raises its own alarms. Required.
+zones: []
+# The files of --watch, --rules and --notify. 'blackstart schema watch' describes the first, which needs endpoints.
+# ${ZONE} is the prober's zone, and other variables come from the Secrets.
+watch: {version: 1}
+rules: {}
+notify: {}
+# Secrets whose keys become environment variables, such as AWS_ACCESS_KEY_ID or the token of a webhook.
+secrets: []
+# An account with an IAM role, in place of keys.
+serviceAccountName: ""
+# Requests to AWS cost money, in each zone.
+acceptCost: false
+storage: {size: 512Mi, class: ""}
+resources: {requests: {cpu: 50m, memory: 128Mi}}

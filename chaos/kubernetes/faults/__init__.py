@@ -1,0 +1,1 @@
+"""The faults that need nothing but the API."""

@@ -1,0 +1,243 @@
+"""The user's pods as a machine: through the API alone, or with agents.
+
+A node is a place in a workload. It is one pod, known by UID, until that is gone, and then the pod that replaces it.
+"""
+
+from __future__ import annotations
+
+import json
+import signal
+import socket
+import threading
+import time
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from blackstart.capabilities import Clients, Program
+from blackstart.change import Change, Step, step
+from blackstart.errors import FaultRefused
+from blackstart.machine import HealthCheck, MachineNode, Resource
+from blackstart.nodes import Pair, zones_within
+from chaos.kubernetes import streams
+from chaos.kubernetes.api import Json
+from chaos.kubernetes.on_agents import OnAgents, Sides
+from chaos.kubernetes.pods import OWNER, Pod, selects
+from chaos.kubernetes.settings import Kubernetes
+from chaos.kubernetes.site import Site
+from chaos.machines.linux import for_each
+from cluster.runtime.base import Process, RuntimeFailed
+from cluster.runtime.host import HostError
+from cluster.runtime.state import write_private
+
+LOG_LINES = 2000
+RETURN_S = 90.0
+"""How long an undo waits for a pod to run. Whether it came back is for the game day to judge."""
+PLACES = "pods.json"
+
+
+class Pods(Clients):
+    name = "pods"
+    missing_hint = "Most faults need agents: give 'image' under 'kubernetes' in the target file."
+
+    def __init__(self, id: str, nodes: Iterable[MachineNode], state_dir: Path) -> None:
+        super().__init__(id, nodes, state_dir)
+        self.site = Site(Kubernetes.model_validate(next(iter(self.nodes.values())).settings["kubernetes"]), id)
+        self._places = {name: (it.settings["uid"], it.settings["host"]) for name, it in self.nodes.items()}
+        self._file, self._lock = state_dir / PLACES, threading.Lock()
+        self._unready_wall_s: dict[str, float] = {}
+        with suppress(FileNotFoundError):  # another process must undo a fault on the same pod
+            self._places = {name: tuple(it) for name, it in json.loads(self._file.read_bytes()).items()}
+
+    def pod(self, node: str) -> Pod | None:
+        pods = self.site.watch().pods()
+        with self._lock:
+            pod = pods.get(self._places[node][0])
+            if (pod is None or (pod.ending and not pod.running(self.container(node)))) and (
+                new := self._successor(node, pods)
+            ):
+                pod, self._places[node] = new, (new.uid, new.host)
+                with suppress(FileNotFoundError):  # a plan has no directory
+                    write_private(self._file, json.dumps(self._places).encode(), durable=False)
+            return pod
+
+    def _successor(self, node: str, pods: Mapping[str, Pod]) -> Pod | None:
+        settings, taken = self.nodes[node].settings, {uid for uid, _ in self._places.values()}
+        free = [it for it in pods.values() if it.uid not in taken and it.host and not it.ending and not unfit(it)]
+        own = [
+            it
+            for it in free
+            if it.belongs_to(settings["selector"], settings["workload"]) and settings["pod"] in ("", it.name)
+        ]
+        return min(own, key=lambda it: (self.site.zone_of(it.host) != self.nodes[node].az, it.name), default=None)
+
+    def container(self, node: str) -> str:
+        return str(self.nodes[node].settings["container"])
+
+    def _present(self, node: str) -> Pod:
+        if (pod := self.pod(node)) is None:
+            raise RuntimeFailed("its pod is gone")
+        return pod
+
+    def process(self, node: str) -> Hashable | None:
+        pod = self.pod(node)
+        return (pod and pod.running(self.container(node))) or None
+
+    def address(self, node: str) -> str:
+        pod = self.pod(node)
+        return pod.address if pod and pod.running(self.container(node)) else ""
+
+    def start(self, nodes: Sequence[str]) -> None:
+        """Wait for Kubernetes to start them."""
+        deadline = time.monotonic() + RETURN_S
+        while time.monotonic() < deadline and not all(map(self._is_back, nodes)):
+            time.sleep(0.2)
+
+    def _is_back(self, node: str) -> bool:
+        return bool((pod := self.pod(node)) and not pod.ending and self.process(node))
+
+    def stop(self, nodes: Sequence[str]) -> None:
+        hint = "Use pod-evict or pod-delete; in a rolling-restart, say 'with: {by: pod-evict}'."
+        raise FaultRefused("without agents, a pod cannot be kept down", hint=hint)
+
+    def check(self, fault: str, nodes: Sequence[str], disturbs: Collection[Resource]) -> None:
+        if fault == "restart" and not self.deploys_agents:
+            self.stop(nodes)
+        if fault == "node-cordon" and not self.site.settings.allow_cordon:
+            hint = "To allow it, add 'allow-cordon: true' under 'kubernetes' in the target file."
+            raise FaultRefused("a cordon affects the pods of other people too", hint=hint)
+        zones = {name: it.az for name, it in self.nodes.items()}
+        hit = zones_within(zones, nodes) if len(nodes) > 1 and len({zones[it] for it in nodes}) == 1 else ()
+        for node, it in self.nodes.items() if hit else ():
+            was, now = self.site.zone_of(it.settings["host"]), self.site.zone_of(self.host_name(node))
+            if was != now and {was, now} & {*hit}:
+                raise FaultRefused(f"it would not hit zone {hit[0]} alone: {node} has moved from zone {was} to {now}")
+
+    def host_name(self, node: str) -> str:
+        self.pod(node)
+        return str(self._places[node][1])
+
+    def over_budget(self, down: Collection[str]) -> str:
+        pods = [pod for node in sorted(down) if (pod := self.pod(node)) and pod.ready]
+        for budget in self.site.items("poddisruptionbudgets") if pods else ():
+            hit = [pod.name for pod in pods if selects(budget["spec"].get("selector"), pod.labels)]
+            if len(hit) > (allowed := budget["status"]["disruptionsAllowed"]):
+                name = budget["metadata"]["name"]
+                return f"it takes down {', '.join(hit)}, and the PodDisruptionBudget {name} allows {allowed} at present"
+        return ""
+
+    def health_check(self, node: str) -> HealthCheck | None:
+        pod, now = self._present(node), time.time()
+        probes = [it["readinessProbe"] for it in pod.spec["containers"] if "readinessProbe" in it]
+        if not probes:
+            return None
+        if not pod.ready:
+            self._unready_wall_s[node] = now
+        # A pod stays ready until several probes in a row have failed.
+        lag_s = max(it["failureThreshold"] * max(it["periodSeconds"], it["timeoutSeconds"]) for it in probes)
+        began_s = max(now - lag_s, self._unready_wall_s.get(node, 0.0))
+        delay_s = lag_s + max(it.get("initialDelaySeconds", 0) for it in probes)
+        return HealthCheck("" if pod.ready else f"it is not ready: {pod.trouble}", began_s, delay_s)
+
+    def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
+        return streams.execute(self.site.api, self._present(node), self.container(node), argv, timeout_s)
+
+    def open_connection(self, node: str, port: int, timeout_s: float) -> socket.socket:
+        return streams.forward(self.site.api, self._present(node), port, timeout_s)
+
+    def output(self, node: str, since_wall_s: float) -> bytes:
+        query: Json = {"tailLines": LOG_LINES, "sinceSeconds": int(time.time() - since_wall_s) + 1}
+        try:
+            return b"".join(
+                self.site.api.lines(self._present(node).path("log"), container=self.container(node), **query)
+            )
+        except RuntimeFailed:
+            return b""
+
+    def client_zones(self) -> Sequence[str]:
+        return sorted({it.az for it in self.nodes.values() if self.site.settings.image})
+
+    def launch(
+        self, az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path, env: Mapping[str, str]
+    ) -> Program:
+        host = next(it.settings["host"] for it in self.nodes.values() if it.az == az)
+        return self.site.launch(f"client-{az}", self.site.place_of(host), argv, mounts, log, env)
+
+    def close(self) -> None:
+        self.site.close()
+
+    def clean_up(self) -> None:
+        self.site.remove()
+
+    def uncordon(self, requests: Sequence[Step], tag: str) -> None:
+        """Undo step."""
+        self.site.uncordoner().call("lift", undo=requests)
+        self.site.uncordoner().call("disarm", tag=tag)
+
+
+def unfit(pod: Pod) -> str:
+    """Why a pod can never be a target."""
+    if OWNER in pod.labels:
+        return "Blackstart has started it"
+    shared = [it for it in ("hostNetwork", "hostPID") if pod.spec.get(it)]
+    return f"it has {shared[0]}, so its faults would hit its whole node" if shared else ""
+
+
+class PodsWithAgents(Pods, OnAgents):
+    """A container that a fault has ended comes back in a new pod, since the kubelet would delay its restart by up to
+    five minutes. The kubelet does restart it if that would lose an ``emptyDir``, or if nobody would replace the pod."""
+
+    name = "pods-with-agents"
+    missing_hint = ""
+
+    def process(self, node: str) -> Process | None:
+        return self.site.process(self.pod(node), self.container(node))
+
+    def stop(self, nodes: Sequence[str]) -> None:
+        def stop(node: str) -> None:
+            grace_s = self._present(node).spec["terminationGracePeriodSeconds"]
+            self.host_of(node).call("kill", processes=[self.identity(node)], signal=signal.SIGTERM)
+            self.kill(self.running([node], grace_s))
+
+        for_each(self.running(nodes), stop)
+
+    def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
+        hold, release = {}, {}
+        for node in self.running(nodes):
+            pod, process = self._existing(node), self.identity(node)
+            file, limit = self.host_of(node).call("process_limit", process=process, uid=pod.uid)
+            replaceable = pod.controller and not any("emptyDir" in it for it in pod.spec.get("volumes", ()))
+            hold[node] = [step("hold_down", process=process, file=file)]
+            release[node] = [
+                *(self._remount(node) if remount or replaceable else ()),
+                step("release_pod", file=file, limit=limit),
+            ]
+        return Change(lambda: self.on_nodes(hold), [step("revive", nodes=list(nodes), steps=release)])
+
+    def _remount(self, node: str) -> list[Step]:
+        pod = self._existing(node)
+        # With no grace at all, the replacement could start before the volume is unmounted.
+        body = {"preconditions": {"uid": pod.uid}, "gracePeriodSeconds": 1}
+        try:
+            self.host_of(node).call("api_request", method="DELETE", path=pod.path(), body=body | {"dryRun": ["All"]})
+        except HostError as error:
+            hint = "'blackstart doctor --print-rbac' has the agent's role for this namespace."
+            raise FaultRefused(f"the agent could not bring {node} back: {error.reason}", hint=hint) from None
+        return [step("replace_if_dead", process=self.identity(node), path=pod.path(), body=body)]
+
+    def shared_disk(self, node: str) -> str:
+        if not self._existing(node).controller:
+            return "its volume is mounted again only for a new pod, and no workload would create one"
+        return super().shared_disk(node)
+
+    def _sides(self, pairs: Collection[Pair]) -> Sides:
+        return super()._sides(with_clients(pairs, {name: it.az for name, it in self.nodes.items()}))
+
+
+def with_clients(pairs: Collection[Pair], zones: Mapping[str, str]) -> set[Pair]:
+    """Add the links of load and canaries: those of a zone lose what all its nodes lose."""
+    found = set(pairs)
+    for node in zones:
+        found |= {(f"client-{az}", node) for az in zones_within(zones, (it for it in zones if (it, node) in pairs))}
+        found |= {(node, f"client-{az}") for az in zones_within(zones, (it for it in zones if (node, it) in pairs))}
+    return found

@@ -1,0 +1,257 @@
+"""Faults inside pods, through the agents on their Kubernetes nodes.
+
+A cut has rules at both ends. Through a Service, a pod sees the Service's address in place of the one that it calls, and
+only the called pod sees both real addresses.
+"""
+
+from __future__ import annotations
+
+import zlib
+from abc import abstractmethod
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property
+from typing import Any
+
+from blackstart.capabilities import CutMode, Link
+from blackstart.change import Change, Effect, Lease, Step, least_confirmed, step
+from blackstart.errors import FaultRefused
+from blackstart.machine import Machine
+from blackstart.nodes import Pair
+from chaos.kubernetes.api import Json
+from chaos.kubernetes.pods import Pod
+from chaos.kubernetes.site import Site
+from chaos.kubernetes.workers import Worker
+from chaos.machines import nft
+from chaos.machines.linux import CLOSED_PORT, MARK, Victim, for_each
+from chaos.machines.remote import DROP, Remote, unsynced_lost
+from cluster.runtime.host import HostError
+
+CUT_RULES: dict[CutMode, list[str]] = {
+    "drop": [DROP],
+    "new": [nft.NEW_ONLY + DROP],
+    "reset": ["tcp flags & rst == rst accept", "meta l4proto tcp counter name hit reject with tcp reset", DROP],
+}
+Sides = dict[str, dict[str, list[str]]]
+"""By hook and node: the addresses to block."""
+
+
+class OnAgents(Remote):
+    """A machine whose nodes are containers in pods. ``client-a`` stands for the load and canaries of zone a."""
+
+    site: Site
+    deploys_agents = True
+
+    @abstractmethod
+    def pod(self, node: str) -> Pod | None: ...
+
+    @abstractmethod
+    def host_name(self, node: str) -> str:
+        """The Kubernetes node on which its pod is, or last was."""
+
+    def _remount(self, node: str) -> list[Step]:
+        """What the agent does so that a node whose file system is broken can start again."""
+        return []
+
+    def _existing(self, node: str) -> Pod:
+        if (pod := self.pod(node)) is None:
+            raise FaultRefused(f"{node} has no pod at the moment")
+        return pod
+
+    def host_of(self, node: str) -> Worker:
+        return self.site.agent(self.host_name(node))
+
+    def tag(self, lease: Lease, node: str) -> str:
+        return f"{self.id}_{lease.id}_{zlib.crc32(node.encode()):x}"
+
+    def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
+        victim = super().victim(lease, node, peers, everybody=everybody)
+        own = (self._existing(node).status["hostIP"], 0)
+        return replace(
+            victim,
+            network=self._network(node),
+            cgroup=victim.host.call("freezer_of", pid=victim.process[0]),
+            peers=victim.peers and [*victim.peers, *self._fronts(peers)],
+            others=[*victim.others, *[own] * everybody],
+        )
+
+    # The undo. Agents end the fault; starting pods and looking at them afterwards is left to the controller.
+
+    def _revival(self, node: str, args: Mapping[str, Any]) -> list[Step]:
+        return list(args.get("steps", {}).get(node, ()))
+
+    def _by_node(self, undo: Sequence[Step]) -> dict[str, list[Step]]:
+        parts = super()._by_node([it for it in undo if it[0] in ("on_nodes", "revive")])
+        return {node: steps for node, steps in parts.items() if steps}
+
+    def revert(self, lease: Lease, undo: Sequence[Step], kept_down: Collection[str] = ()) -> Effect | None:
+        rest = [step(name, nodes=args["nodes"]) if name == "revive" else (name, args) for name, args in undo]
+        ended = super().revert(lease, undo, kept_down)
+        return least_confirmed(
+            [ended, Machine.revert(self, lease, [it for it in rest if it[0] != "on_nodes"], kept_down)]
+        )
+
+    # Network.
+
+    def _network(self, node: str) -> Sequence[int]:
+        """The pod's sandbox, which outlasts its containers; no process at all if there is none."""
+        pod = self.pod(node)
+        return (pod and pod.host and self.host_of(node).call("oldest_process", name=pod.uid)) or [0, 0]
+
+    def _pods_of(self, name: str) -> list[Pod]:
+        if name in self.nodes:
+            return list(filter(None, [self.pod(name)]))
+        roles = (name, name.replace("client", "canary", 1))
+        return [pod for role in roles for pod in self.site.watch().labelled(self.site.labels(role))]
+
+    def addresses(self, node: str) -> Sequence[str]:
+        return [pod.address for pod in self._pods_of(node) if pod.address]
+
+    @cached_property
+    def _services(self) -> dict[str, Json]:
+        specs = (it["spec"] for it in self.site.items("services"))
+        return {it["clusterIP"]: it for it in specs if it.get("selector") and "." in it.get("clusterIP", "")}
+
+    def _fronts(self, nodes: Sequence[str]) -> Iterator[str]:
+        """The addresses of the Services that lead to these nodes and no others."""
+        uids = {pod.uid for node in nodes for pod in self._pods_of(node)}
+        for address, service in self._services.items():
+            if set() < {it.uid for it in self.site.watch().labelled(service["selector"])} <= uids:
+                yield address
+
+    def links(self, source: str, target: str) -> Sequence[Link]:
+        """Also through a Service, unless it would refuse connections because its pod is not ready."""
+        if not super().links(source, target):
+            return []
+        pod = self._existing(target)
+        fronts = [
+            it for it in self._fronts([target]) if pod.ready and self._services[it]["ports"][0]["protocol"] == "TCP"
+        ]
+        return [Link(source, target, address) for address in (pod.address, *fronts)]
+
+    def _port_of(self, link: Link) -> int:
+        if service := self._services.get(link.address):
+            return int(service["ports"][0]["port"])
+        return (link.target in self.nodes and self.nodes[link.target].port) or CLOSED_PORT
+
+    def check_cut(self, nodes: Sequence[str]) -> None:
+        for pod in filter(None, map(self.pod, self.nodes)):
+            if any(":" in it["ip"] for it in pod.status.get("podIPs", ())):
+                raise FaultRefused(f"it cannot stop all packets of {pod.name}, which has an IPv6 address")
+        super().check_cut([node for node in nodes if node in self.nodes])
+
+    def _sides(self, pairs: Collection[Pair]) -> Sides:
+        peers: Sides = {"input": {}, "output": {}}
+        for source, target in sorted(pairs):
+            for hook, node, peer in (("input", target, source), ("output", source, target)):
+                if node in self.nodes and self.addresses(node) and self.addresses(peer):
+                    peers[hook].setdefault(node, []).append(peer)
+        return {
+            hook: {
+                node: [*(it for name in names for it in self.addresses(name)), *self._fronts(names)]
+                for node, names in side.items()
+            }
+            for hook, side in peers.items()
+        }
+
+    def cut(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> Change:
+        def rules(sides: Sides) -> Change:
+            first, second = (self._filter(lease, {hook: CUT_RULES[how]}, sides[hook], hook[0]) for hook in sides)
+            return first.then(second)
+
+        change = rules(sides := self._sides(pairs))
+
+        def renew() -> None:
+            nonlocal change, sides
+            if (now := self._sides(pairs)) == sides:
+                change.renew()
+            else:  # a pod was replaced
+                (change := rules(now)).apply()
+                sides = now
+
+        nodes = sorted({node for pair in pairs for node in pair if node in self.nodes})
+        before = {node: list(self.addresses(node)) for node in nodes}
+        return Change(change.apply, [*change.undo, step("uncut", lease=lease, before=before)], renew)
+
+    def uncut(self, lease: Sequence[Any], before: Mapping[str, list[str]]) -> None:
+        """Undo step: delete a cut's rules from the pods that got them later. They would otherwise lapse."""
+        now = {node: list(self.addresses(node)) for node in before}
+        for node in (it for it in now if now[it] and now != before):
+            for table in (f"inet {self.tag(Lease(*lease), node)}{suffix}" for suffix in "io"):
+                self.host_of(node).call("delete_table", network=self._network(node), table=table)
+
+    def packets_stopped(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> int:
+        tables = [(node, hook[0]) for hook, side in self._sides(pairs).items() for node in side]
+        return sum(for_each(tables, lambda table: self._hits(lease, *table)).values())
+
+    # Power.
+
+    def silenced_with(self, nodes: Sequence[str]) -> list[str]:
+        return list(nodes)
+
+    def power_off(self, lease: Lease, nodes: Sequence[str], *, lose_unsynced: bool, stagger_s: float) -> Change:
+        targets = for_each(self.running(nodes), lambda node: self._power_target(node, lose_unsynced))
+        disks, mark = [node for node, it in targets.items() if it["data"]], f"{MARK}-{self.id}_{lease.id}"
+
+        def cut() -> None:
+            self.on_nodes({node: [step("leave_mark", path=f"{targets[node]['data']}/{mark}")] for node in disks})
+            hosts = self.by_host(targets)
+            for_each(hosts, lambda host: host.call("power_off", nodes=[targets[node] for node in hosts[host]]))
+
+        finish = {
+            node: [
+                step("kill_family", process=[it["pid"], it["started"]]),
+                *(self._remount(node) if it["data"] else ()),
+            ]
+            for node, it in targets.items()
+        }
+        silence = self._filter(
+            lease, {"input": [DROP], "output": [DROP]}, dict.fromkeys(self.silenced_with(list(targets))), "p"
+        )
+        start = Change(undo=[step("start", nodes=list(nodes)), step("find_marks", nodes=disks, mark=mark)])
+        return start.then(silence).then(Change(cut, [step("on_nodes", steps=finish)]))
+
+    def _power_target(self, node: str, lose_unsynced: bool) -> Json:
+        pid, started = self.identity(node)
+        data = self.data_path(node) if lose_unsynced and self.nodes[node].device else None
+        return {"pid": pid, "started": started, "cgroup": self.host_of(node).call("freezer_of", pid=pid), "data": data}
+
+    def find_marks(self, nodes: Sequence[str], mark: str) -> Effect | None:
+        """Undo step: check that the files that were not synced before the power-off are gone."""
+
+        def find(node: str) -> Effect:
+            try:
+                return unsynced_lost(self.host_of(node).call("take_file", path=f"{self.data_path(node)}/{mark}"))
+            except (HostError, FaultRefused) as error:
+                return Effect("not-confirmed", f"its disk cannot be read afterwards: {error}")
+
+        return Effect.worst(for_each(nodes, find)) if nodes else None
+
+    def probe_powered_off(self, nodes: Sequence[str]) -> Mapping[str, str]:
+        source = next((node for node in self.nodes if node not in nodes and self.process(node)), None)
+        pods = {name: pod for name in self.silenced_with(nodes) if (pod := self.pod(name)) and pod.address}
+        links = [Link(source, name, pod.address) for name, pod in pods.items()] if source else []
+        return {link.target: result for link, result in zip(links, self.probe(links), strict=True)}
+
+    # Disk.
+
+    def data_path(self, node: str) -> str:
+        if not (process := self.identity(node)):
+            raise FaultRefused(f"{node} is not running")
+        return str(
+            self.host_of(node).call(
+                "pod_disk", process=process, path=self.nodes[node].data, uid=self._existing(node).uid
+            )
+        )
+
+    def shared_disk(self, node: str) -> str:
+        if not self.nodes[node].device:
+            return "its 'data' is not where it mounts a persistent volume claim"
+        try:
+            self.data_path(node)
+        except (HostError, FaultRefused) as error:
+            return str(getattr(error, "reason", error))
+        return ""
+
+    def own_disk_advice(self, node: str) -> str:
+        return "Use a storage class that gives each claim a block device with ext4, and mount it without subPath."

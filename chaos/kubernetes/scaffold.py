@@ -1,0 +1,61 @@
+"""A target file and first playbooks for the workloads of a namespace. Read-only."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import closing
+
+from blackstart.errors import InputError
+from chaos.kubernetes.discovery import pods_of, workloads
+from chaos.kubernetes.machine import unfit
+from chaos.kubernetes.settings import Kubernetes
+from chaos.kubernetes.site import Site
+
+TARGETS = """# Only the pods named here are ever touched. 'blackstart schema targets --fields' lists every field.
+kubernetes:
+  context: {context}
+  namespace: {namespace}
+  # Without Blackstart's image, pods can only be deleted and evicted. With it, agents run as root on their nodes.
+  {image}
+nodes:
+{nodes}
+# With a load, the verdict also covers requests and acknowledged writes. One of:
+# load: {{client: redis, select: role={role}}}
+# load: {{urls: ["http://{role}/"]}}
+"""
+PLAYBOOK = """title: A pod of {role} is evicted
+load: {{rate: 30}}
+steady-state-hypothesis:
+  within: 2m
+  probes:
+    - {{name: healthy, query: redundancy, tolerance: ">= 1"}}
+targets:
+  victim: {{select: role={role}, mode: one}}  # or a zone (az={zone}), or a Kubernetes node (rack={host})
+method:
+  - {{action: pod-evict, targets: victim, for: 10s}}
+report: {{before: 5s, after: 5s}}
+"""
+
+
+def files(settings: Kubernetes) -> Iterator[tuple[str, str]]:
+    """Names and contents; the target file first."""
+    lines, playbooks = [], dict[str, str]()
+    with closing(Site(settings, "")) as site:
+        for workload, selector in workloads(site).items():
+            pods, role = [it for it in pods_of(site, selector, workload) if it.host], workload.partition("/")[2]
+            if why := unfit(pods[0]) if pods else "it has no running pod":
+                lines.append(f"  # {workload} is left out: {why}")
+                continue
+            role = workload.replace("/", "-") if role in (*playbooks, "client") else role
+            zones, claims = [site.zone_of(it.host) for it in pods], ", ".join(pods[0].claims()) or "none"
+            lines.append(
+                f"  {json.dumps(role)}: {{workload: {workload}}}  # zones: {', '.join(zones)}; claims: {claims}"
+            )
+            playbooks[role] = PLAYBOOK.format(role=role, zone=zones[0], host=pods[0].host)
+    if not playbooks:
+        raise InputError(f"no workload in the namespace {settings.namespace} has a pod that can be a target")
+    image = f"image: {json.dumps(settings.image)}" if settings.image else "# image: REGISTRY/blackstart:TAG"
+    where = {"context": json.dumps(settings.context), "namespace": json.dumps(settings.namespace)}
+    yield "targets.yaml", TARGETS.format(**where, image=image, nodes="\n".join(lines), role=min(playbooks))
+    yield from ((f"evict.{role}.yaml", text) for role, text in playbooks.items())

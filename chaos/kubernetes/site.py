@@ -1,0 +1,143 @@
+"""One owner's connection to a namespace: its pods, and the workers that the owner starts. It starts them on demand."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+from chaos.kubernetes import manifests
+from chaos.kubernetes.api import Api, ApiError, Json, path_of
+from chaos.kubernetes.pods import HOSTNAME, OWNER, ROLE, ZONE, Pod, PodWatch
+from chaos.kubernetes.settings import Kubernetes
+from chaos.kubernetes.workers import PodProgram, Worker, WorkerSession
+from cluster.runtime.base import Process, RuntimeFailed, RuntimeUnusable
+
+START_S = 180.0
+"""The first pod on a node waits for the image."""
+REMOVAL_S = 90.0
+JOB = "job-name"
+
+
+class Site:
+    def __init__(self, settings: Kubernetes, owner: str) -> None:
+        self.settings, self.owner, self.api = settings, owner, Api(settings)
+        self._closing, self._lock = threading.Event(), threading.Lock()
+        self._watches: dict[str, PodWatch] = {}
+        self._workers: dict[str, Worker] = {}
+        self._processes: dict[str, list[int] | None] = {}
+        self._places: dict[str, dict[str, str]] = {}
+
+    def watch(self, namespace: str = "") -> PodWatch:
+        """By default, of the targets' namespace."""
+        with self._lock:
+            if (namespace := namespace or self.settings.namespace) not in self._watches:
+                self._watches[namespace] = PodWatch(self.api, namespace, self._closing)
+            return self._watches[namespace]
+
+    def items(self, resource: str, **query: str) -> list[Json]:
+        return self.api.items(resource, self.settings.namespace, **query)
+
+    def labels(self, role: str) -> dict[str, str]:
+        return {OWNER: self.owner, ROLE: role}
+
+    def place_of(self, host: str) -> dict[str, str]:
+        """The label that selects a Kubernetes node's zone. A node without a zone is one by itself."""
+        if host not in self._places:
+            labels = self.api.request("GET", path_of("nodes", "", host))["metadata"]["labels"]
+            self._places[host] = {ZONE: labels[ZONE]} if labels.get(ZONE) else {HOSTNAME: labels[HOSTNAME]}
+        return self._places[host]
+
+    def zone_of(self, host: str) -> str:
+        return min(self.place_of(host).values()).lower()
+
+    # Workers.
+
+    def agent(self, host: str) -> Worker:
+        return self._worker("agent", host, manifests.agent(self.settings, host))
+
+    def uncordoner(self) -> Worker:
+        return self._worker("uncordoner", "", manifests.uncordoner(self.settings))
+
+    def _worker(self, role: str, host: str, spec: Json) -> Worker:
+        def connect() -> WorkerSession:
+            if self._closing.is_set():
+                raise RuntimeFailed("the connection to the cluster is closed")
+            namespace = self.settings.agent_namespace
+            pods = self.watch(namespace).labelled(self.labels(role))
+            job = next((it.labels[JOB] for it in pods if host in ("", it.host) and not it.ending), None)
+            return WorkerSession(self.api, self._started(namespace, job or self._create(namespace, role, spec)))
+
+        return self._workers.setdefault(f"{role} {host}", Worker(connect))
+
+    def _create(self, namespace: str, role: str, spec: Json) -> str:
+        job = manifests.job(f"{self.owner}-{role.partition('-')[0]}-", self.labels(role), spec)
+        return str(self.api.request("POST", path_of("jobs", namespace), job)["metadata"]["name"])
+
+    def _started(self, namespace: str, job: str) -> Pod:
+        watch = self.watch(namespace)
+        watch.wait_for(lambda: any(it.running() or it.cannot_start for it in watch.labelled({JOB: job})), START_S)
+        for pod in watch.labelled({JOB: job}):
+            if pod.running():
+                return pod
+            raise RuntimeUnusable(
+                f"the pod {pod.name} with the image {self.settings.image} did not start: {pod.trouble}"
+            )
+        raise RuntimeUnusable(f"the job {job} got no pod; see 'kubectl get events --namespace {namespace}'")
+
+    def launch(
+        self, role: str, place: Json, argv: Sequence[str], mounts: Sequence[Path], log: Path, env: Mapping[str, str]
+    ) -> PodProgram:
+        """Start a program beside the targets. Its ``role`` ends with its zone, as in ``client-a``."""
+        namespace = self.settings.namespace
+        job = self._create(namespace, role, manifests.client(self.settings, place, list(map(str, mounts))))
+        worker = self._workers[job] = Worker(partial(WorkerSession, self.api, self._started(namespace, job)))
+
+        def remove() -> None:
+            with suppress(ApiError):  # it is tried again at the end
+                self.api.delete(path_of("jobs", namespace, job), propagationPolicy="Background")
+
+        program = PodProgram(worker, role.partition("-")[2], log, remove)
+        program.start(argv, mounts, env)
+        return program
+
+    def process(self, pod: Pod | None, container: str = "") -> Process | None:
+        """A container's first process. The agent is asked, because the API learns of an exit only seconds later."""
+        if pod is None or not (name := pod.running(container)):
+            return None
+        if name not in self._processes:
+            self._processes[name] = self.agent(pod.host).call("oldest_process", name=name)
+        found = self._processes[name]
+        return Process(*found) if found and self.agent(pod.host).call("alive", process=found) else None
+
+    def close(self) -> None:
+        self._closing.set()
+        for worker in list(self._workers.values()):
+            worker.close()
+
+    # What the owner has created.
+
+    def created(self, *resources: str) -> list[str]:
+        """The API paths of its workers, and of its other ``resources``."""
+        settings = self.settings
+        namespaces = [settings.namespace] + [settings.agent_namespace] * (settings.agents or settings.allow_cordon)
+        kinds = [(resource, it) for resource in ("jobs", "pods") for it in namespaces if settings.image]
+        return [
+            path_of(resource, namespace, it["metadata"]["name"])
+            for resource, namespace in [*kinds, *((it, settings.namespace) for it in resources)]
+            for it in self.api.items(resource, namespace, labelSelector=f"{OWNER}={self.owner}")
+        ]
+
+    def remove(self, *resources: str) -> None:
+        """Delete all that :meth:`created` lists, and wait until it is gone."""
+        deleted, deadline = set[str](), time.monotonic() + REMOVAL_S
+        while left := self.created(*resources):
+            if time.monotonic() > deadline:
+                raise RuntimeFailed(f"deleted, but still there, perhaps because a node is down: {', '.join(left[:5])}")
+            for path in (it for it in left if it not in deleted):
+                self.api.delete(path, propagationPolicy="Background")
+            deleted.update(left)
+            time.sleep(0.5)

@@ -1,0 +1,179 @@
+"""The program of the pods that Blackstart starts: operations on a Unix socket, which ``exec`` relays.
+
+It is the pod's main process, not the command of that ``exec``, which a container runtime may kill with its connection.
+The protocol and the leases are those of :mod:`cluster.runtime.victimops.agent`.
+"""
+
+from __future__ import annotations
+
+import http.client
+import importlib.metadata
+import json
+import os
+import signal
+import socket
+import ssl
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from http import HTTPStatus
+from pathlib import Path
+from typing import Any
+
+from cluster.runtime.hostops import CGROUPS, OpFailed, answer, boot_clock, op, start_time
+from cluster.runtime.swarm import outpost  # noqa: F401 (its operations mirror files and read the clock)
+from cluster.runtime.victimops import agent
+from cluster.runtime.victimops.disks import mounts, own_disk
+from cluster.runtime.victimops.inside import Process, alive, enter, pids
+from cluster.runtime.victimops.limits import groups_of
+
+SOCKET = "/run/worker.sock"
+ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+IDLE_S = 45.0
+"""It exits after so long without a request, once its faults are reverted."""
+
+_program: list[subprocess.Popen[bytes]] = []
+_held: dict[str, threading.Event] = {}
+_holding = threading.Lock()
+
+
+@op
+def version() -> str:
+    return importlib.metadata.version("blackstart")
+
+
+@op
+def start_program(argv: Sequence[str], env: Mapping[str, str], log: str) -> None:
+    Path(log).parent.mkdir(parents=True, exist_ok=True)
+    with open(log, "ab") as output:
+        _program.append(subprocess.Popen(argv, env={**os.environ, **env}, stdout=output, stderr=output))
+
+
+@op
+def signal_program(number: int) -> int | None:
+    """Send a signal, or none for 0. Returns the program's exit code if it has ended."""
+    _program[0].send_signal(number)
+    return _program[0].poll()
+
+
+@op
+def api_request(method: str, path: str, body: Any) -> None:
+    """Change an object with the pod's service account. It is no error if the object is gone, or is another by now."""
+    kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
+    headers = {"Authorization": f"Bearer {(ACCOUNT / 'token').read_text()}", "Content-Type": kind}
+    host, port = os.environ["KUBERNETES_SERVICE_HOST"], int(os.environ["KUBERNETES_SERVICE_PORT"])
+    context = ssl.create_default_context(cafile=ACCOUNT / "ca.crt")
+    with closing(http.client.HTTPSConnection(host, port, timeout=10, context=context)) as server:
+        server.request(method, path, json.dumps(body), headers)
+        response = server.getresponse()
+        if response.status >= 300 and response.status not in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT):
+            raise OpFailed(json.load(response)["message"])
+
+
+@op
+def oldest_process(name: str) -> list[int] | None:
+    """The first process of a container, by its id, or of a pod, by its UID. Both name their control groups."""
+    found = []
+    for pid in pids():
+        with suppress(OSError):
+            groups = Path(f"/proc/{pid}/cgroup").read_text().replace("_", "-")  # as systemd writes a UID
+            if name in groups and "conmon" not in groups and (started := start_time(pid)):
+                found.append((started, pid))
+    return [*reversed(min(found))] if found else None
+
+
+@op
+def pod_disk(process: Process, path: str, uid: str) -> str:
+    """A path of the pod's volume that outlasts its container. Raises unless only this pod has the file system."""
+    number = own_disk(process, path)["number"]
+    points = [it["path"] for it in mounts(1) if it["number"] == number]
+    own = [it for it in points if f"/pods/{uid}/volumes/" in it]
+    if others := [it for it in points if f"/pods/{uid}/" not in it and "/plugins/kubernetes.io/" not in it]:
+        raise OpFailed(f"its node has also mounted the file system of {path} at {others[0]}")
+    if not own:
+        raise OpFailed(f"{path} is not a volume that the kubelet mounts for this pod")
+    return f"/proc/1/root{own[0]}"
+
+
+@op
+def process_limit(process: Process, uid: str) -> tuple[str, str]:
+    """The file that limits the number of a pod's processes, and its content."""
+    groups = groups_of(process[0])
+    own = Path(f"{CGROUPS}/pids{groups['pids']}" if "pids" in groups else f"{CGROUPS}{groups['']}")
+    for group in reversed(own.parents):
+        if uid in group.name.replace("_", "-"):
+            return str(group / "pids.max"), (group / "pids.max").read_text()
+    raise OpFailed("its pod has no control group")
+
+
+@op
+def hold_down(process: Process, file: str) -> None:
+    """From the moment that a container ends, let its pod start no process, so that the kubelet cannot restart it."""
+    released = _held.setdefault(file, threading.Event())
+
+    def hold() -> None:
+        while alive(process) and not released.wait(0.01):
+            pass
+        with _holding, suppress(FileNotFoundError):
+            if not released.is_set():
+                Path(file).write_text("0")
+
+    threading.Thread(target=hold, daemon=True).start()
+
+
+@op
+def release_pod(file: str, limit: str) -> None:
+    with _holding, suppress(FileNotFoundError):
+        _held.pop(file, threading.Event()).set()
+        Path(file).write_text(limit)
+
+
+@op
+def replace_if_dead(process: Process, path: str, body: Any) -> None:
+    if not alive(process):
+        api_request("DELETE", path, body)
+
+
+class Server:
+    def __init__(self) -> None:
+        self.heard = boot_clock()
+        self.workers = ThreadPoolExecutor(agent.WORKERS)
+
+    def listen(self) -> None:
+        listener = socket.create_server(SOCKET, family=socket.AF_UNIX)
+        while True:
+            threading.Thread(target=self._converse, args=listener.accept()[:1], daemon=True).start()
+
+    def _converse(self, connection: socket.socket) -> None:
+        writer = ThreadPoolExecutor(1)  # so that no operation waits for a connection that is stuck
+
+        def carry_out(number: bytes, request: bytes) -> None:
+            writer.submit(connection.sendall, b"%s %s" % (number, answer(request)))
+
+        with connection, suppress(OSError, RuntimeError):
+            for line in connection.makefile("rb"):
+                self.heard = boot_clock()
+                self.workers.submit(carry_out, *line.partition(b" ")[::2])
+
+
+def main() -> None:
+    if os.geteuid() == 0:  # from its own namespace, other pods' control groups have no path
+        enter([1, start_time(1) or 0], "cgroup")
+    server, terminated = Server(), threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: terminated.set())
+    threading.Thread(target=server.listen, daemon=True).start()
+    while not terminated.is_set() and (agent.is_armed() or boot_clock() - server.heard < IDLE_S):
+        agent.reap()
+        time.sleep(agent.LOOK_S)
+    server.workers.shutdown(cancel_futures=True)
+    agent.revert_all(unattended=lambda: True)
+    sys.stderr.flush()
+    os._exit(0)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,47 @@
+"""Our own cluster across the Kubernetes nodes."""
+
+import pytest
+
+pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
+TOPOLOGY = """name: least
+zones:
+  a: {a1: {storage: 1, router: 1, memds: 1, identity: 1, autoadmin: 1}}
+  b: {b1: {storage: 1}}
+  c: {c1: {storage: 1}}
+disks: {storage: 256M, autoadmin: 128M}
+"""
+
+
+@pytest.fixture
+def flags(namespace):
+    namespace.kubectl("label", "namespace", namespace.name, "pod-security.kubernetes.io/enforce=restricted")
+    namespace.grant(*namespace.flags, "--database")
+    return ["--runtime=kubernetes", *namespace.flags, f"--image={namespace.cluster.image}"]
+
+
+def test_a_zone_loses_power(namespace, flags):
+    assert namespace.play("az-power-off", *flags) == (0, set())
+
+
+def test_a_database_that_does_not_sync_fails(namespace, flags):
+    code, failed = namespace.play("region-power-off", "--plant=no-fsync", *flags)
+    assert (code, "durability" in failed) == (1, True)
+
+
+def test_up_grow_status_and_down(namespace, flags):
+    call = namespace.blackstart.call
+    namespace.write("least.yaml", TOPOLOGY)
+    assert call("cluster", "up", "--topology=least.yaml", "--json", *flags)[0] == 0
+    try:
+        assert call("cluster", "grow", "--add=storage=1,az=b", "--json")[0] == 0
+        assert call("cluster", "status", "--json")[0] == 0
+        places = [pod["spec"]["nodeName"] for name, pod in namespace.pods().items() if "storage" in name]
+        assert places == ["node-a", "node-b", "node-b", "node-c"]
+    finally:
+        assert call("cluster", "down", "--json")[0] == 0
+
+
+def test_every_fault_is_reverted_when_its_controller_is_killed(namespace, flags):
+    _, result = namespace.blackstart.call("fault", "selftest", "--json", *flags, timeout_s=1100)
+    others = {it["kind"]: it["result"] for it in result["outcomes"] if it["result"] != "passed"}
+    assert others == {"disk-read-only": "unavailable"}

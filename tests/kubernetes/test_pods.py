@@ -1,0 +1,172 @@
+"""Game days on pods that others have deployed."""
+
+import json
+import os
+import signal
+
+import pytest
+
+from tests.helpers.blackstart import wait_until
+from tests.helpers.places import ROOT
+
+pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
+EXAMPLE = ROOT / "docs/examples/kubernetes"
+REDIS = """
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: redis},
+ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 100Mi}}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: redis}
+spec:
+  selector: {matchLabels: {app: redis}}
+  template:
+    metadata: {labels: {app: redis}}
+    spec:
+      securityContext: {runAsUser: 999, fsGroup: 999}
+      volumes: [{name: data, persistentVolumeClaim: {claimName: redis}}]
+      containers:
+        - name: redis
+          image: IMAGE
+          command: [sh, -c, exec redis-server --dir /data --appendonly yes --appendfsync no --requirepass sesame]
+          volumeMounts: [{name: data, mountPath: /data}]
+"""
+WEB = """
+{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}
+---
+{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: web},
+ spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      topologySpreadConstraints:
+        - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: DoNotSchedule,
+           labelSelector: {matchLabels: {app: web}}}
+      containers:
+        - {name: web, image: IMAGE, command: [python, -m, http.server, "80", -d, /etc], ports: [{containerPort: 80}],
+           readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 1}}
+"""
+WHO_ANSWERS = """import concurrent.futures, contextlib, urllib.request
+def ask(_):
+    with contextlib.suppress(OSError):
+        return urllib.request.urlopen("http://web/hostname", timeout=2).read().decode()
+print(*filter(None, concurrent.futures.ThreadPoolExecutor(20).map(ask, range(60))))"""
+TARGETS = "--targets=targets.yaml"
+
+
+def name_targets(namespace, rest, more=""):
+    where = 'context: test, namespace: "${NAMESPACE}", image: "${IMAGE}"'
+    namespace.write("targets.yaml", f"kubernetes: {{{where}, {more}}}\n{rest}")
+    namespace.grant(TARGETS)
+
+
+def playbook(namespace, *method, select="all", **more):
+    healthy = {"within": 90, "probes": [{"name": "healthy", "query": "redundancy", "tolerance": ">= 1"}]}
+    fields = {"title": "test", "steady-state-hypothesis": healthy, "report": {"before": 3, "after": 3}}
+    fields |= {"targets": {"some": {"select": select}}, "method": [{"targets": "some"} | it for it in method]}
+    namespace.write("day.yaml", json.dumps(fields | more))
+    return "day.yaml"
+
+
+@pytest.fixture
+def web(namespace):
+    """Its pods, by zone."""
+    namespace.deploy(WEB, "deployment/web")
+    return {pod["spec"]["nodeName"][-1]: name for name, pod in namespace.pods().items()}
+
+
+def answering(namespace, pod):
+    return set(namespace.kubectl("exec", pod, "--", "python", "-c", WHO_ANSWERS).split())
+
+
+def test_etcd_survives_the_partition_and_the_power_off_of_its_leader(namespace):
+    namespace.deploy((EXAMPLE / "etcd.yaml").read_text(), "statefulset/etcd")
+    namespace.grant(targets := f"--targets={EXAMPLE / 'targets.yaml'}")
+    assert namespace.play(EXAMPLE / "leader.yaml", targets) == (0, set())
+    assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"] * 2
+    assert len(list(namespace.folder.glob("runs/2*/history/load-?.log"))) == 3
+
+
+def test_the_loss_of_redis_is_found(namespace, monkeypatch):
+    monkeypatch.setenv("BLACKSTART_CLIENT_PASSWORD", "sesame")
+    namespace.deploy(REDIS, "deployment/redis")
+    name_targets(namespace, "nodes: {redis: {health: {tcp: 6379}}}\nload: {client: redis}")
+    day = playbook(namespace, {"action": "power-off", "for": 3}, load={"rate": 50, "users": 4})
+    code, failed = namespace.play(day, TARGETS)
+    assert (code, "durability" in failed, "recovered" in failed) == (1, True, False)
+    assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
+
+
+def test_with_the_api_alone_pods_are_replaced_within_their_budget(namespace, web):
+    namespace.grant(*namespace.flags)
+    assert namespace.blackstart.start("init", *namespace.flags, "--out=.").wait() == 0
+    namespace.grant(TARGETS)
+    assert namespace.play(playbook(namespace, {"action": "pod-delete"}, safety={"budget": {"az": 3}}), TARGETS)[0] == 2
+    assert "PodDisruptionBudget web allows 1" in namespace.blackstart.said()
+    assert namespace.pods().keys() == set(web.values())
+    rolling = {"action": "rolling-restart", "with": {"by": "pod-evict"}}
+    assert namespace.play(playbook(namespace, rolling), TARGETS) == (0, set())
+    assert namespace.pods().keys().isdisjoint(web.values())
+
+
+def test_a_locustfile_runs_in_each_zone_while_a_pod_stays_down(namespace, web):
+    namespace.write("paths.py", "PATH = '/hostname'")
+    namespace.write(
+        "locustfile.py",
+        """from locust import HttpUser, constant, task
+from paths import PATH
+class Visitor(HttpUser):
+    wait_time = constant(0.3)
+    @task
+    def visit(self):
+        self.client.get(PATH, timeout=1)
+""",
+    )
+    name_targets(
+        namespace,
+        "nodes: {web: {health: {command: cat /etc/hostname, timeout: 10s}}}\nload: {locustfile: locustfile.py, host: 'http://web'}",
+    )
+    day = playbook(namespace, {"action": "crash", "for": 6}, select="az=b", load={"users": 3})
+    assert namespace.play(day, TARGETS) == (0, set())
+    assert len(list(namespace.folder.glob("runs/2*/history/locust-?.log"))) == 3
+
+
+def test_a_cut_holds_through_a_service_until_stop(namespace, web):
+    name_targets(namespace, "nodes: {web: {}}")
+    call = namespace.blackstart.call
+    assert call("fault", "inject", "partition", TARGETS, "--select=az=b", "--for=10m", "--json")[0] == 0
+    assert answering(namespace, web["a"]) == {web["a"], web["c"]}
+    assert answering(namespace, web["b"]) == {web["b"]}
+    assert call("stop", "--json")[0] == 0
+    assert answering(namespace, web["a"]) == set(web.values())
+
+
+def test_the_cluster_reverts_all_by_itself_when_the_controller_and_its_reaper_die(namespace, web):
+    name_targets(namespace, "nodes: {web: {}}", "allow-cordon: true")
+    method = [{"action": it, "at": at, "for": 300} for at, it in enumerate(("node-cordon", "crash"))]
+    controller = namespace.blackstart.start("run", playbook(namespace, *method, select="az=b"), TARGETS, "--no-human")
+    wait_until(lambda: namespace.blackstart.said().count(" confirmed") == 2, 120)
+    os.kill(int(next(namespace.folder.glob("state/**/reaper.ready")).read_text()), signal.SIGKILL)
+    controller.kill()
+    assert "SchedulingDisabled" in namespace.kubectl("get", "node", "node-b")
+    wait_until(lambda: len(answering(namespace, web["a"])) == 3, 90, every_s=5)
+    wait_until(lambda: "SchedulingDisabled" not in namespace.kubectl("get", "nodes"), 30, every_s=2)
+
+
+def test_a_reboot_in_the_middle_of_a_fault_is_no_pass_and_leaves_nothing(namespace, web):
+    name_targets(namespace, "nodes: {web: {}}")
+    day = playbook(namespace, {"action": "partition", "for": 45}, select="az=b")
+    controller = namespace.blackstart.start("run", day, TARGETS, "--no-human")
+    wait_until(lambda: " confirmed" in namespace.blackstart.said(), 120)
+    namespace.cluster.reboot("node-b")
+    assert controller.wait(300) == 3
+    assert len(answering(namespace, web["a"])) == 3
+    assert not list(namespace.folder.glob("state/**/journal/*.json"))

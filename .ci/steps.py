@@ -63,7 +63,7 @@ EXPLORER = (
 LIBRARY_USERS = ("pyproject.toml", "cluster/store", "cluster/wire", "cluster/runtime", "chaos/cli.py", "chaos/playbook")
 SERVED = (*DATABASE, "Dockerfile", "blackstart", "chaos/commands", "chaos/faults")
 DAYS = (*PRODUCT, ".ci/gamedays.py")
-TEST_SUPPORT = ("tests/helpers", "tests/*conftest.py", "tests/*.yaml", "docs/examples/shop", "docs/your-system.md")
+TEST_SUPPORT = ("tests/helpers", "tests/*conftest.py", "tests/*.yaml", "docs/examples", "docs/your-system.md")
 """The last has the files that the game days on etcd use."""
 PYTHON = ".venv/bin/python"
 SIDE_BY_SIDE = "-n 3 --dist loadfile"
@@ -84,7 +84,7 @@ SYSTEMS = ("tests/e2e/systems", "tests/integration/hosts")
 PROMISES = tuple(f"tests/e2e/systems/test_{name}.py" for name in ("isolation", "postgresql", "rabbitmq"))
 SELFTEST = "tests/integration/chaos/test_selftest.py"
 ENGINES, RELEASES, PLANTS = "tests/e2e/engines", "tests/e2e/test_releases.py", "tests/e2e/test_plants.py"
-AUDIT = "tests/e2e/audit"
+AUDIT, KUBERNETES = "tests/e2e/audit", "tests/kubernetes"
 REAL = ("tests/e2e", "tests/integration")
 
 STEPS = (
@@ -96,13 +96,14 @@ STEPS = (
     Step("installed", ".ci/installed.sh"),  # which plays az-power-off on docker
     Step("day-on-local", ".venv/bin/blackstart run az-power-off --runtime local --no-human"),
     Step("seeds", ".venv/bin/blackstart explore --seeds 100"),
-    slow("slow-in-process", f"{SIDE_BY_SIDE} tests {without(*REAL)}", 600),
+    slow("slow-in-process", f"{SIDE_BY_SIDE} tests {without(*REAL, KUBERNETES)}", 600),
     Step("days-embedded", f"{PYTHON} .ci/gamedays.py --runtime embedded", DAYS, 700),
     Step("days-docker-simulated", f"{PYTHON} .ci/gamedays.py --runtime docker --runtime simulated", DAYS, 900),
     Step("days-local", f"{PYTHON} .ci/gamedays.py --runtime local", DAYS, 800),
     slow("external-systems", f"-n 4 --dist loadfile {' '.join(SYSTEMS)} {without(*PROMISES)}", 400),
     slow("promises", " ".join(PROMISES), 700),
     slow("audit", f"{AUDIT} -k 'not shop'", 500),
+    slow("kubernetes", f"{KUBERNETES} -k etcd", 300),
     slow("killed-controller", SELFTEST, 300),
     Step("more-seeds", ".venv/bin/blackstart explore --start 100 --seeds 200", EXPLORER, 250),
     Step("contract", f"{PYTHON} .ci/contract.py", (*SERVED, "tests/contract", ".ci/contract.py"), 150),
@@ -117,6 +118,7 @@ STEPS = (
     slow("latest-release", f"{RELEASES} -k 'local and latest'", 200),
     # Too long for the budget: only --all runs these.
     slow("all-releases", f"{RELEASES} -k 'not (local and latest)'", 1800),
+    slow("all-kubernetes", f"{KUBERNETES} -k 'not etcd'", 1800),
     slow("audit-shop", f"{AUDIT} -k shop", 1600),
     slow("plants-local", f"{PLANTS} -k local", 1800),
     slow("plants-docker", f"{PLANTS} -k docker", 2300),

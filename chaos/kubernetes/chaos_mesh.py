@@ -96,7 +96,7 @@ class Conversion:
         self.playbook: Json = {
             "title": f"{kind} {self.name}",
             "steady-state-hypothesis": {"within": 120, "probes": [healthy]},
-            "targets": self._targets,
+            "targets": {name: self._targets[name] for name in (it.get("targets", "selected") for it in method)},
             "safety": {"max-duration": length_s + 600},
             "method": [{"action": it["action"], "targets": "selected", "for": length_s} | it for it in method],
         }
@@ -171,9 +171,8 @@ class Conversion:
             return {"percent": fields.take(name, float)}
         if not (rate := re.fullmatch(r"(\d+) ?([kmg]?)(bps|bit)", fields.take("rate", str).lower())):
             raise fields.refusal("rate", "write it like 1mbps or 500kbit")
-        self.notes.append(
-            f"the queue has its own size, not limit {fields.take('limit', int, 0)} and buffer {fields.take('buffer', int, 0)}"
-        )
+        limit, buffer = fields.take("limit", int, 0), fields.take("buffer", int, 0)
+        self.notes.append(f"the queue has its own size, not limit {limit} and buffer {buffer}")
         return {"mbit": int(rate[1]) * 1000 ** " kmg".index(rate[2] or " ") * (8 if rate[3] == "bps" else 1) / 1e6}
 
     def _stress(self, spec: Fields) -> Iterator[Json]:

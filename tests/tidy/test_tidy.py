@@ -29,6 +29,8 @@ ENTRY_POINTS = {
     "loadgen.driver",
     "canaries.driver",
     "chaos.cli",
+    "chaos.kubernetes.database.runtime",
+    "loadgen.custom.locust_recorder",
 }
 """Run as programs, so that nobody has to import them."""
 

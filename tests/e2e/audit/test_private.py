@@ -112,6 +112,10 @@ def test_the_copy_is_confined_and_goes_when_the_audit_is_killed_during_a_fault(o
     gateway = network["IPAM"]["Config"][0]["Gateway"]
     with socket.create_server((gateway, 0)) as on_the_host:
         assert reaches(api, container, *on_the_host.getsockname()) == ("--allow=host" in allowed)
+    with socket.create_server((gateway, 53)):
+        assert reaches(api, container, gateway, 53) == bool(allowed)
+    forwards_lookups = api.inspect_container(container)["HostConfig"]["Dns"] != ["127.0.0.1"]
+    assert forwards_lookups == ("--allow=dns" in allowed)
     assert not reaches(api, container, original.address("web"), 8000)
     wait_until(lambda: any(blackstart.home.glob("state/blackstart/targets/*/journal/*.json")), 120, blackstart.said)
     assert leftovers(original, api)

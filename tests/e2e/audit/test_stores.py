@@ -73,3 +73,24 @@ def test_a_worker_that_needs_its_store_to_start_stays_down_after_a_restart_of_ev
     code, result = project.blackstart.call("audit", str(project.folder), "--only=restart-all", "--recovery=5", "--json")
     found = [it["id"] for it in result.get("findings", ())]
     assert (code, found) == (1, ["down:worker:after:all"]), project.blackstart.said()
+
+
+def test_a_server_that_never_works_off_its_backlog_is_overloaded(project):
+    """Its work for a request grows with its queue, up to exactly the time between two requests."""
+    (project.folder / "app.py").write_text("""import http.server, threading, time
+turn, waiting = threading.Lock(), []
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        waiting.append(self)
+        with turn:
+            time.sleep(0.2 if len(waiting) > 4 else 0.01)
+        waiting.remove(self)
+        self.send_response(204)
+        self.end_headers()
+http.server.socket.getfqdn, http.server.ThreadingHTTPServer.request_queue_size = str, 100
+http.server.ThreadingHTTPServer(("", 8000), Handler).serve_forever()
+""")
+    (project.folder / "compose.yaml").write_text("""services:
+      web: {image: "${PYTHON_IMAGE}", command: python3 /app.py, volumes: ["./app.py:/app.py:ro"], ports: [8000]}""")
+    code, result = project.blackstart.call("audit", str(project.folder), "--only=pause", "--recovery=10", "--json")
+    assert (code, [it["id"] for it in result.get("findings", ())]) == (1, ["overload:web"]), project.blackstart.said()

@@ -26,7 +26,7 @@ def convert(tmp_path):
     ("kind", "fields", "expected"),
     [
         ("PodChaos", "action: pod-kill, gracePeriod: 5", "action: pod-delete, with: {grace: 5s}"),
-        ("PodChaos", "action: pod-failure, mode: fixed, value: '2'", "action: crash, for: 1m30s"),
+        ("PodChaos", "action: pod-failure, mode: fixed, value: '2'", "action: crash, for: 90s"),
         ("PodChaos", "action: container-kill, containerNames: [app], duration: null", "action: crash, for: 1s"),
         ("NetworkChaos", "action: delay, delay: {latency: 90ms, jitter: 10ms}", "with: {delay: 80ms, jitter: 20ms}"),
         (

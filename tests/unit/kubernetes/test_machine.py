@@ -1,0 +1,128 @@
+"""Which pod a node is, and what may be done to it, against a namespace in memory."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from blackstart.errors import FaultRefused, InputError
+from chaos.kubernetes import discovery, permissions, site
+from chaos.kubernetes.api import Api
+from chaos.kubernetes.machine import with_clients
+from chaos.kubernetes.pods import ZONE, Pod, selects
+from chaos.kubernetes.settings import Kubernetes
+from chaos.machines.registry import connect
+from chaos.systems.external.file import TargetFile
+
+SELECTOR = {"matchLabels": {"app": "web"}}
+
+
+class Namespace:
+    def __init__(self, folder):
+        self.folder, self.pods = folder, {}
+        self.objects = {"deployments": [{"metadata": {"name": "web"}, "spec": {"selector": SELECTOR}}]}
+
+    def add(self, name, zone, owner="web-5d8f", **spec):
+        owners = [{"kind": "ReplicaSet", "name": owner, "controller": True}]
+        meta = {"name": name, "uid": name, "namespace": "shop", "labels": {"app": "web"}, "ownerReferences": owners}
+        status = {
+            "conditions": [{"type": "Ready", "status": "True"}],
+            "containerStatuses": [{"name": "app", "containerID": f"cri://{name}", "state": {"running": {}}}],
+        }
+        spec |= {"nodeName": f"node-{zone}", "containers": [{"name": "app"}]}
+        self.pods[name] = Pod.of({"metadata": meta, "spec": spec, "status": status})
+
+    def items(self, resource, *_):
+        return self.objects.get(resource, [])
+
+    def request(self, method, path):
+        return {"metadata": {"labels": {ZONE: path[-1]}}}
+
+    def record(self, **nodes):
+        written = {"kubernetes": {"context": "c", "namespace": "shop"}, "nodes": nodes or {"web": {}}}
+        return discovery.discover(TargetFile.model_validate(written), self.folder / "targets.yaml", "bs000001")
+
+
+@pytest.fixture
+def namespace(tmp_path, monkeypatch):
+    made = Namespace(tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.setattr(site, "Api", lambda _: made)
+    monkeypatch.setattr(site, "PodWatch", lambda *_: SimpleNamespace(pods=lambda: made.pods))
+    monkeypatch.setattr(permissions, "require", lambda *_: None)
+    for name, zone in {"one": "a", "two": "a", "three": "b"}.items():
+        made.add(name, zone)
+    return made
+
+
+def test_a_replacement_takes_over_the_node_for_every_process(namespace):
+    (record := namespace.record()).save()
+    machine = connect(record)
+    del namespace.pods["three"]
+    namespace.add("of-another-workload", "b", owner="web-canary-77")
+    assert machine.process("web-3") is None
+    namespace.add("new", "b")
+    namespace.add("elsewhere", "a")
+    assert machine.process("web-3") == "new"
+    namespace.add("first-by-name", "b")
+    assert connect(record).process("web-3") == "new"
+
+
+def test_a_fault_of_a_zone_is_refused_once_one_of_its_pods_has_left_it(namespace):
+    machine = connect(namespace.record())
+    machine.check("pod-delete", ["web-1", "web-2"], ())
+    del namespace.pods["two"]
+    namespace.add("new", "b")
+    with pytest.raises(FaultRefused, match="web-2 has moved from zone a to b"):
+        machine.check("pod-delete", ["web-1", "web-2"], ())
+
+
+def test_disruption_budgets_count(namespace):
+    budget = {"metadata": {"name": "most"}, "spec": {"selector": SELECTOR}, "status": {"disruptionsAllowed": 1}}
+    namespace.objects["poddisruptionbudgets"] = [budget]
+    machine = connect(namespace.record())
+    assert not machine.over_budget(["web-1"])
+    assert "most allows 1" in machine.over_budget(["web-1", "web-3"])
+
+
+@pytest.mark.parametrize("fault", ["node-cordon", "restart"])
+def test_what_the_target_file_does_not_allow_is_refused(namespace, fault):
+    with pytest.raises(FaultRefused):
+        connect(namespace.record()).check(fault, ["web-1"], ())
+
+
+def test_a_pod_on_the_network_of_its_node_is_no_target(namespace):
+    namespace.add("four", "c", hostNetwork=True)
+    with pytest.raises(InputError, match="four cannot be a target: it has hostNetwork"):
+        namespace.record()
+
+
+def test_a_pod_is_named_once(namespace):
+    with pytest.raises(InputError, match="more than once"):
+        namespace.record(web={}, again={"labels": {"app": "web"}})
+
+
+@pytest.mark.parametrize(
+    ("operator", "values", "expected"),
+    [
+        ("In", ["x"], "yes no no"),
+        ("NotIn", ["x"], "no yes yes"),
+        ("Exists", [], "yes yes no"),
+        ("DoesNotExist", [], "no no yes"),
+    ],
+)
+def test_expressions_in_selectors(operator, values, expected):
+    selector = {"matchExpressions": [{"key": "k", "operator": operator, "values": values}]}
+    assert ["yes" if selects(selector, it) else "no" for it in ({"k": "x"}, {"k": "y"}, {})] == expected.split()
+
+
+def test_the_clients_of_a_zone_lose_only_what_all_its_nodes_lose():
+    cut = {("a1", "b1"), ("a1", "a2")}
+    assert with_clients(cut, {"a1": "a", "a2": "a", "b1": "b"}) - cut == {("a1", "client-b")}
+
+
+@pytest.mark.parametrize("text", ["current-context: prod\ncontexts: [{name: prod}]", "token: sesame: [", ""])
+def test_another_context_is_never_used_and_no_token_is_quoted(tmp_path, text):
+    (tmp_path / "config").write_text(text)
+    with pytest.raises(InputError) as refusal:
+        Api(Kubernetes(context="staging", namespace="shop", kubeconfig=str(tmp_path / "config")))
+    assert "sesame" not in str(refusal.value)

@@ -12,6 +12,7 @@ from __future__ import annotations
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -41,6 +42,8 @@ from reports.rundir import CheckResult
 from reports.rundir.history import WRITES
 
 PROGRESS_S: Final = 15.0
+PROGRESS_ROUNDS_MAX, ATTEMPTS_MIN = 8, 4
+KINDS_OF_WRITE: Final = {"write": WRITES, "transaction": frozenset({"twrite"})}
 SETTLE_S: Final = 40.0
 ANSWER_S: Final = 3.0
 """The longest that a client waits for an answer, with room to spare."""
@@ -202,13 +205,18 @@ def _play(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
 
 def _progress(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
     """End the faults, except that a minority may be down, and wait for writes to succeed."""
-    sim, before = cluster.sim, Counter(cluster.succeeded)
+    sim, before, healed_s, healed_ns = cluster.sim, Counter(cluster.succeeded), cluster.sim.now, cluster.now_ns()
     faults.heal(cluster.scenario.dark)
-    try:
-        sim.run_until(lambda: _serves(cluster) and not _missing(cluster, before), PROGRESS_S, every_s=GLANCE_S)
-    except ConditionNotMet:
-        return Finding(PROGRESS, f"{PROGRESS_S:g} s after the healing: {_standstill(cluster, before)}", sim.now)
-    return None
+    for _ in range(PROGRESS_ROUNDS_MAX):
+        with suppress(ConditionNotMet):
+            sim.run_until(lambda: _serves(cluster) and not _missing(cluster, before), PROGRESS_S, every_s=GLANCE_S)
+            return None
+        # A light load may hardly have tried the kind of write that is missing.
+        sent = Counter(op.op for op in cluster.history if op.invoked_ns >= healed_ns)
+        rare = {name for name, kinds in KINDS_OF_WRITE.items() if sum(sent[op] for op in kinds) < ATTEMPTS_MIN}
+        if not (_serves(cluster) and rare.issuperset(_missing(cluster, before))):
+            break
+    return Finding(PROGRESS, f"{sim.now - healed_s:.0f} s after the healing: {_standstill(cluster, before)}", sim.now)
 
 
 def _recovery(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
@@ -274,7 +282,7 @@ def _serves(cluster: ExploredCluster) -> bool:
 def _missing(cluster: ExploredCluster, before: Counter[str]) -> list[str]:
     """The kinds of write in the load with no acknowledgement since ``before``."""
     missing = []
-    for name, kinds in (("write", WRITES), ("transaction", {"twrite"})):
+    for name, kinds in KINDS_OF_WRITE.items():
         sent = [op for op in cluster.scenario.ops if op in kinds]
         if sent and all(cluster.succeeded[op] <= before[op] for op in sent):
             missing.append(name)

@@ -14,6 +14,7 @@ from blackstart.errors import InputError
 from chaos import cli
 from chaos.commands import explore as command
 from chaos.explore import workers
+from chaos.explore.faults import ExploredFaults
 from chaos.explore.feedback import Corpus
 from chaos.explore.generator import generate
 from chaos.explore.play import Finding, play
@@ -175,3 +176,17 @@ def test_a_move_that_an_expired_control_plane_refuses_is_no_finding(monkeypatch)
     move = Action("move", 0.3, 0.0, [], {"of": 0, "pick": 0})
     assert play(replace(CALM, storage=6, method=[move])).finding is None
     assert refused
+
+
+def test_a_load_that_sends_no_write_for_a_while_is_no_lack_of_progress(monkeypatch):
+    heal = ExploredFaults.heal
+
+    def then_pause_the_load(faults, *dark):
+        if dark:
+            faults.cluster.set_load(0)
+            faults.sim.loop.call_later(20, faults.cluster.set_load)
+        heal(faults, *dark)
+
+    monkeypatch.setattr(ExploredFaults, "heal", then_pause_the_load)
+    outcome = play(CALM)
+    assert (outcome.finding, outcome.virtual_s > 20) == (None, True)

@@ -33,6 +33,7 @@ from cluster.runtime.state import write_private
 LOG_LINES = 2000
 RETURN_S = 90.0
 """How long an undo waits for a pod to run. Whether it came back is for the game day to judge."""
+NO_REMOUNT = ("disk-full", "slow-disk", "bit-rot")
 PLACES = "pods.json"
 
 
@@ -225,10 +226,25 @@ class PodsWithAgents(Pods, OnAgents):
             raise FaultRefused(f"the agent could not bring {node} back: {error.reason}", hint=hint) from None
         return [step("replace_if_dead", process=self.identity(node), path=pod.path(), body=body)]
 
-    def shared_disk(self, node: str) -> str:
-        if not self._existing(node).controller:
-            return "its volume is mounted again only for a new pod, and no workload would create one"
-        return super().shared_disk(node)
+    def _is_back(self, node: str) -> bool:
+        pod = self.pod(node)
+        if (
+            pod
+            and pod.controller == "StatefulSet"
+            and not pod.ending
+            and self.host_of(node).call("dead_disks", uid=pod.uid)
+        ):
+            # It came before the kubelet had unmounted the volume of the one before.
+            self.site.api.delete(pod.path(), preconditions={"uid": pod.uid}, gracePeriodSeconds=1)
+            return False
+        return super()._is_back(node)
+
+    def require_own_disks(self, fault: str, nodes: Sequence[str], otherwise: str = "") -> None:
+        super().require_own_disks(fault, nodes, otherwise)
+        for node in nodes if fault not in NO_REMOUNT else ():
+            if self._existing(node).controller != "StatefulSet":
+                why = "only a StatefulSet waits for the old pod to release it"
+                raise FaultRefused(f"the volume of {node} would stay broken: {why}", hint=otherwise or None)
 
     def _sides(self, pairs: Collection[Pair]) -> Sides:
         return super()._sides(with_clients(pairs, {name: it.az for name, it in self.nodes.items()}))

@@ -27,8 +27,8 @@ from typing import Any
 from cluster.runtime.hostops import CGROUPS, OpFailed, answer, boot_clock, op, start_time
 from cluster.runtime.swarm import outpost  # noqa: F401 (its operations mirror files and read the clock)
 from cluster.runtime.victimops import agent
-from cluster.runtime.victimops.disks import mounts, own_disk
-from cluster.runtime.victimops.inside import Process, alive, enter, pids
+from cluster.runtime.victimops.disks import mounts, own_disk, write_and_sync
+from cluster.runtime.victimops.inside import Process, alive, enter, pids, wait_until
 from cluster.runtime.victimops.limits import groups_of
 
 SOCKET = "/run/worker.sock"
@@ -97,6 +97,19 @@ def pod_disk(process: Process, path: str, uid: str) -> str:
     if not own:
         raise OpFailed(f"{path} is not a volume that the kubelet mounts for this pod")
     return f"/proc/1/root{own[0]}"
+
+
+@op
+def dead_disks(uid: str) -> list[str]:
+    """The device numbers of a pod's volumes that have been shut down."""
+    own = (it for it in mounts(1) if f"/pods/{uid}/volumes/" in it["path"] and it["type"] == "ext4")
+    return [it["number"] for it in own if write_and_sync(f"/proc/1/root{it['path']}") == "EIO"]
+
+
+@op
+def await_unmount(numbers: Sequence[str], timeout_s: float) -> None:
+    if not wait_until(lambda: all(it["number"] not in numbers for it in mounts(1)), timeout_s):
+        raise OpFailed("the kubelet has not unmounted its volume")
 
 
 @op

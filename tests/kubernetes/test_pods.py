@@ -16,7 +16,7 @@ REDIS = """
  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 100Mi}}}}
 ---
 apiVersion: apps/v1
-kind: Deployment
+kind: StatefulSet
 metadata: {name: redis}
 spec:
   selector: {matchLabels: {app: redis}}
@@ -97,7 +97,7 @@ def test_etcd_survives_the_partition_and_the_power_off_of_its_leader(namespace):
 
 def test_the_loss_of_redis_is_found(namespace, monkeypatch):
     monkeypatch.setenv("BLACKSTART_CLIENT_PASSWORD", "sesame")
-    namespace.deploy(REDIS, "deployment/redis")
+    namespace.deploy(REDIS, "statefulset/redis")
     name_targets(namespace, "nodes: {redis: {health: {tcp: 6379}}}\nload: {client: redis}")
     day = playbook(namespace, {"action": "power-off", "for": 3}, load={"rate": 50, "users": 4})
     code, failed = namespace.play(day, TARGETS)

@@ -103,9 +103,11 @@ class PodCluster(LinkedCluster):
     def _replace_pod(self, name: str) -> None:
         watch = self.site.watch()
         if old := self.pod(name):
+            dead = self.host_of(name).call("dead_disks", uid=old.uid)
             self.site.api.delete(old.path(), preconditions={"uid": old.uid})
             if not watch.wait_for(lambda: old.uid not in watch.pods(), REMOVAL_S):
                 raise NodeFailed(f"the old pod of {name} does not end; is the Kubernetes node {old.host} down?")
+            self.host_of(name).call("await_unmount", numbers=dead, timeout_s=REMOVAL_S)
         spec = manifests.pod_spec(self.site.settings, manifests.module(program.__name__, name), self._volumes(name))
         spec["containers"].append(
             spec["containers"][0]

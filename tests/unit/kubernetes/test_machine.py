@@ -7,7 +7,7 @@ import pytest
 from blackstart.errors import FaultRefused, InputError
 from chaos.kubernetes import discovery, permissions, site
 from chaos.kubernetes.api import Api
-from chaos.kubernetes.machine import with_clients
+from chaos.kubernetes.machine import PodsWithAgents, with_clients
 from chaos.kubernetes.pods import ZONE, Pod, selects
 from chaos.kubernetes.settings import Kubernetes
 from chaos.machines.registry import connect
@@ -94,6 +94,14 @@ def test_a_pod_on_the_network_of_its_node_is_no_target(namespace):
     namespace.add("four", "c", hostNetwork=True)
     with pytest.raises(InputError, match="four cannot be a target: it has hostNetwork"):
         namespace.record()
+
+
+def test_the_disk_of_a_deployment_may_be_filled_but_not_shut_down(namespace, monkeypatch):
+    monkeypatch.setattr(PodsWithAgents, "shared_disk", lambda *_: "")
+    machine = PodsWithAgents("bs000001", namespace.record().members, namespace.folder)
+    machine.require_own_disks("disk-full", ["web-1"])
+    with pytest.raises(FaultRefused, match="would stay broken"):
+        machine.require_own_disks("power-off", ["web-1"])
 
 
 def test_a_pod_is_named_once(namespace):

@@ -42,6 +42,7 @@ _STATUS: dict[str, int] = {
 }
 """HTTP status where it is not 400."""
 
+MESSAGE_CHARACTERS_MAX = 1 << 15
 _CAPITAL_MESSAGE = frozenset(
     {
         "TransactionCanceledException",
@@ -69,7 +70,7 @@ def error_body(error: ApiError) -> bytes:
     """The JSON body of an error."""
     body: dict[str, Any] = {"__type": _NAMESPACE.get(error.kind, _DYNAMODB) + error.kind}
     if error.message:
-        body["Message" if error.kind in _CAPITAL_MESSAGE else "message"] = error.message
+        body["Message" if error.kind in _CAPITAL_MESSAGE else "message"] = _shortened(error.message)
     if error.extra:
         body.update(error.extra)
     return _encode(body)
@@ -78,3 +79,9 @@ def error_body(error: ApiError) -> bytes:
 def request_id(rng: _Bits) -> str:
     """A request id as DynamoDB shapes it: 52 characters of ``[0-9A-Z]``, unique for practical purposes (192 bits)."""
     return f"{rng.getrandbits(192):048X}AAJG"
+
+
+def _shortened(message: str) -> str:
+    """A message may quote a value of megabytes, and its end says what is wrong with it."""
+    half = MESSAGE_CHARACTERS_MAX // 2
+    return message if len(message) <= MESSAGE_CHARACTERS_MAX else f"{message[:half]}...{message[-half:]}"

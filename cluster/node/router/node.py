@@ -147,7 +147,7 @@ class Router:
         except NotAtHand:
             return False
         yield
-        checked = operation.check(read_body(request.body))
+        checked = operation.check(read_body(request.body, one_item=True))
         if who.user or ":" in checked.table:  # policies decide, also about the ARN of another account's table
             return False
         table = self.routes.table(catalog_name(who.account, checked.table))
@@ -225,7 +225,7 @@ class Router:
         content = request.body
         if "content-encoding" in request.headers:
             content = expand(content, request.headers["content-encoding"], BODY_BYTES_MAX)
-        body = read_body(content)
+        body = read_body(content, one_item=isinstance(operation, DataOperation))
         services = self.services.of(who, operation.name, body)
         if self.mark is not None:
             services.mark = partial(self.mark, request)

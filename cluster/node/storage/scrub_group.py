@@ -15,6 +15,7 @@ from typing import Any, Protocol
 
 from cluster.core import scrub
 from cluster.node.replicas.reference import Reference
+from cluster.node.rpc import RpcError
 from cluster.store.digest import Digest, leaf_range
 
 CALL_S = 2.0
@@ -32,7 +33,7 @@ HEAL_LOOK_MAX_S = 4.0
 
 
 class ScrubCalls(Protocol):
-    """The RPC and clock interface that a scrub uses. ``call`` may raise any exception if a node does not answer."""
+    """The RPC and clock interface that a scrub uses. ``call`` raises :class:`RpcError` if a node does not answer."""
 
     async def call(self, node: str, method: str, params: Any, timeout_s: float) -> Any: ...
 
@@ -118,7 +119,7 @@ async def scrub_group(
     result = Scrubbed(group, digest_s=digest_s)
     try:
         slot = await _barrier(calls, group, leader, members)
-    except Exception as error:
+    except RpcError as error:
         result.error = f"no barrier: {error}"
         return result
     result.slot = slot
@@ -149,14 +150,14 @@ async def scrub_group(
 
 async def _barrier(calls: ScrubCalls, group: str, leader: str, members: Sequence[str]) -> int:
     """Ask the leader to propose a scrub barrier and return its slot, retrying across leader changes."""
-    refusal: Exception = LookupError("the group has no members")
+    refusal = RpcError("no-members")
     for asked in range(BARRIER_ROUNDS):
         if asked:
             await calls.sleep(BARRIER_PAUSE_S)
         for at, node in enumerate(dict.fromkeys((leader, *members))):
             try:
                 return int((await calls.call(node, "barrier", {"group": group}, CALL_S))["slot"])
-            except Exception as error:
+            except RpcError as error:
                 refusal = error if at == 0 else refusal
     raise refusal
 
@@ -167,8 +168,8 @@ async def _digest(calls: ScrubCalls, group: str, node: str, slot: int, within_s:
     params = {"group": group, "slot": slot, "timeout_s": wait_s}
     try:
         said: Mapping[str, Any] = await calls.call(node, "digest", params, wait_s + 1.0)
-    except Exception as error:
-        busy = getattr(error, "code", "") == "not-yet"
+    except RpcError as error:
+        busy = error.code == "not-yet"
         if busy and within_s > wait_s:
             return await _digest(calls, group, node, slot, within_s - wait_s)
         return BarrierAnswer(node, error=str(error) or type(error).__name__, busy=busy)
@@ -181,7 +182,7 @@ async def _reference(result: Scrubbed, rebuild: Rebuild, slot: int) -> str | Non
     """Rebuild a group's rows from the archive and return their digest; None if it is incomplete or unreadable."""
     try:
         copy = await rebuild(slot)
-    except Exception as error:
+    except Exception as error:  # only the controller reads the archive, with any client
         result.problems.append(f"the archive cannot be read: {error}")
         return None
     result.problems += copy.problems
@@ -217,7 +218,7 @@ async def _locate(
                 continue
             difference.start, difference.end = leaf_range(leaf)
             await _first_item(calls, result, leader, members, difference, leaf, agreement, rebuild)
-        except Exception as error:
+        except RpcError as error:
             difference.what = difference.what or f"not located: {error}"
 
 
@@ -245,7 +246,10 @@ async def _first_item(
         right = rows[agreement.good[0]]
     else:
         assert rebuild is not None
-        right = (await rebuild(slot)).digest(leaf).rows
+        try:
+            right = (await rebuild(slot)).digest(leaf).rows
+        except Exception as error:  # as in _reference
+            raise RpcError("archive-unreadable", str(error)) from error
     first = scrub.first_row(right, rows[difference.node])
     if first is not None:
         difference.key, difference.what, difference.slot = first.key, first.what, slot
@@ -266,7 +270,7 @@ async def _heal(
         params = {"group": group, "why": why, "sources": list(agreement.good)}
         try:
             await calls.call(difference.node, "rebuild-replica", params, CALL_S)
-        except Exception as error:
+        except RpcError as error:
             difference.what += f"; not healed: {error}"
     pause_s, limit_s = HEAL_LOOK_S, HEAL_S * result.digest_s / DIGEST_S
     while calls.now() - began < limit_s and any(d.healed_s is None for d in result.differences):
@@ -274,7 +278,7 @@ async def _heal(
         pause_s = min(2 * pause_s, HEAL_LOOK_MAX_S)
         try:
             slot = await _barrier(calls, group, leader, members)
-        except Exception:
+        except RpcError:
             continue
         said = {node: (await _digest(calls, group, node, slot, result.digest_s)).digest for node in members}
         settled = scrub.judge({n: d for n, d in said.items() if d is not None}, len(members))

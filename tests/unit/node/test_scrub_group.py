@@ -67,3 +67,15 @@ def test_a_hand_over_is_waited_for() -> None:
 
 def test_a_group_that_nobody_leads_is_told_of_with_what_its_last_leader_said() -> None:
     assert scrubbed(elected_s=1e9).error == "no barrier: not-leader: storage-a1"
+
+
+@pytest.mark.parametrize("broken", ["barrier", "digest"])
+def test_a_bug_is_not_taken_for_a_node_that_does_not_answer(broken: str) -> None:
+    class Buggy(HandingOver):
+        async def call(self, node: str, method: str, params: Any, timeout_s: float) -> Any:
+            if method == broken:
+                raise TypeError
+            return await super().call(node, method, params, timeout_s)
+
+    with pytest.raises(TypeError):
+        asyncio.run(scrub_group(Buggy(0.0), "g", "storage-b1", MEMBERS))

@@ -70,3 +70,16 @@ def test_bodies_that_are_no_json_object(body: bytes) -> None:
 def test_a_body() -> None:
     expected: dict[str, Any] = {"a": [1, None, {"b": "é"}]}
     assert read_body(json.dumps(expected).encode()) == expected
+
+
+def test_a_long_message_keeps_both_ends() -> None:
+    body = error_body(ApiError("ValidationException", f"Value '{'x' * 5_000_000}' is too long"))
+    assert len(body) < 40_000
+    assert (b"Value 'xx" in body, b"xx' is too long" in body) == (True, True)
+
+
+def test_an_item_of_millions_of_values_is_refused_before_it_is_decoded() -> None:
+    widest = b'{"Item":{"v":{"L":[' + b",".join([b'{"S":""}'] * 409_000) + b"]}}}"
+    assert read_body(widest, one_item=True)
+    with pytest.raises(ApiError, match="Item size has exceeded"):
+        read_body(widest * 4, one_item=True)

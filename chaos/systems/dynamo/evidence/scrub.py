@@ -23,6 +23,7 @@ from cluster.core import archive
 from cluster.core.archive import ChainOwner
 from cluster.core.splits import lineage
 from cluster.node.replicas.reference import Reference, read_manifests
+from cluster.node.rpc import RpcError
 from cluster.node.storage.scrub_group import ReplicaDifference, Scrubbed, ScrubCalls, scrub_group
 from cluster.node.storage.scrub_service import as_event
 from cluster.runtime.base import Cluster
@@ -101,7 +102,10 @@ class ControlCalls:
         self._control = control
 
     async def call(self, node: str, method: str, params: Any, timeout_s: float) -> Any:
-        return self._control.call(node, method, params, timeout_s)
+        try:
+            return self._control.call(node, method, params, timeout_s)
+        except Exception as error:  # each kind of cluster has its own
+            raise RpcError(getattr(error, "code", "no-answer"), str(error)) from error
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)  # noqa: ASYNC251  # nothing else runs in this thread's loop

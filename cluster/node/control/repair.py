@@ -38,6 +38,8 @@ class Repair:
         self._missing: dict[tuple[str, int], float] = {}  # since when a node reports without a replica it should hold
         self.replaced_at: dict[str, float] = {}
         """By zone: when a replica last came in there."""
+        self._asked: dict[tuple[str, int], asyncio.Task[bool]] = {}
+        """Calls to leaders, by group and new replica. They last as long as a copy, so the loop does not await them."""
         self._nothing_to_do: object = None
         """As of what there was nothing to do, and nothing that time alone would bring."""
 
@@ -47,6 +49,8 @@ class Repair:
         if as_of == self._nothing_to_do:
             return
         self._missing = {key: since for key, since in self._missing.items() if key[0] in catalog.groups}
+        swaps = {(name, it.swap.add.replica) for name, it in catalog.groups.items() if it.swap is not None}
+        self._asked = {key: call for key, call in self._asked.items() if key in swaps}
         moved = 0
         for name in sorted(catalog.groups):
             group = catalog.groups.get(name)
@@ -278,7 +282,12 @@ class Repair:
         return True
 
     async def _advance(self, group: GroupRecord, swap: Swap) -> None:
-        fleet = self._state.fleet
+        fleet, key = self._state.fleet, (group.group, swap.add.replica)
+        if key in self._asked and not self._asked[key].done():
+            return
+        if key in self._asked and self._asked.pop(key).result():
+            await self._complete(group, swap)
+            return
         report = fleet.report(swap.add.node)
         if report is None or report.disk != swap.add.disk:
             if report is not None or fleet.silent_s(swap.add.node) > self._replace_after_s:
@@ -292,7 +301,6 @@ class Repair:
         stalled = [it.node for it in crowded([m.candidate for m in group.members]) if fleet.report(it.node)]
         if claim is None and not stalled:
             return
-        member = (swap.add.replica, swap.add.node, swap.add.az, swap.add.rack)
         try:
             if not swap.created:
                 if not self._is_there(group, swap.add):
@@ -300,15 +308,27 @@ class Repair:
                 # Before the group hears of it: whoever acts next must not make it anew once it can have promised.
                 group = msgspec.structs.replace(group, swap=msgspec.structs.replace(swap, created=True))
                 await self._state.commit(groups=(group,))
-            if claim is None:
-                for node in stalled:
-                    self._state.rpc.notify(node, "swap", (group.group, member, swap.remove))
-                return
-            await self._state.rpc.call(claim[0].node, "swap", (group.group, member, swap.remove), CHANGE_TIMEOUT_S)
         except RpcError as error:
             if error.code == "lost-votes":
                 await self._abandon(group, swap)  # made by a call whose answer did not come, and lost since
             return  # it goes on by itself, or is asked again at the next step
+        plan = (group.group, (swap.add.replica, swap.add.node, swap.add.az, swap.add.rack), swap.remove)
+        if claim is not None:
+            self._asked[key] = self._state.world.spawn(self._ask(claim[0].node, plan), "swap")
+            return
+        for node in stalled:
+            self._state.rpc.notify(node, "swap", plan)
+
+    async def _ask(self, leader: str, plan: object) -> bool:
+        """Whether the new replica is in."""
+        try:
+            await self._state.rpc.call(leader, "swap", plan, CHANGE_TIMEOUT_S)
+        except RpcError:
+            return False
+        self._state.kick()
+        return True
+
+    async def _complete(self, group: GroupRecord, swap: Swap) -> None:
         members = (*(m for m in group.members if m.replica != swap.remove), swap.add)
         done = msgspec.structs.replace(group, members=members, swap=None)
         await self._state.commit(groups=(done,))

@@ -73,7 +73,7 @@ def test_a_body() -> None:
 
 
 def test_a_long_message_keeps_both_ends() -> None:
-    body = error_body(ApiError("ValidationException", f"Value '{'x' * 5_000_000}' is too long"))
+    body = errors.error_body(ApiError("ValidationException", f"Value '{'x' * 5_000_000}' is too long"))
     assert len(body) < 40_000
     assert (b"Value 'xx" in body, b"xx' is too long" in body) == (True, True)
 

@@ -1,11 +1,14 @@
-"""A group with two voters in one zone outlives the loss of the third; groups that are lost block no other's repair."""
+"""Repair works with two voters in one zone, and a repair that is slow or stuck holds up nothing else."""
 
 import pytest
 
 from chaos.explore.cluster import ExploredCluster
-from chaos.explore.scenario import Scenario
+from chaos.explore.faults import ExploredFaults
+from chaos.explore.injections import INJECTIONS
+from chaos.explore.scenario import Action, Scenario
 from cluster.node.control.repair import SWAPS_PER_STEP_MAX
 from cluster.node.control.state import ControlState
+from cluster.node.replicas.groups import GroupServices
 
 pytestmark = pytest.mark.long
 
@@ -41,3 +44,16 @@ def test_groups_without_a_quorum_do_not_use_up_the_repairs_of_a_step():
         sim.crash("storage-c1")
         sim.restart("storage-c1", wipe=True)
         sim.run_until(lambda: sim.count("replacement-done", group=last), 30, every_s=0.2)
+
+
+def test_a_table_is_created_while_replicas_are_being_copied(monkeypatch):
+    monkeypatch.setattr(GroupServices, "_caught_up", lambda *_: False)
+    with ExploredCluster(Scenario(seed=1, storage=3, partitions=SWAPS_PER_STEP_MAX, tables=True), None) as cluster:
+        sim = cluster.sim
+        cluster.deploy()
+        sim.crash("storage-c1")
+        sim.restart("storage-c1", wipe=True)
+        sim.run_until(lambda: sim.count("replacement-began") == SWAPS_PER_STEP_MAX, 3)
+        active = sim.count("table-active")
+        ExploredFaults(cluster, INJECTIONS).apply(1, Action("make-table", 0, 0, [], {"pick": 0}))
+        sim.run_until(lambda: sim.count("table-active") > active, 1)

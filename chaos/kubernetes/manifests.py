@@ -11,7 +11,7 @@ ACCOUNT = "blackstart-agent"
 USER = 65532
 CAPABILITIES = (
     *("SYS_ADMIN", "SYS_PTRACE", "SYS_CHROOT"),  # to enter a target's namespaces, and to shut its file system down
-    *("NET_ADMIN", "NET_RAW"),  # nftables, netem and iptables
+    *("NET_ADMIN", "NET_RAW", "NET_BIND_SERVICE"),  # nftables, netem, iptables, and a trial name server
     *("KILL", "DAC_OVERRIDE", "SETUID", "SETGID"),  # targets run as other users
 )
 _RUN = "import sys,runpy,blackstart.__main__ as b;b.expose();runpy.run_module(sys.argv.pop(1),run_name='__main__')"

@@ -36,6 +36,10 @@ Patience = Annotated[
 ]
 
 
+RollingFault = Literal["restart", "pod-evict", "pod-delete"]
+"""What a rolling restart is unrolled into."""
+
+
 class _Targeted(_Action):
     targets: str = Field(pattern=NAME_PATTERN, description="a name from 'targets'")
 
@@ -70,7 +74,7 @@ def action_of(fault: type[AnyFault]) -> type[FaultAction]:
     except ValidationError:
         default = ...
     fields: dict[str, Any] = {"action": (Literal[fault.name], ...), "with_": (fault.takes, default)}
-    if fault.name == "restart":  # a rolling restart is unrolled into these
+    if fault.name in get_args(RollingFault):
         about = "waits until no fault is active, all groups have their voters, and earlier ones are over"
         fields["alone"] = (bool, Field(default=False, description=about))
     bases: Any = FaultAction if fault.permanent else (FaultAction, LastingAction)
@@ -111,7 +115,7 @@ class RollingOptions(Strict):
 
     every: Duration = Field(default=4.0, description="from one node's stop to the next, at the earliest")
     down: Duration = Field(default=0.5, description="how long each stays down")
-    by: Literal["restart", "pod-evict", "pod-delete"] = Field(default="restart", description="the fault for each node")
+    by: RollingFault = Field(default="restart", description="the fault for each node")
     patience: Duration = Field(default=300.0, description="how long a node's turn may wait for the one before it")
 
 

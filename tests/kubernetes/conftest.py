@@ -72,7 +72,7 @@ class Namespace:
 
 
 @pytest.fixture
-def namespace(kubernetes, tmp_path, monkeypatch):
+def namespace(kubernetes, tmp_path, monkeypatch, request):
     made = Namespace(kubernetes, tmp_path)
     settings = {
         "KUBECONFIG": tmp_path / "kubeconfig",
@@ -90,6 +90,8 @@ def namespace(kubernetes, tmp_path, monkeypatch):
         for process in made.blackstart.started:
             process.kill()
         print(made.blackstart.said(), file=sys.stderr)
+        if request.session.testsfailed:
+            print(made.kubectl("get", "pods"), file=sys.stderr)
         wait_until(lambda: not made.leftovers(), 90, made.leftovers, every_s=3)
     finally:
         kubernetes.kubectl("delete", "namespace", made.name, "--wait=false")

@@ -16,7 +16,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.send_response_only(204)
         self.end_headers()
 http.server.HTTPServer(("", 8000), Handler).serve_forever()"""
-DATABASE = ("-m", "blackstart", "serve", "--listen=0.0.0.0", "--accept-any-credentials")
+DATABASE = ("-m", "blackstart", "serve", "--listen=0.0.0.0")
+KEYS = ("--env=BLACKSTART_ACCESS_KEY=canary", "--env=BLACKSTART_SECRET_KEY=sesame")
+SECRETS = ("HOOK_TOKEN=sesame", "AWS_ACCESS_KEY_ID=canary", "AWS_SECRET_ACCESS_KEY=sesame")
 GET = "import sys, urllib.request; print(urllib.request.urlopen(sys.argv[1]).read().decode())"
 
 
@@ -24,7 +26,7 @@ def test_canaries(namespace):
     kubectl, image = namespace.kubectl, namespace.cluster.image
 
     def start(name, *argv):
-        kubectl("run", name, f"--image={image}", "--command", "--", "python", *argv)
+        kubectl("run", name, f"--image={image}", *KEYS, "--command", "--", "python", *argv)
 
     def paged(state):
         lines = (line.partition(" ") for line in kubectl("logs", "pager").splitlines())
@@ -33,7 +35,7 @@ def test_canaries(namespace):
     for name, argv in {"pager": ("-c", PAGER), "db": DATABASE}.items():
         start(name, *argv)
         kubectl("expose", "pod", name, "--port=8000")
-    kubectl("create", "secret", "generic", "hook", "--from-literal=HOOK_TOKEN=sesame")
+    kubectl("create", "secret", "generic", "hook", *(f"--from-literal={it}" for it in SECRETS))
     values = {
         "image": image,
         "zones": ["a", "b"],

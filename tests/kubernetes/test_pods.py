@@ -109,7 +109,12 @@ def test_with_the_api_alone_pods_are_replaced_within_their_budget(namespace, web
     namespace.grant(*namespace.flags)
     assert namespace.blackstart.start("init", *namespace.flags, "--out=.").wait() == 0
     namespace.grant(TARGETS)
-    assert namespace.play(playbook(namespace, {"action": "pod-delete"}, safety={"budget": {"az": 3}}), TARGETS)[0] == 2
+    assert (
+        namespace.play(playbook(namespace, {"action": "pod-delete", "for": 5}, safety={"budget": {"az": 3}}), TARGETS)[
+            0
+        ]
+        == 2
+    )
     assert "PodDisruptionBudget web allows 1" in namespace.blackstart.said()
     assert namespace.pods().keys() == set(web.values())
     rolling = {"action": "rolling-restart", "with": {"by": "pod-evict"}}

@@ -136,7 +136,9 @@ def condition(cluster: Cluster, name: str) -> Snapshot:
         return {"process": []}
     victim = machine_of(cluster).victim(Lease("selftest", 0.0), name, (), everybody=True)
     process, files = victim.process, ("cpu.max", "memory.max", "io.max")
-    offset = call("node_offset", process=process, file=victim.clock_file)
+    folder, _, clock = victim.clock_file.rpartition("/")
+    was_set = call("read_setting", path=folder, name=clock)
+    offset = call("node_offset", process=process, file=victim.clock_file) if was_set else (0, 0)
     limits = {file: call("read_setting", path=victim.cgroup, name=file) for file in files}
     rules = call("run_in", network=process, argv=["nft", "--stateless", "list", "ruleset"]).splitlines()
     links = json.loads(call("run_in", network=process, argv=["ip", "-j", "link"]))

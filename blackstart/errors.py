@@ -64,3 +64,7 @@ class FaultRefused(InputError):
 
 class TargetChanged(PlatformError):
     """A target changed after the fault was prepared. Nothing was injected; prepare the fault again."""
+
+
+class Unobservable(PlatformError):
+    """A machine cannot see its nodes, through no fault of theirs. A game day ends rather than take them for down."""

@@ -94,6 +94,8 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
     """It is refused if other containers share one of these resources with a target."""
     needs_process: ClassVar[bool] = True
     """Whether it has no effect on a node that is down."""
+    replaces: ClassVar[bool] = False
+    """Whether targets that it ends are replaced at once, instead of staying down."""
     breaks_disk: ClassVar[bool] = False
     """Whether file systems must be mounted again afterwards."""
     permanent: ClassVar[bool] = False

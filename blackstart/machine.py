@@ -108,6 +108,10 @@ class Machine(ABC):
         """Connect to a TCP port of a node, for a probe or health check. Raises OSError."""
         return socket.create_connection((self.address(node), port), timeout_s)
 
+    def check_port(self, node: str, port: int, timeout_s: float) -> None:
+        """Raise OSError unless a node accepts a connection at a TCP port."""
+        self.open_connection(node, port, timeout_s).close()
+
     def health_check(self, node: str) -> HealthCheck | None:
         """The result of the platform's own health check, if the node has one."""
         return None

@@ -81,7 +81,7 @@ class Api:
         return {it["key"]: it["value"] for it in self._configuration.auth_settings().values()}
 
     @contextmanager
-    def _response(self, method: str, path: str, body: object, query: Json, timeout_s: float | None) -> Iterator[Any]:
+    def _response(self, method: str, path: str, body: object, query: Json, timeout_s: float) -> Iterator[Any]:
         import urllib3
 
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
@@ -114,7 +114,7 @@ class Api:
             if error.status not in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT):
                 raise
 
-    def lines(self, path: str, timeout_s: float | None = TIMEOUT_S, **query: Any) -> Iterator[bytes]:
+    def lines(self, path: str, timeout_s: float = TIMEOUT_S, **query: Any) -> Iterator[bytes]:
         with self._response("GET", path, None, query, timeout_s) as response:
             yield from response
 

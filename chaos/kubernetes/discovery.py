@@ -18,6 +18,7 @@ from chaos.kubernetes.machine import Pods, PodsWithAgents, unfit
 from chaos.kubernetes.pods import Pod
 from chaos.kubernetes.site import Site
 from chaos.machines.record import TargetRecord
+from chaos.playbook.questions import ADDRESS
 from chaos.systems.external.file import NO_DATA, NODES_MAX, TargetFile, TargetNode
 from cluster.documents.problems import suggest
 
@@ -44,6 +45,10 @@ def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
     if targets.load and (targets.load.client or targets.load.ports) and not settings.image:
         raise InputError(
             "load: it connects to pods, so it has to run in the cluster", hint="Give 'image' under 'kubernetes'."
+        )
+    if targets.load and ADDRESS in (targets.load.host or ""):
+        raise InputError(
+            "load.host: a pod that is replaced gets another address", hint="Name a Service, or use 'ports'."
         )
     with closing(Site(settings, record_id)) as site:
         permissions.require(site.api, settings, permissions.TARGETS, f"--targets {shlex.quote(str(path))}")

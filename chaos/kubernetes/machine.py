@@ -16,11 +16,11 @@ from pathlib import Path
 
 from blackstart.capabilities import Clients, Program
 from blackstart.change import Change, Step, step
-from blackstart.errors import FaultRefused
+from blackstart.errors import FaultRefused, Unobservable
 from blackstart.machine import HealthCheck, MachineNode, Resource
 from blackstart.nodes import Pair, zones_within
 from chaos.kubernetes import streams
-from chaos.kubernetes.api import Json
+from chaos.kubernetes.api import ApiError, Json
 from chaos.kubernetes.on_agents import OnAgents, Sides
 from chaos.kubernetes.pods import OWNER, Pod, selects
 from chaos.kubernetes.settings import Kubernetes
@@ -34,6 +34,10 @@ LOG_LINES = 2000
 RETURN_S = 90.0
 """How long an undo waits for a pod to run. Whether it came back is for the game day to judge."""
 NO_REMOUNT = ("disk-full", "slow-disk", "bit-rot")
+WORKLOADS = ("StatefulSet", "ReplicaSet", "DaemonSet")
+SCRATCH = {"emptyDir", "ephemeral", "csi"}
+"""Volumes that are deleted with their pod."""
+BACK_OFF_S = 330.0
 PLACES = "pods.json"
 
 
@@ -51,7 +55,10 @@ class Pods(Clients):
             self._places = {name: tuple(it) for name, it in json.loads(self._file.read_bytes()).items()}
 
     def pod(self, node: str) -> Pod | None:
-        pods = self.site.watch().pods()
+        try:
+            pods = self.site.watch().pods()
+        except ApiError as error:
+            raise Unobservable(str(error)) from None
         with self._lock:
             pod = pods.get(self._places[node][0])
             if (pod is None or (pod.ending and not pod.running(self.container(node)))) and (
@@ -90,8 +97,12 @@ class Pods(Clients):
 
     def start(self, nodes: Sequence[str]) -> None:
         """Wait for Kubernetes to start them."""
-        deadline = time.monotonic() + RETURN_S
-        while time.monotonic() < deadline and not all(map(self._is_back, nodes)):
+        began = time.monotonic()
+        while away := [node for node in nodes if not self._is_back(node)]:
+            # The starts that we made fail have raised the kubelet's back-off, which is not the system's fault.
+            held = any("StartError" in str(pod.status) for pod in filter(None, map(self.pod, away)))
+            if time.monotonic() - began > (BACK_OFF_S if held else RETURN_S):
+                return
             time.sleep(0.2)
 
     def _is_back(self, node: str) -> bool:
@@ -146,6 +157,12 @@ class Pods(Clients):
     def open_connection(self, node: str, port: int, timeout_s: float) -> socket.socket:
         return streams.forward(self.site.api, self._present(node), port, timeout_s)
 
+    def check_port(self, node: str, port: int, timeout_s: float) -> None:
+        """Port forwarding confirms no connection, so one counts as accepted unless it ends within the timeout."""
+        with self.open_connection(node, port, timeout_s) as connection, suppress(TimeoutError):
+            if not connection.recv(1):
+                raise ConnectionRefusedError("Connection refused")
+
     def output(self, node: str, since_wall_s: float) -> bytes:
         query: Json = {"tailLines": LOG_LINES, "sinceSeconds": int(time.time() - since_wall_s) + 1}
         try:
@@ -186,7 +203,7 @@ def unfit(pod: Pod) -> str:
 
 class PodsWithAgents(Pods, OnAgents):
     """A container that a fault has ended comes back in a new pod, since the kubelet would delay its restart by up to
-    five minutes. The kubelet does restart it if that would lose an ``emptyDir``, or if nobody would replace the pod."""
+    five minutes. The kubelet does restart it if that would lose a volume, or if nobody would replace the pod."""
 
     name = "pods-with-agents"
     missing_hint = ""
@@ -196,8 +213,9 @@ class PodsWithAgents(Pods, OnAgents):
 
     def stop(self, nodes: Sequence[str]) -> None:
         def stop(node: str) -> None:
+            name = self._present(node).container(self.container(node)).get("lifecycle", {}).get("stopSignal", "SIGTERM")
             grace_s = self._present(node).spec["terminationGracePeriodSeconds"]
-            self.host_of(node).call("kill", processes=[self.identity(node)], signal=signal.SIGTERM)
+            self.host_of(node).call("kill", processes=[self.identity(node)], signal=signal.Signals[name])
             self.kill(self.running([node], grace_s))
 
         for_each(self.running(nodes), stop)
@@ -207,7 +225,9 @@ class PodsWithAgents(Pods, OnAgents):
         for node in self.running(nodes):
             pod, process = self._existing(node), self.identity(node)
             file, limit = self.host_of(node).call("process_limit", process=process, uid=pod.uid)
-            replaceable = pod.controller and not any("emptyDir" in it for it in pod.spec.get("volumes", ()))
+            replaceable = pod.controller in WORKLOADS and not any(
+                it.keys() & SCRATCH for it in pod.spec.get("volumes", ())
+            )
             hold[node] = [step("hold_down", process=process, file=file)]
             release[node] = [
                 *(self._remount(node) if remount or replaceable else ()),
@@ -247,7 +267,10 @@ class PodsWithAgents(Pods, OnAgents):
                 raise FaultRefused(f"the volume of {node} would stay broken: {why}", hint=otherwise or None)
 
     def _sides(self, pairs: Collection[Pair]) -> Sides:
-        return super()._sides(with_clients(pairs, {name: it.az for name, it in self.nodes.items()}))
+        zones = {
+            name: it.settings.get("az") or self.site.zone_of(self.host_name(name)) for name, it in self.nodes.items()
+        }
+        return super()._sides(with_clients(pairs, zones))
 
 
 def with_clients(pairs: Collection[Pair], zones: Mapping[str, str]) -> set[Pair]:

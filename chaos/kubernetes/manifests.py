@@ -75,6 +75,7 @@ def agent(settings: Kubernetes, host: str) -> Json:
     spec["volumes"].append({"name": "cgroups", "hostPath": {"path": "/sys/fs/cgroup"}})
     spec["containers"][0]["volumeMounts"].append({"name": "cgroups", "mountPath": "/sys/fs/cgroup"})
     spec["containers"][0]["securityContext"] = {"capabilities": {"drop": ["ALL"], "add": list(CAPABILITIES)}}
+    spec["containers"][0]["resources"] = {}  # or it would not fit on a full node
     return spec
 
 

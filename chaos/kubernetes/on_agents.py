@@ -20,7 +20,7 @@ from blackstart.machine import Machine
 from blackstart.nodes import Pair
 from chaos.kubernetes.api import Json
 from chaos.kubernetes.pods import Pod
-from chaos.kubernetes.site import Site
+from chaos.kubernetes.site import REMOVED, Site
 from chaos.kubernetes.workers import Worker
 from chaos.machines import nft
 from chaos.machines.linux import CLOSED_PORT, MARK, Victim, for_each
@@ -86,7 +86,12 @@ class OnAgents(Remote):
 
     def revert(self, lease: Lease, undo: Sequence[Step], kept_down: Collection[str] = ()) -> Effect | None:
         rest = [step(name, nodes=args["nodes"]) if name == "revive" else (name, args) for name, args in undo]
-        ended = super().revert(lease, undo, kept_down)
+        try:
+            ended = super().revert(lease, undo, kept_down)
+        except HostError as error:
+            if REMOVED not in error.reason:
+                raise
+            ended = Effect("not-confirmed", error.reason)
         return least_confirmed(
             [ended, Machine.revert(self, lease, [it for it in rest if it[0] != "on_nodes"], kept_down)]
         )
@@ -243,6 +248,15 @@ class OnAgents(Remote):
                 "pod_disk", process=process, path=self.nodes[node].data, uid=self._existing(node).uid
             )
         )
+
+    def remove_filler(self, nodes: Sequence[str], file: str) -> list[Step]:
+        claims = {node: self.data_path(node).partition("/volumes/")[2] for node in nodes}
+        return [*super().remove_filler(nodes, file), step("remove_from_volumes", volumes=claims, file=file)]
+
+    def remove_from_volumes(self, volumes: Mapping[str, str], file: str) -> None:
+        """Undo step, for a pod that was replaced meanwhile. Fails while a volume is not mounted, to be tried again."""
+        for node, volume in volumes.items():
+            self.host_of(node).call("remove_from_volume", volume=volume, file=file)
 
     def shared_disk(self, node: str) -> str:
         if not self.nodes[node].device:

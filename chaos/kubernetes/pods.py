@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import threading
+import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TypeVar
@@ -13,7 +14,7 @@ from chaos.kubernetes.api import TIMEOUT_S, Api, ApiError, Json, path_of
 ZONE, HOSTNAME = "topology.kubernetes.io/zone", "kubernetes.io/hostname"
 OWNER, ROLE = "blackstart/owner", "blackstart/role"
 """The labels of all that Blackstart creates."""
-WATCH_S = 20
+WATCH_S, STALE_S = 20, 10.0
 HOPELESS = ("ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
 T = TypeVar("T")
 
@@ -111,7 +112,7 @@ class Pod:
 
 
 class PodWatch:
-    """The pods of a namespace. While the API server is unreachable it raises, rather than show an old state."""
+    """The pods of a namespace. If the API server stays unreachable it raises, rather than show an old state."""
 
     def __init__(self, api: Api, namespace: str, closing: threading.Event) -> None:
         self._api, self._path, self._closing = api, path_of("pods", namespace), closing
@@ -162,9 +163,10 @@ class PodWatch:
                 self._list_again()
 
     def _list_again(self) -> None:
+        deadline = time.monotonic() + STALE_S
         while not self._closing.wait(0.5):
             try:
                 self._list()
                 return
             except Exception as error:
-                self._error = str(error)
+                self._error = str(error) if time.monotonic() > deadline else ""

@@ -19,6 +19,7 @@ from cluster.runtime.base import Process, RuntimeFailed, RuntimeUnusable
 START_S = 180.0
 """The first pod on a node waits for the image."""
 REMOVAL_S = 90.0
+REMOVED = "has been removed from the cluster"
 JOB = "job-name"
 
 
@@ -66,6 +67,8 @@ class Site:
         def connect() -> WorkerSession:
             if self._closing.is_set():
                 raise RuntimeFailed("the connection to the cluster is closed")
+            if host and not self.api.items("nodes", fieldSelector=f"metadata.name={host}"):
+                raise RuntimeFailed(f"{host} {REMOVED}")
             namespace = self.settings.agent_namespace
             pods = self.watch(namespace).labelled(self.labels(role))
             job = next((it.labels[JOB] for it in pods if host in ("", it.host) and not it.ending), None)

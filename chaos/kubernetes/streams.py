@@ -17,8 +17,6 @@ from chaos.kubernetes.pods import Pod
 STDOUT, STATUS = 1, 3
 CHUNK = 1 << 15
 OUTPUT_BYTES_MAX = 4 << 20
-REFUSAL_S = 0.25
-"""Port forwarding confirms no connection. One counts as accepted unless it is refused within this time."""
 
 
 @contextmanager
@@ -83,9 +81,6 @@ def forward(api: Api, pod: Pod, port: int, timeout_s: float) -> socket.socket:
     for _ in ("data", "errors"):  # each channel begins with the port's number
         _receive(stream)
     connection = _as_socket(stream, 0)
-    if select.select([connection], [], [], REFUSAL_S)[0] and not connection.recv(1, socket.MSG_PEEK):
-        connection.close()
-        raise ConnectionRefusedError("Connection refused")
     connection.settimeout(timeout_s)
     return connection
 

@@ -30,6 +30,7 @@ from cluster.runtime.victimops import agent
 from cluster.runtime.victimops.disks import mounts, own_disk, write_and_sync
 from cluster.runtime.victimops.inside import Process, alive, enter, pids, wait_until
 from cluster.runtime.victimops.limits import groups_of
+from cluster.runtime.victimops.services import take_file
 
 SOCKET = "/run/worker.sock"
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
@@ -97,6 +98,15 @@ def pod_disk(process: Process, path: str, uid: str) -> str:
     if not own:
         raise OpFailed(f"{path} is not a volume that the kubelet mounts for this pod")
     return f"/proc/1/root{own[0]}"
+
+
+@op
+def remove_from_volume(volume: str, file: str) -> None:
+    """Remove a file from a persistent volume, whichever pod has it."""
+    points = [it["path"] for it in mounts(1) if it["path"].endswith(f"/volumes/{volume}")]
+    if not points:
+        raise OpFailed(f"{file} cannot be removed while no pod mounts {volume}")
+    take_file(f"/proc/1/root{points[-1]}/{file}")
 
 
 @op

@@ -163,7 +163,7 @@ class PreparedFault:
         self._processes = {node: self._machine.process(node) for node in spec.targets if node in self._machine.nodes}
         self._ends: Sequence[str] = spec.targets if fault.ends_process else ()
         self._change = fault.prepare(self._machine, spec, lease)
-        if self._ends:
+        if self._ends and not fault.replaces:
             self._change = self._machine.keep_down(self._ends, remount=fault.breaks_disk).then(self._change)
         self._applied = False
         self._created_wall_s = time.time()

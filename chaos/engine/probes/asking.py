@@ -45,7 +45,8 @@ class ProbeTarget(NamedTuple):
     address: str = ""
     execute: Execute = execute_here
     open_connection: Callable[[int, float], socket.socket] | None = None
-    """Takes a port of the node and a timeout."""
+    check_port: Callable[[int, float], None] | None = None
+    """Both take a port of the node and a timeout."""
 
     def connect(self, to: tuple[str, int], timeout_s: float, *_: object) -> socket.socket:
         if self.open_connection and to[0] == self.address:
@@ -60,6 +61,9 @@ def objection(question: Question, who: ProbeTarget) -> str:
     if not who.address and (question.tcp or ADDRESS in question.asks()):
         return "the node is off"
     try:
+        if question.tcp and who.check_port:
+            who.check_port(question.tcp, timeout_s)
+            return ""
         if question.tcp:
             who.connect((who.address, question.tcp), timeout_s).close()
             return ""

@@ -23,6 +23,8 @@ from cluster.runtime.swarm import link, mirror, outpost, tunnel
 from cluster.runtime.swarm.clock_offset import Measurement
 
 POLL_S = 0.25
+QUIET_S = 60.0
+"""A log that says nothing for so long is opened again: its connection may have been dropped silently."""
 FAILURES = (RuntimeFailed, HostError, OSError)
 
 
@@ -95,10 +97,8 @@ class Link:
         """Continues after the last line that any process has copied, which it knows by its timestamp."""
         record = self._cluster.state
         (position := record.events / f"{pod.uid}.position").touch()
-        last, lines = (
-            position.read_bytes(),
-            self._site.api.lines(pod.path("log"), None, container="main", follow=1, timestamps=1),
-        )
+        since = {"sinceTime": last.decode()} if (last := position.read_bytes()) else {}
+        lines = self._site.api.lines(pod.path("log"), QUIET_S, container="main", follow=1, timestamps=1, **since)
         for stamp, _, line in dropwhile(lambda it: it[0] <= last, (it.partition(b" ") for it in lines)):
             is_event = line.startswith(b"{")
             text = mirror.shifted(line.rstrip(), self._offset(pod.host)) + b"\n" if is_event else line

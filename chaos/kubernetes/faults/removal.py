@@ -7,7 +7,7 @@ from http import HTTPStatus
 
 from pydantic import Field
 
-from blackstart.change import Change, Effect, Lease
+from blackstart.change import Change, Effect, Lease, step
 from blackstart.errors import FaultRefused
 from blackstart.fault import Fault, Spec
 from blackstart.options import Strict
@@ -32,6 +32,7 @@ class Removal(Fault[RemovalOptions, Pods]):
     undone = "wait for the workloads to replace the pods"
     requires = (Pods,)
     ends_process = True
+    replaces = True
     occupies = "process"
 
     @abstractmethod
@@ -57,7 +58,7 @@ class Removal(Fault[RemovalOptions, Pods]):
             )
 
         self.check(machine, spec)
-        return Change(lambda: for_each(self._pods, remove))
+        return Change(lambda: for_each(self._pods, remove), [step("revive", nodes=spec.targets)])
 
     def verify(self, machine: Pods, spec: Spec, lease: Lease) -> Effect:
         def gone(node: str) -> Effect:

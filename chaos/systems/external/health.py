@@ -8,6 +8,7 @@ from collections.abc import Callable, Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 
+from blackstart.errors import Unobservable
 from blackstart.machine import HealthCheck, Machine
 from blackstart.nodes import GroupView
 from blackstart.system import System
@@ -37,7 +38,12 @@ class NodesView(View):
 def probe_target(machine: Machine, name: str) -> ProbeTarget:
     """A node's address and command runner, for probes. A stopped node gets no address: it may be reassigned."""
     address = "" if machine.process(name) is None else machine.address(name)
-    return ProbeTarget(address, partial(machine.execute, name), partial(machine.open_connection, name))
+    return ProbeTarget(
+        address,
+        partial(machine.execute, name),
+        partial(machine.open_connection, name),
+        partial(machine.check_port, name),
+    )
 
 
 def groups_of(machine: Machine, roles: Mapping[str, TargetRole]) -> list[GroupView]:
@@ -65,6 +71,7 @@ class TargetHealth:
         """Why each node is unhealthy; empty if it is healthy."""
         self.damaged: set[str] = set()
         """Nodes with injected file damage. They may correctly refuse to serve, so their recovery is not awaited."""
+        self.on_unobservable: Callable[[str], object] = lambda why: None
         self._machine, self._system = machine, system
         self._emit = emit
         self._groups = groups_of(machine, roles)
@@ -187,6 +194,9 @@ class TargetHealth:
             leads = not why and leader is not None and not objection(leader, who)
             if self._machine.process(name) != process:
                 return
+        except Unobservable as error:
+            self.on_unobservable(str(error))
+            return
         except Exception as error:
             process, why, leads = None, f"it cannot be checked: {error}", False
         self._learn(name, process, why, leads=leads, began_wall_s=began)

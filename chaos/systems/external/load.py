@@ -215,7 +215,7 @@ class CustomLoad:
         """A node's address; empty if it is off, since the engine may reassign it to an unrelated container."""
         try:
             return self._cluster.address(name)
-        except (OSError, RuntimeFailed):
+        except (OSError, RuntimeFailed, PlatformError):
             return ""
 
     def _follow(self) -> None:

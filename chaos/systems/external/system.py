@@ -117,6 +117,7 @@ class ExternalSystem(InstrumentedSystem):
         machine, emit = self.machine, self.records.emit
         health = TargetHealth(machine, self.targets.roles, emit, self._plug_in)
         self._closing.callback(health.close)
+        health.on_unobservable = partial(self.stop.request, "error")
         health.start()
         self._await_health(health)
         self._health = health

@@ -1,17 +1,19 @@
 """Which pod a node is, and what may be done to it, against a namespace in memory."""
 
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 from blackstart.errors import FaultRefused, InputError
 from chaos.kubernetes import discovery, permissions, site
-from chaos.kubernetes.api import Api
+from chaos.kubernetes.api import Api, ApiError
 from chaos.kubernetes.machine import PodsWithAgents, with_clients
 from chaos.kubernetes.pods import ZONE, Pod, selects
 from chaos.kubernetes.settings import Kubernetes
 from chaos.machines.registry import connect
 from chaos.systems.external.file import TargetFile
+from chaos.systems.external.health import TargetHealth
 
 SELECTOR = {"matchLabels": {"app": "web"}}
 
@@ -102,6 +104,24 @@ def test_the_disk_of_a_deployment_may_be_filled_but_not_shut_down(namespace, mon
     machine.require_own_disks("disk-full", ["web-1"])
     with pytest.raises(FaultRefused, match="would stay broken"):
         machine.require_own_disks("power-off", ["web-1"])
+
+
+@pytest.mark.parametrize(("volume", "deleted"), [("configMap", True), ("emptyDir", False), ("ephemeral", False)])
+def test_the_undo_of_a_crash_deletes_no_volume(namespace, volume, deleted):
+    namespace.add("three", "b", volumes=[{"name": "v", volume: {}}])
+    machine = PodsWithAgents("bs000001", namespace.record().members, namespace.folder)
+    machine.site.agent = lambda _: SimpleNamespace(call=lambda *_, **__: [1, 2])
+    assert ("replace_if_dead" in str(machine.keep_down(["web-3"], remount=False).undo)) == deleted
+
+
+def test_pods_are_not_taken_for_down_when_the_api_server_is(namespace):
+    machine, reasons = connect(namespace.record()), []
+    health = TargetHealth(machine, {}, lambda *_, **__: None)
+    health.on_unobservable = reasons.append
+    health.poll("web-1")
+    machine.site.watch().pods = Mock(side_effect=ApiError("no answer"))
+    health.poll("web-1")
+    assert (reasons, health.trouble["web-1"]) == (["no answer"], "")
 
 
 def test_a_pod_is_named_once(namespace):

@@ -139,7 +139,13 @@ class Visitor(HttpUser):
         namespace,
         "nodes: {web: {health: {command: cat /etc/hostname, timeout: 10s}}}\nload: {locustfile: locustfile.py, host: 'http://web'}",
     )
-    day = playbook(namespace, {"action": "crash", "for": 6}, select="az=b", load={"users": 3})
+    day = playbook(
+        namespace,
+        {"action": "crash", "for": 6},
+        {"action": "pod-delete", "at": 15, "for": 2, "patience": 60},
+        select="az=b",
+        load={"users": 3},
+    )
     assert namespace.play(day, TARGETS) == (0, set())
     assert len(list(namespace.folder.glob("runs/2*/history/locust-?.log"))) == 3
 

@@ -42,7 +42,7 @@ SIMULATED_KINDS = (
     "pause", "slow-disk",
 )  # fmt: skip
 OF_MACHINES = ("disk-full", "partition", "power-off", "restart")
-REAL = ("cluster", "engines", "containers", "hosts")
+REAL = ("cluster", "engines", "containers", "hosts", "kubernetes", "pods-with-agents")
 PAIRS = frozenset({("a", "b")})
 DAMAGE = SimpleNamespace(node="a", file="f", offset=0, length=1, old="")
 DEAD = {"alive": False, "descriptors": [], "try_disk": "ended", "is_frozen": True}
@@ -106,7 +106,10 @@ def on_paper(place: str, kind: str, answer: Callable[[str], Any], directory: Pat
         id="bs000001", state_dir=None, _nodes=nodes, cluster=MagicMock(nodes=nodes), host_of=lambda _: host,
         on_bridges=ask, process=process, control=lambda: nullcontext(ask), sleep=lambda _: None,
         networks=lambda node: {"net": "192.0.2.1"} if process(node) else {}, keep_down=lambda *_, **__: Change(),
+        site=MagicMock(api=MagicMock(request=ask), watch=partial(ask, "watch")), pod=lambda _: MagicMock(),
+        _fronts=lambda _: (),
     )  # fmt: skip
+    vars(fault).update(_pods={"a": MagicMock()}, _paths={"host": "path"})
     vars(fault).update(prepare=lambda *_: Change(), damage=[DAMAGE], _rule={"id": "f0", "share": 1.0})
     if isinstance(fault, PerNode):
         definition = fault.kind(spec.options)
@@ -169,7 +172,9 @@ CASES: dict[str, dict[str, Callable[[Path], str]]] = {
     **real(REAL, [*SIMULATED_KINDS, "dns-failure", "memory-pressure", *OF_MACHINES]),
     # Whether their target is dead does not matter to these.
     **real(REAL, ["bit-rot"], dead=False),
-    **real(("cluster", "engines"), ["api-fault", "drain"], dead=False),
+    **real(("cluster", "engines", "kubernetes"), ["api-fault", "drain"], dead=False),
+    **real(("pods", "pods-with-agents"), ["pod-delete", "pod-evict", "node-cordon"], dead=False),
+    **real(("pods",), ["restart"]),
     **{
         f"simulator/{kind}": {"empty": partial(without_targets, kind), "late": partial(simulated_off, kind)}
         for kind in (*SIMULATED_KINDS, *OF_MACHINES)

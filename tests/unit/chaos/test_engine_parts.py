@@ -320,6 +320,8 @@ class Nodes:
     def call(self, node: str, method: str, params: Any = None, timeout_s: float = 2.0) -> Any:
         if node == self.mute:
             raise OSError(f"{node} is silent")
+        if method == "scrub-leaves":
+            return []
         if method == "map":
             return {"tables": [{"name": "load", "partitions": [{"group": "g"}]}]}
         if method == "status":

@@ -26,7 +26,9 @@ method:
   - {{name: first, action: {kind}, targets: who, {more}}}
 """
 ONE, BUDGET = "node=storage-a1", "beyond the playbook's budget"
+OF_PODS = ("pod-delete", "pod-evict", "node-cordon")
 MISUSES = {
+    **dict.fromkeys(OF_PODS, (ONE, "", "not for Blackstart's own database")),
     "latency": (ONE, "with: {peers: role=nobody}", "no other node is role=nobody"),
     "bandwidth": (ONE, "with: {mbit: 0}", "mbit"),
     "packet-loss": ("all", "with: {percent: 100}", BUDGET),
@@ -86,7 +88,7 @@ def test_a_misuse_is_refused_before_anything_is_made(tmp_path, capsys, monkeypat
     assert [path.name for path in tmp_path.iterdir()] == ["day.yaml"]
 
 
-@pytest.mark.parametrize("name", FAULTS)
+@pytest.mark.parametrize("name", [it for it in FAULTS if it not in OF_PODS])  # which have a page of their own
 def test_the_page_names_its_playbook_and_knows_whether_it_is_simulated(name):
     rows = [line.split("|") for line in (DOCS / "faults.md").read_text().splitlines() if line.startswith("|")]
     ((*_, simulated, playbook, _),) = [row for row in rows if f"`{name}`" in row[1]]

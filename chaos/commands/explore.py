@@ -32,10 +32,12 @@ from chaos.explore.picture import draw
 from chaos.explore.plain_words import in_plain_words
 from chaos.explore.plants import planted, scenario_of
 from chaos.explore.play import ScenarioOutcome, play
+from chaos.explore.recorded import with_options
 from chaos.explore.scenario import Scenario, extra_faults, from_yaml, to_yaml
 from chaos.explore.shrink import shrink as reduce
 from chaos.explore.survey import SEEDS as ENOUGH
 from chaos.explore.survey import survey
+from reports.phrases import counted
 
 app = typer.Typer(add_completion=False)
 SHOWN_MAX = 12
@@ -67,7 +69,7 @@ def explore(
         bool, typer.Option("--soak", help="Use fresh seeds and mutants, keep going, and fail on an unreached probe.")
     ] = False,
     plant: Annotated[
-        str | None, typer.Option(help="Enable a seeded bug; stop at the first seed that finds it.")
+        str | None, typer.Option(help="Enable a seeded bug; exit 0 at the first seed that finds it, or else 1.")
     ] = None,
     wanted: Annotated[
         list[str] | None,
@@ -99,7 +101,7 @@ def explore(
     if shrink is not None:
         raise typer.Exit(_shrink(*_to_shrink(shrink, plant, wanted), out, as_json=as_json))
     if replay is not None:
-        raise typer.Exit(_replay(replay, as_json=as_json))
+        raise typer.Exit(_replay(_read(replay, plant, wanted), as_json=as_json))
     if start is None:
         start = secrets.choice(FRESH_STARTS) if soak else 0
     if mutants is None:
@@ -110,7 +112,8 @@ def explore(
 
 def _swarm(search: Search, jobs: int, *, keep_going: bool, soak: bool, as_json: bool) -> int:
     (seeds, plant, wanted, mutants, _), people = search, console()
-    people.print(f"seeds {seeds.start} to {seeds.stop - 1}, commit {commit() or 'unknown'}, {jobs} processes"
+    processes = f"{jobs} processes" if jobs > 1 else "1 process"
+    people.print(f"seeds {seeds.start} to {seeds.stop - 1}, commit {commit() or 'unknown'}, {processes}"
                  + (f", seeded bug {plant}" if plant else "") + (f", with {', '.join(wanted)}" if wanted else ""),
                  highlight=False)  # fmt: skip
     coverage, outcomes, began = Coverage(), [], time.monotonic()
@@ -131,6 +134,7 @@ def _swarm(search: Search, jobs: int, *, keep_going: bool, soak: bool, as_json: 
     if as_json:
         print(json.dumps(summary))
     if plant is not None:
+        people.print(f"the seeded bug was {'found' if failures else 'not found: try more --seeds'}")
         return 0 if failures else 1
     unreached = coverage.never()["probes"] if soak and len(outcomes) >= PROBED_RUNS_MIN else []
     if unreached:
@@ -228,7 +232,7 @@ def _summary(
 
 def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -> None:
     style = "bold green" if bool(summary["failures"]) == (summary["plant"] is not None) else "bold red"
-    played = f"{summary['played']} seeds" + (f" and {summary['mutants']} mutants" if summary["mutants"] else "")
+    played = counted(summary["played"], "seed") + (f" and {summary['mutants']} mutants" if summary["mutants"] else "")
     people.print(
         f"[{style}]{played}, {len(summary['failures'])} failed[/{style}]: {summary['virtual_s']:,.0f} "
         f"virtual seconds, {summary['operations']:,} operations, {summary['seeds_per_minute']} seeds a minute, "
@@ -257,27 +261,32 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
                                                   if len(missing) > SHOWN_MAX else "")  # fmt: skip
         table.add_row("functions", f"{functions['entered']} of {functions['known']}", shown)
     people.print(table)
+    for failure in summary["failures"][:SHOWN_MAX]:  # the table has pushed them off the screen
+        people.print(f"{failure['prop']}: {failure['replay']}", markup=False, highlight=False, soft_wrap=True)
 
 
-def _read(path: Path) -> Scenario:
+def _read(path: Path, plant: str | None, wanted: list[str]) -> Scenario:
+    if wanted:
+        console().print("note: --with has no effect on a saved scenario")
     try:
-        return from_yaml(path.read_text(errors="replace"), str(path))
+        return with_options(from_yaml(path.read_text(errors="replace"), str(path)), None, plant)
     except OSError as error:
         raise InputError(f"cannot read {path}: {error.strerror}") from error
 
 
-def _replay(path: Path, *, as_json: bool) -> int:
-    scenario = _read(path)
+def _replay(scenario: Scenario, *, as_json: bool) -> int:
     outcome = play(scenario, planted(scenario.plant) if scenario.plant else None)
     _say_outcome(outcome, results(beside_json=as_json))
     if as_json:
         print(msgspec.json.encode(outcome).decode())
-    return 1 if outcome.finding is not None else 0
+    return 1 if outcome.finding is not None else 3 if outcome.missed_probe else 0
 
 
 def _say_outcome(outcome: ScenarioOutcome, people: Console) -> None:
     if outcome.finding is None:
         people.print(f"[bold green]nothing found[/bold green] in {outcome.virtual_s:.1f} virtual seconds")
+        for line in outcome.unplayed:
+            people.print(f"  {line}", markup=False, soft_wrap=True)
     else:
         finding = outcome.finding
         people.print(f"[bold red]{finding.prop}[/bold red] at {finding.at_s:.3f} s: {escape(finding.text)}",
@@ -289,7 +298,7 @@ def _to_shrink(given: str, plant: str | None, wanted: list[str]) -> tuple[Scenar
     """The scenario of a seed or a file, and the name for its reduced form."""
     if given.isdecimal():
         return scenario_of(int(given), plant, wanted), f"seed-{int(given)}" + (f"-{plant}" if plant else "")
-    return _read(Path(given)), f"{Path(given).stem}-reduced"
+    return _read(Path(given), plant, wanted), f"{Path(given).stem}-reduced"
 
 
 def _shrink(failing: Scenario, name: str, out: Path, *, as_json: bool) -> int:
@@ -308,6 +317,8 @@ def _shrink(failing: Scenario, name: str, out: Path, *, as_json: bool) -> int:
     playbook, picture = out / f"{name}.yaml", out / f"{name}.svg"
     replay = f"blackstart explore --replay {shlex.quote(str(playbook))}"
     head = f"{finding.prop}: {finding.text}\nReplay: {replay}"
+    if playbook.exists() and playbook.read_text(errors="replace") != to_yaml(scenario, head):
+        console().print(f"the earlier file is now {playbook.replace(f'{playbook}.bak')}", markup=False, soft_wrap=True)
     playbook.write_text(to_yaml(scenario, head))
     picture.write_text(draw(scenario, module))
     said = results(beside_json=as_json)

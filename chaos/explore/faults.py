@@ -12,6 +12,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from blackstart.errors import InputError
 from blackstart.fault import Spec
 from blackstart.nodes import NodeRef
@@ -28,6 +30,17 @@ ON_ANY_NODE: Final = ("power-off", "pause", "partition", "links")
 
 Undo = Callable[[], object]
 Injection = Callable[["ExploredFaults", Action, list[str]], Undo | None]
+
+
+class _Options(dict[str, Any]):
+    """An action's ``with``, which may have been written by hand."""
+
+    def __init__(self, action: Action) -> None:
+        super().__init__(action.with_)
+        self._action = action.action
+
+    def __missing__(self, name: str) -> Any:
+        raise InputError(f"the action {self._action} needs 'with: {{{name}: ...}}'")
 
 
 class ExploredFaults:
@@ -130,7 +143,7 @@ class ExploredFaults:
         kind = action.with_["name"] if action.action == ANY_FAULT else action.action
         try:
             targets = self.resolve(action, hit_by)
-            undo = self._injections[action.action](self, action, targets)
+            undo = self._injections[action.action](self, replace(action, with_=_Options(action)), targets)
         except Skipped:
             if retries > 0:
                 self.at(self.sim.now + RETRY_S, partial(self.apply, number, action, retries - 1, hit_by))

@@ -23,12 +23,13 @@ from chaos.explore.coverage import CallCoverage
 from chaos.explore.disaster import unrecovered
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.injections import INJECTIONS
-from chaos.explore.scenario import BOOTSTRAP_S, Scenario
+from chaos.explore.scenario import ANY_STEP, BOOTSTRAP_S, Action, Scenario
 from chaos.explore.settled import scrubbed, unfinished
 from chaos.explore.subjects import interference, leaks, releases, repair
 from chaos.plants import Planted
 from chaos.systems.dynamo.evidence.index_dump import Dumper
 from cluster.core.paxos.errors import ProtocolBroken
+from cluster.documents.problems import nearest
 from cluster.node.rpc import RpcError
 from cluster.sim.collector import rare_collections
 from cluster.sim.invariants import Violation
@@ -124,6 +125,10 @@ class ScenarioOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """Messages sent: a measure of the run's cost that is the same on every machine."""
     reached: list[tuple[str, str, float]] = []
     """Pairs of a probe and an active fault, with their first time in seconds since the load began."""
+    unplayed: list[str] = []
+    """A sentence for each action of the method that was not carried out."""
+    missed_probe: bool = False
+    """Whether one of those named a probe that it waited for. A run that found nothing then proves nothing."""
     mutant: Scenario | None = None
     """The scenario, unless the seed alone generates it."""
 
@@ -154,7 +159,13 @@ def play(
                 calls.stop()
         if on_end is not None:
             on_end(cluster, faults)
+        done = {number for number, *_ in faults.done}
+        left = {number: action for number, action in enumerate(scenario.method, 1) if number not in done}
         return ScenarioOutcome(
+            unplayed=[
+                f"action {number} ({it.action}) was not played: {_why_not(it, faults)}" for number, it in left.items()
+            ],
+            missed_probe=any(it.when and it.when.probe != ANY_STEP for it in left.values()),
             seed=scenario.seed,
             finding=finding,
             virtual_s=cluster.sim.now,
@@ -168,6 +179,17 @@ def play(
             messages=cluster.sim.network.counters.sent,
             reached=[(*pair, at - faults.began_s) for pair, at in faults.triggers.reached.items()],
         )
+
+
+def _why_not(action: Action, faults: ExploredFaults) -> str:
+    if action.at > faults.cluster.scenario.safety_s:
+        return "it is due after safety_s"
+    if action.when is None:
+        return "it had no target, or was impossible when it was due"
+    if (probe := action.when.probe) in (ANY_STEP, *faults.triggers.hits):
+        return f"after it was due, '{probe}' was not hit often enough, or by no node that can have it"
+    near = nearest(probe, list(faults.triggers.hits))
+    return f"'{probe}' was never hit" + (f"; did you mean '{near}'?" if near else "")
 
 
 def _judged(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:

@@ -66,6 +66,8 @@ def play_recorded(scenario: Scenario, planted: Planted | None, name: str, out: P
     outcome = play(scenario, planted, on_end=lambda cluster, faults: _record(run, cluster, faults))
     evidence = gather(run)
     verdict = with_finding(judge(evidence), outcome.finding)
+    if outcome.missed_probe and verdict.verdict != "failed":
+        verdict = msgspec.structs.replace(verdict, verdict="invalid", why=outcome.unplayed)
     run.write_verdict(verdict)
     publish(evidence, verdict)
     if outcome.finding is not None:

@@ -6,7 +6,7 @@ Scenarios, including shrunk ones, are saved and loaded as YAML (:func:`to_yaml`,
 
 from __future__ import annotations
 
-from typing import Any, Final, Literal
+from typing import Annotated, Any, Final, Literal
 
 import msgspec
 import yaml
@@ -15,6 +15,7 @@ from blackstart.errors import InputError
 from chaos.faults.registry import faults
 from chaos.machines.database import Database
 from chaos.machines.simulated import SimulatedMachine
+from cluster.documents.problems import suggest
 from cluster.node.config import Limits
 
 NODES_MAX: Final = 8
@@ -63,14 +64,14 @@ class Skipped(Exception):
 OPS: Final[dict[str, float]] = {"put": 0.2, "cput": 0.14, "update": 0.14, "delete": 0.06, "get": 0.26, "eget": 0.2}
 
 
-class Trigger(msgspec.Struct, frozen=True):
+class Trigger(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Delays an action until a probe (:mod:`cluster.sim.probes`) is hit for the n-th time since the action was due."""
 
     probe: str = ANY_STEP
-    hit: int = 1
+    hit: Annotated[int, msgspec.Meta(ge=1)] = 1
 
 
-class Action(msgspec.Struct, frozen=True):
+class Action(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One fault: its start (seconds from the start of the load), duration, and targets (nodes or a group's leader)."""
 
     action: str
@@ -81,7 +82,7 @@ class Action(msgspec.Struct, frozen=True):
     when: Trigger | None = None
 
 
-class Scenario(msgspec.Struct, frozen=True, kw_only=True):
+class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A simulated run's topology, load and faults. Times are virtual seconds; probabilities per message or sync."""
 
     explore: int = 1
@@ -214,6 +215,7 @@ def to_yaml(scenario: Scenario, head: str = "") -> str:
     for action in (action for name in SCHEDULES for action in value.get(name, ())):
         if action["when"] is None:
             del action["when"]
+    value["method"] = value.pop("method")  # last, so that actions can be appended
     comment = "".join(f"# {line}\n" for line in head.splitlines())
     return comment + str(yaml.safe_dump(value, sort_keys=False, allow_unicode=True, width=110))
 
@@ -231,6 +233,10 @@ def from_yaml(text: str, name: str) -> Scenario:
     actions = [action for schedule in SCHEDULES for action in getattr(scenario, schedule)]
     extra = {str(a.with_.get("name")) for a in actions if a.action == ANY_FAULT}
     unknown = sorted({a.action for a in actions} - {*FAULTS, ANY_FAULT} | extra - {*extra_faults()})
-    if scenario.explore != 1 or unknown:
-        raise InputError(f"{name}: version {scenario.explore}, unknown actions {unknown}; this is version 1")
+    if scenario.explore != 1:
+        raise InputError(f"{name} has version {scenario.explore}; this release reads version 1")
+    if unknown:
+        raise InputError(f"{name}: there is no action '{unknown[0]}'{suggest(unknown[0], FAULTS)}")
+    if wrong := sorted(scenario.ops.keys() - {*OPS, "twrite", "tread"}):
+        raise InputError(f"{name}: there is no operation '{wrong[0]}'{suggest(wrong[0], list(OPS))}")
     return scenario

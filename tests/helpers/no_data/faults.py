@@ -101,7 +101,7 @@ def on_paper(place: str, kind: str, answer: Callable[[str], Any], directory: Pat
 
     host, spec, prepared = MagicMock(call=ask), spec_of(kind), None
     machine, fault = object.__new__(machine_types()[place]), faults()[kind](spec.options)
-    nodes = {name: MachineNode(name=name, role="autoadmin", az=name) for name in "ab"}
+    nodes = {name: MachineNode(name=name, role="autoadmin", az=name, settings={"container": ""}) for name in "ab"}
     vars(machine).update(
         id="bs000001", state_dir=None, _nodes=nodes, cluster=MagicMock(nodes=nodes), host_of=lambda _: host,
         on_bridges=ask, process=process, control=lambda: nullcontext(ask), sleep=lambda _: None,

@@ -190,3 +190,24 @@ def test_a_load_that_sends_no_write_for_a_while_is_no_lack_of_progress(monkeypat
     monkeypatch.setattr(ExploredFaults, "heal", then_pause_the_load)
     outcome = play(CALM)
     assert (outcome.finding, outcome.virtual_s > 20) == (None, True)
+
+
+@pytest.mark.parametrize(
+    ("line", "code", "said"),
+    [
+        ("method: [{action: pause, at: 0, targets: [hit], when: {probe: replica-creatng}}]", 3, "'replica-creating'?"),
+        ("method: [{action: pause, at: 0, wen: {}}]", 2, "unknown field `wen`"),
+        ("method: [{action: slow-disk, at: 0, targets: [storage-a1]}]", 2, "with: {sync_s"),
+        ("ops: {putt: 1}", 2, "no operation 'putt'"),
+    ],
+)
+@pytest.mark.parametrize("command", [["explore", "--replay"], ["run"]])
+def test_a_mistake_in_a_scenario_is_no_pass(tmp_path, capsys, command, line, code, said):
+    (tmp_path / "it.yaml").write_text(f"explore: 1\nseed: 1\nsafety_s: 1\n{line}")
+    assert cli.run([*command, str(tmp_path / "it.yaml"), f"--out={tmp_path}"]) == code
+    assert said in "".join(capsys.readouterr())
+
+
+def test_a_saved_scenario_takes_a_seeded_bug(tmp_path):
+    (tmp_path / "it.yaml").write_text(to_yaml(CALM))
+    assert cli.run(["explore", f"--replay={tmp_path}/it.yaml", "--plant=ack-before-fsync"]) == 1

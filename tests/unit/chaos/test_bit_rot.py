@@ -261,7 +261,7 @@ def test_by_hand_only_what_still_is_damaged_counts(tmp_path: Path, off: bool) ->
     nodes = {name: paper_node(name, events=tmp_path / name, disk=SimpleNamespace(device="d")) for name in told}
     host = SimpleNamespace(call=lambda name, **_: {"list_files": {}}[name])
     cluster: Any = SimpleNamespace(nodes=nodes, host_of=lambda name: host, id="bs1", state_dir=None)
-    cluster.state = SimpleNamespace(on_engines=False)
+    cluster.kind, cluster.state = "local", SimpleNamespace(on_engines=False)
     cluster.process = lambda _: None if off else SimpleNamespace(pid=1)
     assert {one.group for one in book.ledger.standing().hurt} == {"g0", "g1"}
     catch_up(book.ledger, cluster, EMPTY)

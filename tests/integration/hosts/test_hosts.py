@@ -20,9 +20,8 @@ from blackstart.fault import Spec
 from chaos import cli
 from chaos.faults.network.rules import Filter
 from chaos.faults.registry import faults
-from chaos.machines.database import Database
 from chaos.machines.registry import connect, release
-from chaos.machines.ssh.machine import CUT_RULES
+from chaos.machines.ssh.machine import CUT_RULES, SshMachine
 from chaos.machines.ssh.session import SshHost
 from chaos.systems.external.resolve import find
 from cluster.documents.variables import Variables
@@ -33,7 +32,7 @@ from tests.helpers.programs import slow_except, three_times
 
 pytestmark = [pytest.mark.root, pytest.mark.long]
 DAY = Path(__file__).with_name("day.yaml")
-REVERTED = [name for name, fault in faults().items() if not fault.permanent and Database not in fault.requires]
+REVERTED = [name for name, fault in faults().items() if not fault.permanent and not fault.missing(SshMachine)]
 FAULTS = [
     *((name, dict(faults()[name].example)) for name in REVERTED),
     ("partition", {"how": "reset"}),

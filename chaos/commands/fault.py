@@ -242,7 +242,7 @@ def selftest(
             raise InputError(f"the self-test has no fault '{kind}'{suggest(kind, test.testable())}")
     real, flags = (*ON_MACHINES, *remote_kinds()), remote.flags_of(context, namespace, image, storage_class)
     if runtime not in (None, *real) or (chosen := choose(runtime, parse(test.TOPOLOGY), flags)).kind not in real:
-        raise InputError("the self-test needs the runtime docker or local", hint="See 'blackstart doctor'.")
+        raise InputError("the self-test needs the runtime docker, local or kubernetes", hint="See 'blackstart doctor'.")
     wanted = [kind for kind in test.testable() if not kinds or kind in kinds]
     outcomes, out = [], console() if as_json else results()
     for one in test.selftest(chosen, wanted, console().print):

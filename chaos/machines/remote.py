@@ -130,18 +130,11 @@ class Remote(Linux):
         """Build a change that applies nftables rules to each node's traffic with its peers (None: all traffic)."""
         load, renew, undo = {}, {}, {}
         for node, addresses in peers.items():
-            table, network = f"inet {self.tag(lease, node)}{suffix}", self._network(node)
-            text = nft.node_filter(table, rules, addresses, *self._spared(node))
+            name, network = self.tag(lease, node) + suffix, self._network(node)
+            table = f"inet {name}"
+            text = nft.replace_table(name, "inet") + nft.node_filter(table, rules, addresses, *self._spared(node))
             renew[node] = [step("renew_table", network=network, table=table, lease_s=lease.seconds)]
-            load[node] = [
-                step(
-                    "run_in",
-                    network=network,
-                    argv=["nft", "-f", "-"],
-                    stdin=f"add table {table}\ndelete table {table}\n{text}",
-                ),
-                *renew[node],
-            ]
+            load[node] = [step("run_in", network=network, argv=["nft", "-f", "-"], stdin=text), *renew[node]]
             undo[node] = [step("delete_table", network=network, table=table)]
         return Change(lambda: self.on_nodes(load), [step("on_nodes", steps=undo)], lambda: self.on_nodes(renew))
 

@@ -6,9 +6,17 @@ pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
 TOPOLOGY = """name: least
 zones:
   a: {a1: {storage: 1, router: 1, memds: 1, identity: 1, autoadmin: 1}}
-  b: {b1: {storage: 1}}
-  c: {c1: {storage: 1}}
+  b: {b1: {storage: 1, router: 1, autoadmin: 1}}
+  c: {c1: {storage: 1, router: 1, autoadmin: 1}}
 disks: {storage: 256M, autoadmin: 128M}
+"""
+PAUSE = """title: pause
+load: {rate: 20}
+canaries: {window: 3s}
+steady-state-hypothesis: {probes: [{name: available, query: availability, tolerance: ">= 0.95"}]}
+targets: {one: {select: "role=storage,az=c"}}
+method: [{action: pause, targets: one, for: 3s}]
+report: {before: 3s, after: 5s}
 """
 
 
@@ -37,6 +45,9 @@ def test_up_grow_status_and_down(namespace, flags):
         assert call("cluster", "status", "--json")[0] == 0
         places = [pod["spec"]["nodeName"] for name, pod in namespace.pods().items() if "storage" in name]
         assert places == ["node-a", "node-b", "node-b", "node-c"]
+        namespace.write("day.yaml", PAUSE)
+        assert namespace.play("day.yaml", f"--cluster={min(namespace.pods()).partition('-')[0]}") == (0, set())
+        assert ("leftovers", "ok") not in {(it["name"], it["result"]) for it in namespace.verdict["checks"]}
     finally:
         assert call("cluster", "down", "--json")[0] == 0
 

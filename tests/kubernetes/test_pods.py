@@ -181,3 +181,12 @@ def test_a_reboot_in_the_middle_of_a_fault_is_no_pass_and_leaves_nothing(namespa
     assert controller.wait(300) == 3
     assert len(answering(namespace, web["a"])) == 3
     assert not list(namespace.folder.glob("state/**/journal/*.json"))
+
+
+def test_a_closed_port_is_not_healthy(namespace, web):
+    """Port forwarding accepts every connection at first."""
+    name_targets(namespace, "nodes: {web: {health: {tcp: 81}}}", "agents: false")
+    code, _ = namespace.play(playbook(namespace, {"action": "pod-evict", "for": 3}, select="az=a"), TARGETS)
+    assert code != 0
+    assert "refused" in namespace.blackstart.said()
+    assert namespace.pods().keys() == set(web.values())

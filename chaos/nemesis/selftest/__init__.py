@@ -12,7 +12,7 @@ import secrets
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from blackstart.change import Lease
 from blackstart.errors import PlatformError
@@ -27,11 +27,9 @@ from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect, difference
 from chaos.nemesis.lockout import refuse_if_locked
+from cluster.runtime.base import Cluster, RemoteRuntime, Runtime
 from cluster.runtime.victimops.inside import wait_until
 from cluster.topology import parse
-
-if TYPE_CHECKING:
-    from cluster.runtime.base import Cluster, Runtime
 
 TOPOLOGY = """
 name: selftest
@@ -70,7 +68,12 @@ def selftest(runtime: Runtime, wanted: Sequence[str], progress: Callable[[str], 
     """Test faults on a temporary cluster; yield each one's outcome, and finally whether the host was left unchanged."""
     refuse_if_locked()
     marks = OwnerMarks(f"bs{secrets.token_hex(3)}")
-    before, _ = collect(marks)
+
+    def look() -> Snapshot:
+        remote = {runtime.kind: runtime.resources(marks.cluster)} if isinstance(runtime, RemoteRuntime) else {}
+        return collect(marks)[0] | remote
+
+    before = look()
     progress(f"starting cluster {marks.cluster} on {runtime.kind}")
     cluster = runtime.up(parse(TOPOLOGY), cluster_id=marks.cluster)
     watching = None
@@ -85,7 +88,7 @@ def selftest(runtime: Runtime, wanted: Sequence[str], progress: Callable[[str], 
             watching.terminate()
             watching.wait()
         cluster.down()
-    changes = difference(before, collect(marks)[0])
+    changes = difference(before, look())
     yield SelftestOutcome(
         HOST, "failed" if changes else "passed", "; ".join(changes) or f"as before: {', '.join(before)}"
     )

@@ -48,7 +48,9 @@ class RunningCluster(ClusterSystem):
         super().__init__(
             prepared, replace(options, runtime=running.kind, flags=running.state.remote.get("flags")), stop, progress
         )
-        self.about = replace(self.about, cluster=running.id)
+        # Faults in a remote cluster leave nothing on this host, so looking here would prove nothing.
+        unseen = self.about.unseen | {"leftovers"} if running.state.remote else self.about.unseen
+        self.about = replace(self.about, cluster=running.id, unseen=unseen)
         self._running = running
         self._admin = Admin(list(running.endpoints.values()), running.access_key, running.secret_key, running.region)
         for table in self.playbook.load.tables:
@@ -85,6 +87,10 @@ class RunningCluster(ClusterSystem):
         except TableFailed:
             return False
         return str(answer.get("__type")).endswith("ResourceNotFoundException")
+
+    def look_before(self) -> None:
+        if "leftovers" not in self.about.unseen:
+            super().look_before()
 
     def _look_at_host(self) -> tuple[Snapshot, list[str]]:
         def on_bridges(argv: Sequence[str]) -> str:

@@ -258,7 +258,8 @@ class World(Protocol):
         ...
 
     def send(self, peer: str, payload: bytes) -> None:
-        """Send a message to a node by name. No promise of order, uniqueness or delivery; never blocks."""
+        """Send a message to a node by name; never blocks. It may be lost, reordered or duplicated, but it reaches at
+        most one incarnation of the node: duplicate requests are recognised in memory only."""
         ...
 
     def add_peer(self, peer: str, address: str) -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from functools import partial
 from random import Random
 from typing import Final, NamedTuple
 
@@ -197,7 +198,12 @@ class SimNetwork:
         if duplicate and rng.random() < duplicate:
             counters.duplicated += 1
             again = arrival + rng.random() * _DUPLICATE_DELAY_S
-            loop.post(again, (self._arrive, link, payload), loop.harness)
+            loop.post(again, (partial(self._arrive_again, self._endpoints.get(target)), link, payload), loop.harness)
+
+    def _arrive_again(self, endpoint: SimEndpoint | None, link: _Link, payload: bytes) -> None:
+        """Deliver a duplicate, unless the node has restarted: real nodes write a message to one connection only."""
+        if self._endpoints.get(link.target) is endpoint:
+            self._arrive(link, payload)
 
     def _arrive(self, link: _Link, payload: bytes) -> None:
         endpoint = self._endpoints.get(link.target)

@@ -372,3 +372,24 @@ def test_the_end_of_a_stream_does_not_overtake_data_that_is_unread():
         transport.resume_reading()
         sim.run_for(0.5)
         assert (client.data, client.lost) == (b"last words", [None])
+
+
+def test_a_message_reaches_at_most_one_incarnation():
+    got = []
+
+    async def main(world):
+        got.append(set())
+        world.on_message(lambda sender, payload: got[-1].add(payload))
+        await world.sleep(10)
+
+    with Simulation(1) as sim:
+        sim.add_node("b", main)
+        sim.run_for(0.1)
+        sim.network.default = LinkProfile(delay_s=0.001, jitter_s=0.0, duplicate=1.0)
+        for number in range(50):
+            sim.network.send("a", "b", bytes([number]))
+        sim.run_for(0.002)
+        sim.crash("b")
+        sim.restart("b")
+        sim.run_for(1)
+    assert [len(messages) for messages in got] == [50, 0]

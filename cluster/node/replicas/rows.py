@@ -96,10 +96,10 @@ class Rows:
         """Advance the active memtable's log position without writing a row."""
         self._generations[-1].upto = position
 
-    def seal(self, *, barrier: bool = False) -> None:
-        """Seal the active memtable and start a new one. An empty memtable is sealed only for a scrub barrier."""
+    def seal(self, *, barrier: bool = False, even_empty: bool = False) -> None:
+        """Seal the active memtable and start a new one. Writing an empty one only advances the B-tree's position."""
         newest = self._generations[-1]
-        if newest.rows or barrier:
+        if newest.rows or barrier or even_empty:
             newest.sealed = True
             newest.barrier = barrier
             self._generations.append(Generation(upto=newest.upto))

@@ -48,9 +48,10 @@ _chunk = msgspec.msgpack.Decoder(list[tuple[bytes, bytes]])
 class _Session:
     """The sender's state of one snapshot transfer: an open B-tree view and the last chunk read."""
 
-    __slots__ = ("chunk", "number", "replica", "tree", "used_at", "view")
+    __slots__ = ("chunk", "number", "receiver", "replica", "tree", "used_at", "view")
 
-    def __init__(self, replica: Replica, view: TreeView, now: float) -> None:
+    def __init__(self, replica: Replica, view: TreeView, receiver: str, now: float) -> None:
+        self.receiver = receiver
         self.replica = replica
         self.tree = replica.tree
         self.view = view
@@ -120,9 +121,13 @@ class Transfer:
         replica = self._replicas.get(group)
         if replica is None or not replica.readable:
             raise RpcError("not-serving", group)
+        for number, session in list(self._sessions.items()):
+            if session.replica is replica and session.receiver == sender:
+                self._close(number)  # a node takes one snapshot of a group at a time
         if len(self._sessions) >= SESSIONS_MAX:
             raise RpcError("busy", f"{SESSIONS_MAX} snapshots are being read here")
-        replica.seal()
+        # Entries without rows count too: the receiver refuses a snapshot that is behind its own B-tree.
+        replica.rows.seal(even_empty=True)
         await self._trees.flush(replica)
         async with replica.tree_lock:
             view = await self._trees.view(replica)
@@ -131,14 +136,14 @@ class Transfer:
         # With the ballot promised here: whoever learns these decisions must not help a leader that they passed over.
         snapshot = Snapshot(*replica.group.snapshot_point(view.position), replica.group.ballot)
         number = self._rpc.new_id()  # a read that outlives a restart must not get the rows of another session
-        self._sessions[number] = _Session(replica, view, self._world.now())
+        self._sessions[number] = _Session(replica, view, sender, self._world.now())
         self._close_when_idle(number)
-        self._hold_log(self._sessions[number], sender)
+        self._hold_log(self._sessions[number])
         return number, snapshot
 
-    def _hold_log(self, session: _Session, receiver: str) -> None:
+    def _hold_log(self, session: _Session) -> None:
         for member in session.replica.group.config.members():
-            if member.node == receiver and not member.log_only:
+            if member.node == session.receiver and not member.log_only:
                 session.replica.holds.renew(member.replica, session.view.position, session.used_at)
 
     async def _on_read(self, sender: str, params: tuple[int, int]) -> Any:
@@ -147,7 +152,7 @@ class Transfer:
         if session is None:
             raise RpcError("no-session", number)
         session.used_at = self._world.now()
-        self._hold_log(session, sender)
+        self._hold_log(session)
         try:
             rows = await self._world.offload(session.read, chunk, self._rows_per_chunk)
         except SnapshotExpired as error:

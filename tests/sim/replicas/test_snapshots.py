@@ -264,3 +264,21 @@ def test_a_follower_heals_with_one_snapshot_although_the_copy_outlasts_the_usual
         db.sim.run_for(2)
         assert leader.applied - leader.group.first_slot < 40, "the log is trimmed as usual again"
         assert {result.result for result in db.finish()} == {"ok"}
+
+
+def test_a_snapshot_covers_entries_without_rows():
+    """Or an idle group could never repair a replica whose B-tree was written after such an entry."""
+    db = SimDatabase(1, partitions=1)
+    leader = db.leaders()[0]
+    slot = leader.tell_time(0)
+    db.sim.run_until(lambda: leader.applied >= slot, 1)
+    _, snapshot = db.sim.call(leader.host.name, "snapshot-open", leader.spec.group)
+    assert snapshot[0] >= slot
+
+
+def test_a_receiver_that_retries_does_not_use_up_the_sessions():
+    db = SimDatabase(1, partitions=1)
+    leader = db.leaders()[0]
+    for _ in range(transfer.SESSIONS_MAX + 1):
+        db.sim.run(leader.host.transfer._on_open("receiver", leader.spec.group))
+    assert len(leader.host.transfer._sessions) == 1

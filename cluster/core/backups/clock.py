@@ -38,16 +38,18 @@ class WallClocks:
             self._readings[peer] = deque(((low + step, high + step) for low, high in readings), READINGS_KEPT)
             self.version += 1
 
-    def median(self, members: Sequence[str], own: float) -> float:
-        """The median offset of these nodes' wall clocks from the boot clock; ``own`` is this node's offset."""
+    def median(self, members: Sequence[str], own: float, logged: float = -inf) -> float:
+        """The median offset of these nodes' wall clocks from the boot clock. ``own`` is this node's offset, and
+        ``logged`` that of a clock which shows the time of the group's last entry."""
         peers = [node for node in members if node != self._node and node in self._readings]
         known = sorted([own, *(_nearest(self._readings[node], own) for node in peers)])
         low, high = known[(len(known) - 1) // 2], known[len(known) // 2]
         if low == high:
             return low
-        # Two in the middle: the other nodes break the tie. Without any, the earlier wins, as time never goes back.
+        # Two in the middle: the other nodes break the tie, or else the log does.
         everybody = sorted([own, *(_nearest(readings, own) for readings in self._readings.values())])
-        return min(max(everybody[(len(everybody) - 1) // 2], low), high)
+        earlier, later = everybody[(len(everybody) - 1) // 2], everybody[len(everybody) // 2]
+        return min(max(later if logged > (earlier + later) / 2 else earlier, low), high)
 
 
 def _nearest(readings: deque[tuple[float, float]], own: float) -> float:

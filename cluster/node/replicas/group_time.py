@@ -33,7 +33,8 @@ class GroupTime:
             return world.wall()
         if version != self._version:
             voters = [member.node for member in self._group.config.voting()]
-            self._version, self._offset = version, self._clocks.median(voters, world.wall() - world.now())
+            own, logged = world.wall() - world.now(), self._last_ms / 1000 - world.now()
+            self._version, self._offset = version, self._clocks.median(voters, own, logged)
         return world.now() + self._offset
 
     def now_ms(self) -> int:
@@ -49,7 +50,7 @@ class GroupTime:
     def resume(self, stamp: int) -> None:
         """Resume the group's clock from the last log entry when this replica becomes leader. If a snapshot has replaced
         the log, use ``stamp``, the greatest item timestamp."""
-        group = self._group
+        group, self._version = self._group, 0
         for slot in range(group.commit, max(group.first_slot, 1) - 1, -1):
             (entry,) = group.decided(slot, slot)
             if entry.kind == DATA:

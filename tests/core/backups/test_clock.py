@@ -39,3 +39,10 @@ def test_a_step_of_all_clocks_counts_at_once() -> None:
     heard = clocks(b=1.0, c=2.0)
     heard.all_set(60.0)
     assert heard.median("abc", 60.0) == 61.0
+
+
+@pytest.mark.parametrize("wrong", [-3600.0, 3600.0])
+@pytest.mark.parametrize("logged", [-10.0, 1.01])
+def test_the_log_decides_between_the_only_two_clocks(wrong, logged):
+    assert clocks(b=1.0).median("abc", wrong, logged) == 1.0
+    assert clocks(b=wrong).median("abc", 1.0, logged) == 1.0

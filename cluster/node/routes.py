@@ -132,8 +132,10 @@ class Routes:
         self._failing: set[str] = set()
         """The MemDS nodes that have failed since the last answer from any."""
         self._tables: dict[str, CachedTable] = {}
-        self._version = -1
+        self.version = -1
         """Of the newest map that MemDS or the control plane spoke of."""
+        self.fetched_version = -1
+        """Of the map from which the last table was fetched."""
         self._pending: list[Lookup] = []
         """What MemDS has yet to hear of, and nobody waits for."""
         self._missed: list[tuple[Lookup, asyncio.Future[bool]]] = []
@@ -161,7 +163,7 @@ class Routes:
 
     async def fetch_table(self, name: str) -> CachedTable | None:
         """Ask MemDS for a table; None where two nodes agree that there is none. Raises :class:`MapUnavailable`."""
-        asked = (name, self._version)
+        asked = (name, self.version)
         fetching = self._fetching.get(asked)
         if fetching is None:
             fetching = self._fetching[asked] = asyncio.get_running_loop().create_future()
@@ -187,7 +189,8 @@ class Routes:
                 continue
             self._failing.clear()
             if table is not None and version >= newest:
-                self._install(table).stale = version < self._version
+                self._install(table).stale = version < self.version
+                self.fetched_version = version
                 return True
             answers += 1
             newest = max(newest, version)
@@ -196,6 +199,7 @@ class Routes:
                 break
         if answers:
             self._tables.pop(name, None)
+            self.fetched_version = newest
         return bool(answers)
 
     def _install(self, table: Table) -> CachedTable:
@@ -316,8 +320,8 @@ class Routes:
 
     def changed(self, version: int) -> None:
         """Note a routing map version. If it is new, mark all cached tables to be fetched again before use."""
-        if version > self._version:
-            self._version = version
+        if version > self.version:
+            self.version = version
             for table in list(self._tables.values()):
                 table.stale = True
                 table.unused += 1

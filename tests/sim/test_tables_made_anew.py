@@ -40,3 +40,16 @@ def test_a_router_that_missed_a_change_writes_nothing_by_old_keys() -> None:
     assert scene.refused(OURS, "PutItem", TableName="orders", Item=item).status == 503
     assert scene.call(OURS, "PutItem", TableName="orders", Item=item) == {}
     assert scene.call(OURS, "GetItem", TableName="orders", Key=item, ConsistentRead=True) == {"Item": item}
+
+
+def test_an_active_table_that_memds_has_missed_is_unavailable_and_not_missing():
+    scene = Scene()
+    scene.make(OURS, table("first"))
+    heal = scene.sim.network.cut([f"memds-{az}" for az in "abc"], [f"autoadmin-{az}" for az in "abc"])
+    scene.make(OURS, table("orders"))
+    key = {"pk": {"S": "k"}}
+    assert scene.refused(OURS, "GetItem", TableName="orders", Key=key).status == 503
+    heal()
+    scene.sim.run_for(10)
+    assert scene.call(OURS, "GetItem", TableName="orders", Key=key) == {}
+    assert scene.refused(OURS, "GetItem", TableName="other", Key=key).kind == "ResourceNotFoundException"

@@ -116,9 +116,11 @@ class RouterServices:
         return table
 
     async def _find(self, name: str, *, fresh: bool) -> CachedTable:
+        announced = self._routes.version
         table = await self._known(name, fresh=fresh)
         if table is None or table.table.status not in SERVED:
-            raise item_table_not_found()
+            # MemDS may have missed the change that made the table ACTIVE.
+            raise unavailable() if self._routes.fetched_version < announced else item_table_not_found()
         return table
 
     async def _known(self, name: str, *, fresh: bool = False) -> CachedTable | None:

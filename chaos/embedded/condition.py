@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator
 from typing import Final
 
+from cluster.core.routing import RESTORING
 from cluster.node.control.autoadmin import AutoAdmin
-from cluster.node.control.catalog import CREATING, FILLING, RESTORING, SYSTEM_GROUP, Catalog
+from cluster.node.control.catalog import CREATING, FILLING, SYSTEM_GROUP, Catalog
 from cluster.node.control.node import ControlPlaneNode
 from cluster.node.memds import MemDS
 from cluster.node.process import Node

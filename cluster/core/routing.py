@@ -10,6 +10,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+RESTORING = "RESTORING"
+"""A table's status while its groups are filled from the archive. Callers see CREATING, as AWS shows it."""
+
 
 class MemberView(NamedTuple):
     """A member of a group as routing needs it. ``role`` is ``voter`` or ``learner``."""

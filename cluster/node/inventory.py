@@ -24,10 +24,11 @@ from cluster.core.cut_short import Attempt, CutShort, GroupEnd, Torn
 from cluster.core.items import image_body
 from cluster.core.paxos.messages import DATA
 from cluster.core.remains import Ancestor, Gap, Lost, Remains, RestoreSource, remains_of
+from cluster.core.routing import RESTORING
 from cluster.core.side import is_side
 from cluster.core.splits.lineage import SPLIT, Split, ancestry, place_of
 from cluster.core.transactions import LEDGER, LedgerEntry
-from cluster.node.control.catalog import CREATING, FILLING, RESTORING, SYSTEM_GROUP, Catalog
+from cluster.node.control.catalog import CREATING, FILLING, SYSTEM_GROUP, Catalog
 from cluster.node.control.splits.work import caught_up
 from cluster.node.replicas import payload
 from cluster.node.replicas.reference import Reference, read_manifests

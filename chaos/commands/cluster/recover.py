@@ -293,7 +293,7 @@ def admins_of(made: runtime.Cluster) -> list[str]:
 
 def is_under_way(made: runtime.Cluster, control: Control) -> bool:
     """Whether the control plane is still restoring tables, since an earlier command was interrupted or gave up."""
-    from cluster.node.control.catalog import RESTORING
+    from cluster.core.routing import RESTORING
 
     return RESTORING in ask(control, admins_of(made), "recovery")["tables"].values()
 

@@ -19,7 +19,7 @@ from cluster.core.formats import OLDEST
 from cluster.core.placement import Candidate
 from cluster.core.regions.roster import Replication
 from cluster.core.remains import RestoreSource
-from cluster.core.routing import MemberView, Partition, Table
+from cluster.core.routing import RESTORING, MemberView, Partition, Table
 from cluster.core.shape import Shape, is_index_table
 from cluster.core.splits.lineage import Split
 from cluster.core.streams.shards import Stream
@@ -32,8 +32,6 @@ GENERATION_KEY = b"generation"
 SYSTEM_GROUP = "system"
 
 CREATING = "CREATING"
-RESTORING = "RESTORING"
-"""A table's status while its groups are filled from the archive. Callers see CREATING, as AWS shows it."""
 
 
 FILLING = "FILLING"

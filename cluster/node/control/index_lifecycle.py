@@ -28,6 +28,7 @@ from cluster.api import create_table
 from cluster.api.warm_throughput import settled
 from cluster.core.keys import partition_bounds
 from cluster.core.placement import CannotPlace
+from cluster.core.routing import RESTORING
 from cluster.core.shape import (
     IndexShape,
     Shape,
@@ -39,7 +40,7 @@ from cluster.core.shape import (
     types_of,
 )
 from cluster.node.control.access.encryption import with_envelope
-from cluster.node.control.catalog import RESTORING, Catalog, GroupRecord, Placed, TableRecord
+from cluster.node.control.catalog import Catalog, GroupRecord, Placed, TableRecord
 from cluster.node.control.shape_rollout import ShapeRollout, next_version
 from cluster.node.control.state import ControlState
 from cluster.node.rpc import RpcError

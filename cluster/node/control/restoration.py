@@ -24,12 +24,12 @@ from cluster.core import archive
 from cluster.core.paxos.configuration import LOG_REPLICAS_FROM
 from cluster.core.placement import Candidate, CannotPlace, place_all
 from cluster.core.remains import RestoreSource
+from cluster.core.routing import RESTORING
 from cluster.core.transactions import LEDGER
 from cluster.node.control.backups.supervisor import after_recovery
 from cluster.node.control.catalog import (
     FORMAT_KEY,
     GENERATION_KEY,
-    RESTORING,
     SYSTEM_GROUP,
     VERSION_KEY,
     Catalog,

@@ -32,13 +32,14 @@ from cluster.core.formats import ACCOUNTS
 from cluster.core.keys import partition_bounds
 from cluster.core.paxos.configuration import Configuration, Member
 from cluster.core.placement import Candidate, CannotPlace
+from cluster.core.routing import RESTORING
 from cluster.core.shape import is_index_table
 from cluster.core.transactions import ENSURE_LEDGER, LEDGER
 from cluster.node.control.access.encryption import envelope_for, with_envelope
 from cluster.node.control.access.resource_policies import POLICY_ANSWERS, first_policy, with_policy
 from cluster.node.control.backups.requests import BackupRequests
 from cluster.node.control.backups.supervisor import JobSupervisor
-from cluster.node.control.catalog import CREATING, FILLING, RESTORING, Catalog, GroupRecord, Placed, TableRecord
+from cluster.node.control.catalog import CREATING, FILLING, Catalog, GroupRecord, Placed, TableRecord
 from cluster.node.control.counts import described
 from cluster.node.control.fleet import SILENT_AFTER_S
 from cluster.node.control.index_lifecycle import IndexLifecycle, activated, entries, first_shape

@@ -9,6 +9,7 @@ import asyncio
 
 from cluster.core.errors import ApiError
 from cluster.core.regions.versions import ItemUpdate, UpdateBatch
+from cluster.core.routing import RESTORING
 from cluster.node.router.dispatch import Dispatch
 from cluster.node.routes import CachedTable, MapUnavailable, Routes
 from cluster.node.rpc import Rpc
@@ -25,7 +26,7 @@ class RegionGateway:
     async def _replicate(self, sender: str, delivery: UpdateBatch) -> list[bytes]:
         """Forward another region's updates to their leaders; return the keys that need not be sent again."""
         table = await self._table(delivery.table)
-        if table is None:
+        if table is None or table.table.status == RESTORING:  # the archived rows would overwrite the updates
             return []
         by_group: dict[str, list[ItemUpdate]] = {}
         try:
@@ -38,8 +39,10 @@ class RegionGateway:
 
     async def _table(self, name: str) -> CachedTable | None:
         table = self._routes.table(name)
+        if table is not None and not table.stale and table.table.status != RESTORING:
+            return table
         try:
-            return await self._routes.fetch_table(name) if table is None or table.stale else table
+            return await self._routes.fetch_table(name)
         except MapUnavailable:
             return table
 

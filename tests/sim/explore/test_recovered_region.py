@@ -6,6 +6,7 @@ from chaos.explore import disaster
 from chaos.explore.companions.regions import PEERS
 from chaos.explore.play import play
 from chaos.explore.scenario import Scenario
+from cluster.node.storage.restore import Restorer
 
 pytestmark = pytest.mark.long
 LOST = Scenario(seed=1, clients=1, rate=8.0, keys=4, safety_s=2.0, archive=True, regions=True, disaster="disks")
@@ -25,3 +26,15 @@ def test_it_is_a_finding_if_nothing_is_exchanged(monkeypatch):
 
     monkeypatch.setattr(disaster, "_diverged", cut_off)
     assert play(LOST).finding.prop == "restored"
+
+
+def test_updates_from_the_other_region_wait_for_a_slow_restore(monkeypatch):
+    fill = Restorer._fill
+
+    async def slow(restorer, work):
+        if work.replica.spec.table == "global":
+            await restorer._world.sleep(8)
+        return await fill(restorer, work)
+
+    monkeypatch.setattr(Restorer, "_fill", slow)
+    assert play(LOST).finding is None

@@ -20,7 +20,6 @@ from chaos.explore.scenario import Scenario
 from chaos.plants import Planted
 from cluster.api import OPERATIONS
 from cluster.core.formats import NEWEST
-from cluster.core.paxos.configuration import Configuration
 from cluster.core.paxos.quorum import Quorum
 from cluster.core.transactions import ENSURE_LEDGER, LEDGER
 from cluster.node.config import LeaseTiming, Limits, NodeConfig, Peer, ScrubConfig, SlownessConfig
@@ -247,21 +246,12 @@ class ExploredCluster(SimulatedDatabase):
         return {config.name: config.role for config in self.configs}
 
     def can_spare(self, place: str) -> bool:
-        """Whether every group has a quorum without this zone or node, by its newest configuration. That includes the
-        control plane's: it may have half of its voters there while log replicas stand in."""
-        newest: dict[tuple[str, str], Configuration] = {}
-        for host in self.hosts():
-            for group, replica in host.replicas.items():
-                name, config = (host.config.later_region, group), replica.group.config
-                if name not in newest or config.number > newest[name].number:
-                    newest[name] = config
-        outside = (
-            {m.replica: 1 for m in config.members() if place not in (m.zone, m.node)} for config in newest.values()
-        )
-        # Of a group without voters only a learner runs, which does not know them yet.
+        """Whether every group has a quorum without this zone or node. A group may have half of its voters there while
+        log replicas stand in."""
         return all(
-            bool(config.voters) and Quorum(config).decided(acked) > 0
-            for config, acked in zip(newest.values(), outside, strict=True)
+            Quorum(config).decided({m.replica: 1 for m in config.members() if place not in (m.zone, m.node)})
+            for group in self.watch.groups
+            for config in self.watch.configurations(group)
         )
 
     def groups(self) -> list[str]:

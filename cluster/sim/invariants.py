@@ -110,6 +110,8 @@ class _Group:
     truths: dict[int, Truth] = field(default_factory=dict)
     zones: dict[int, str] = field(default_factory=dict)
     """Of the storage replicas."""
+    configs: dict[Configuration, int] = field(default_factory=dict)
+    """The log slot of each configuration that any replica has had."""
     views: list[_View] = field(default_factory=list)
     free: dict[tuple[int, int], set[int]] = field(default_factory=dict)
     """By member and question whether others hear a leader: who answered that they hear none. Answers may leave late."""
@@ -199,6 +201,12 @@ class Invariants:
         """The highest decided slot of a group that holds data."""
         decided = self._groups[group].decided if group in self._groups else {}
         return max((slot for slot, entry in decided.items() if entry.kind == DATA), default=0)
+
+    def configurations(self, group: str) -> list[Configuration]:
+        """The last decided configuration of a group and those proposed since, also on nodes that are down."""
+        known = self._groups[group]
+        decided = max((config.number for config, slot in known.configs.items() if slot <= known.high), default=0)
+        return [config for config in known.configs if config.voters and config.number >= decided]
 
     @property
     def groups(self) -> list[str]:
@@ -366,6 +374,8 @@ class Invariants:
 
     def _configured(self, view: _View, state: Any) -> None:
         view.config = state.log.config
+        for slot, config in ((state.log.base_slot, state.log.base_config), *state.log._configs):
+            view.group.configs.setdefault(config, slot)
         chain = [state.log.base_config, *(config for _, config in state.log._configs)]
         for old, new in pairwise(chain):
             if old.voters and not _intersect(old, new):

@@ -78,7 +78,6 @@ class DurableLog:
         self._durable = 0
 
         def watched(write: Step) -> tuple[int, int]:
-            self.durable()  # before bit rot can truncate a file that was synced
             result: tuple[int, int] = write()
             content = self._files[self._wal._file.name]
             self._batches.append((content, content.size, self._wal._appended))
@@ -89,6 +88,6 @@ class DurableLog:
     def durable(self) -> int:
         """Return the position up to which the write-ahead log is really on disk."""
         batches = self._batches
-        while batches and batches[0][0].safe_size >= batches[0][1]:
+        while batches and batches[0][0].synced_end >= batches[0][1]:
             self._durable = batches.popleft()[2]
         return self._durable

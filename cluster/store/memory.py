@@ -87,7 +87,7 @@ class Content:
     of its own at the first write that is no appending, or when somebody asks for the bytes, to damage them.
     """
 
-    __slots__ = ("_data", "_durable", "_synced", "copy", "lost_at", "pending")
+    __slots__ = ("_data", "_durable", "_synced", "copy", "lost_at", "pending", "synced_end")
 
     def __init__(self, data: bytearray | None = None, durable: bytearray | None = None) -> None:
         self.copy: FileCopy | None = None
@@ -98,6 +98,8 @@ class Content:
         self.pending: list[Write] = []
         self.lost_at: int | None = None
         """Where the first bytes begin that a failed sync lost: readers still see them, and no later sync saves them."""
+        self.synced_end = 0
+        """The end of the furthest write that was synced with no lost write before it, whatever damage came later."""
 
     @property
     def data(self) -> bytearray:
@@ -120,11 +122,6 @@ class Content:
     @property
     def durable_size(self) -> int:
         return self._synced if self._durable is None else len(self._durable)
-
-    @property
-    def safe_size(self) -> int:
-        """The length of the file's prefix that would survive a power failure without gaps."""
-        return self.durable_size if self.lost_at is None else min(self.durable_size, self.lost_at)
 
     def _part(self) -> bytearray:
         if self._durable is None:
@@ -172,6 +169,8 @@ class Content:
             else:
                 _put(durable, offset, data + bytes(zeros))
             written += size
+            if self.lost_at is None:
+                self.synced_end = max(self.synced_end, offset + size)
         del self.pending[:count]
         return written
 

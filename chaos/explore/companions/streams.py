@@ -36,4 +36,6 @@ class Streaming:
         read = self.read = sim.run(self._task, 2 * FINISH_S)
         result = stream.check(history, read)
         told = all(LOST in each.error for each in read.readings if each.error) and sim.count("archive-restarted")
-        return [] if result.result == "unknown" and told else [result]
+        # Under a light load no write may have changed an item.
+        empty = not result.looked_at and not any(each.error for each in read.readings)
+        return [] if result.result == "unknown" and (told or empty) else [result]

@@ -173,9 +173,10 @@ class ReplicaHost:
                 self.log_replicas.restore(bodies, recovery.quarantined(stream))
             else:
                 await self._restore(stream, bodies, recovery.quarantined(stream))
-        for group in recovery.verdict.broken:
+        # A replica whose records are all lost is still known by its B-tree, which was created before it could vote.
+        for group in (*recovery.verdict.broken, *filter(recovery.quarantined, self.trees.pool.names())):
             if STREAM_MARK not in group:
-                self._lost_votes.setdefault(group, 0)  # of which no record is left
+                self._lost_votes.setdefault(group, 0)
         self._lost_votes = lost_votes.remember(world.log, self._lost_votes)
         self.wal.restate_with(self._statements, self._held_bytes)
         await self.wal.sync()

@@ -138,7 +138,7 @@ def test_what_a_failed_sync_lost_is_seen_until_the_cache_forgets_it_and_no_later
     again.write(6, b"three")
     again.sync()
     assert again.read(0, 11) == b"onetwothree"
-    assert disk.pages.contents["rows"].safe_size == 3
+    assert disk.pages.contents["rows"].synced_end == 3
     assert isinstance(again, Uncached)
     again.drop_cache()
     assert again.read(0, 11) == b"one\0\0\0three"

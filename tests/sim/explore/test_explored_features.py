@@ -353,3 +353,8 @@ def test_the_survey_says_how_many_seeds_each_plant_takes(monkeypatch: pytest.Mon
         "| no-fsync | 1 | durable-before-spoken |",
         "| reads-without-lease | not found |  |",
     ]
+
+
+def test_a_stream_without_any_change_is_no_finding():
+    idle = Scenario(seed=1, clients=1, rate=10.0, keys=4, ops={"delete": 1.0}, safety_s=1.0, streamed=True)
+    assert play(idle).finding is None

@@ -26,6 +26,7 @@ from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.stand_ins import StandIns
 from cluster.node.rpc import Responder, RpcError
 from cluster.node.storage.node import StorageNode
+from cluster.store.memory import Content
 from tests.helpers.database import SimDatabase
 
 VICTIM = "storage-c1"
@@ -258,3 +259,38 @@ def test_a_node_whose_clock_was_set_back_is_taken_back_after_it_lost_its_disk() 
     outcome = play(Scenario(seed=3, clients=1, rate=10.0, safety_s=3.0, method=[back, lost]), on_end=supported)
     assert outcome.finding is None, outcome.finding
     assert ended == [True, True]
+
+
+def test_a_replica_of_which_the_log_has_lost_every_record_is_not_created_again():
+    db = SimDatabase(3, partitions=1)
+    leader = db.leaders()[0]
+    name = leader.host.name
+    db.sim.run_for(3)  # until the end of the log is marked
+    db.sim.crash(name)
+    for file, content in db.sim.nodes[name].disk.memory.log.contents.items():
+        if file.endswith(".log"):
+            content.replace(b"")
+    db.sim.restart(name)
+    db.sim.run_for(0.5)
+    with pytest.raises(RpcError, match="lost-votes"):
+        db.sim.run(db.host(name).create(leader.spec))
+
+
+def test_the_voters_of_a_group_count_for_a_spare_zone_while_its_nodes_are_down():
+    with ExploredCluster(Scenario(seed=3, storage=6, admins=3, clients=1, partitions=1)) as cluster:
+        cluster.deploy()
+        assert cluster.can_spare("b")
+        for name in ("storage-a1", "storage-a2"):
+            cluster.sim.crash(name)
+        cluster.sim.run_until(lambda: not cluster.can_spare("b"), 10)
+        for name in [name for name in cluster.sim.running() if name.startswith("storage")]:
+            cluster.sim.crash(name)
+        assert not cluster.can_spare("b")
+
+
+def test_a_synced_batch_stays_durable_for_the_invariants_when_its_file_rots():
+    content = Content()
+    content.write(0, b"batch")
+    content.sync(1)
+    content.replace(b"ba")
+    assert content.synced_end == 5

@@ -73,7 +73,7 @@ def scrubbed(cluster: ExploredCluster) -> Scrub:
 
 def _transaction(cluster: ExploredCluster) -> str:
     """Describe a transaction that holds an item or is open in the ledger."""
-    held = [key for replica in _serving(cluster) for key in replica.proposer.held]
+    held = [key for replica in _serving(cluster) for key in replica.proposer.intents]
     if held:
         return f"{len(held)} items are held by transactions, {held[0]!r} first"
     for replica in [replica for replica in _serving(cluster) if replica.spec.table == LEDGER]:

@@ -22,6 +22,7 @@ from cluster.core import archive
 from cluster.core.archive import IMAGE, ChainOwner, Damaged, Manifest, ManifestChain
 from cluster.core.cut_short import Attempt, CutShort, GroupEnd, Torn
 from cluster.core.items import image_body
+from cluster.core.partition import entry_kinds
 from cluster.core.paxos.messages import DATA
 from cluster.core.remains import Ancestor, Gap, Lost, Remains, RestoreSource, remains_of
 from cluster.core.routing import RESTORING
@@ -348,7 +349,7 @@ def _follow_segment(manifest: Manifest, data: bytes, group: GroupEnd, ledger: Cu
     for entry in archive.read_segment(manifest, data):
         if entry.kind != DATA:
             continue
-        if ledger is None and payload.peek(entry.payload).kind != payload.TRANSACTIONS:
+        if ledger is None and payload.peek(entry.payload).kind != entry_kinds.TRANSACTIONS:
             continue
         writes = payload.decode(entry.payload).writes
         group.entry(writes)

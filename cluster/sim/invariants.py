@@ -11,7 +11,7 @@ They judge with the eyes of a god: true time, and the bytes that are on the disk
 :mod:`cluster.core.paxos.group` and :mod:`cluster.core.paxos.leadership`. They read and never write: a run with them is
 the same to the bit as one without.
 
-How. Wherever a host makes a replica, a few of its probes are intercepted (:mod:`cluster.probes`): a turn is
+How. Wherever a host makes a replica, a few of its probes are intercepted (:mod:`cluster.core.probes`): a turn is
 followed by a look at its group, a vote is looked at before it leaves. That costs microseconds per turn, where asking
 every replica at every step would cost more than the cluster. A violation is noted at once and raised when time is
 about to pass, from the loop's ``watchers``, so that it never unwinds a node's own code.
@@ -30,12 +30,12 @@ from cluster.core.paxos.ballot import NO_BALLOT, Ballot
 from cluster.core.paxos.configuration import LOG_REPLICAS_FROM, Configuration, Member
 from cluster.core.paxos.group import Role
 from cluster.core.paxos.messages import DATA, AcceptReply, AskReply, Entry, Message, Promise
+from cluster.core.probes import Step, intercept
 from cluster.core.side import is_side
 from cluster.core.transactions import LEDGER, unpack_pending
 from cluster.node.replicas.driver import GroupDriver
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
-from cluster.probes import Step, intercept
 from cluster.sim.decisions import Decisions, stamp_of
 from cluster.sim.simulation import Simulation
 from cluster.sim.splits import Succession
@@ -559,7 +559,7 @@ def _wrap_transactions(replica: Replica, view: _View, watch: Invariants) -> None
             watch.fail(ATOMIC, f"{view.where}: {text}", view)
 
     def watched_held(held: Step, key: bytes, row: bytes | None) -> None:
-        before = replica.proposer._applied_held.get(key)
+        before = replica.proposer._applied_intents.get(key)
         held(key, row)
         text = ""
         if is_side(key) and row is not None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cluster.core.partition import entry_kinds
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.splits.lineage import Split, is_child
 from cluster.node.replicas import payload
@@ -22,11 +23,11 @@ class Succession:
         if group in self._ended and entry.slot > self._ended[group].slot:
             return f"{group} was split at slot {self._ended[group].slot}, and goes on with slot {entry.slot}"
         kind = payload.peek(entry.payload).kind
-        if kind == payload.BIRTH:
+        if kind == entry_kinds.BIRTH:
             return self._birth(group, entry.slot, payload.split_of(payload.decode(entry.payload)))
         if group not in self._born and is_child(group):
             return f"{group} decides slot {entry.slot} before it is born"
-        if kind == payload.SPLIT:
+        if kind == entry_kinds.SPLIT:
             self._ended[group] = payload.split_of(payload.decode(entry.payload))._replace(slot=entry.slot)
         return ""
 

@@ -12,7 +12,7 @@ from typing import Any
 from cluster.core.paxos.ballot import NO_BALLOT, Ballot
 from cluster.core.paxos.log import Log
 from cluster.core.paxos.messages import Accepted, Installed, Promised, Record
-from cluster.probes import Step, intercept
+from cluster.core.probes import Step, intercept
 from cluster.store.wal import Wal
 
 

@@ -11,10 +11,11 @@ bytes. Version and size are authenticated; the stamp is not, since a transaction
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from cluster.core.access.directory import KEY_DISABLED
 from cluster.core.items import ENCRYPTED_VERSION, HEADER_BYTES, IMAGE_VERSION, STAMP_BYTES, Encrypted
+from cluster.core.partition.encoding import Image
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -25,7 +26,6 @@ NONCE_BYTES = 12
 NO_KEY = ("not-serving", "")
 
 _PLAIN, _ENCRYPTED = bytes((IMAGE_VERSION,)), bytes((ENCRYPTED_VERSION,))
-Image = TypeVar("Image", bytes, bytes | None)
 
 
 def nonce_of(image: bytes) -> bytes:

@@ -27,7 +27,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any
 
-from cluster.probes import probe
+from cluster.core.probes import probe
 from cluster.store.batch import ENTRY, GROUP_BYTES_MAX, HARD_STATE, seal
 from cluster.store.files import Offload, Uncached
 from cluster.store.recovery import (

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.core.retention import STALLED_S, SnapshotHolds
+from cluster.core.partition.retention import STALLED_S, SnapshotHolds
 
 
 @pytest.mark.parametrize(

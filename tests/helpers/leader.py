@@ -6,12 +6,11 @@ from collections.abc import Callable
 
 from cluster.core.commands import Command, Outcome
 from cluster.core.items import pack_image
+from cluster.core.partition import entry_kinds
+from cluster.core.partition.machine import Proposer
+from cluster.core.partition.memtable import Rows, Write
 from cluster.core.paxos.ballot import Ballot
-from cluster.core.side import CLOCK
 from cluster.node.replicas import payload
-from cluster.node.replicas.proposer import Proposer
-from cluster.node.replicas.rows import Rows
-from cluster.wire.json import CODEC
 
 BALLOT = Ballot(1, 1)
 START = 1_790_000_000.0
@@ -24,7 +23,7 @@ class Leader:
         self.rows = rows or Rows(1 << 20)
         self.wall = START
         self.slot = 0
-        self.proposer = Proposer(self.rows, CODEC, lambda: True, self._load, lambda: self.wall)
+        self.proposer = Proposer(self.rows, payload.ENCODING, lambda: True, self._load, lambda: self.wall)
         self.answers: list[tuple[str, Outcome | None]] = []
 
     def _load(self, key: bytes, then: Callable[[], None]) -> None:
@@ -36,17 +35,14 @@ class Leader:
         for command in commands:
             self.proposer.execute(command, lambda code, outcome: self.answers.append((code, outcome)))
 
-    def propose(self) -> list[payload.Write]:
+    def propose(self) -> list[Write]:
         body = payload.decode(self.proposer.take_batch(0))
         self.slot += 1
         self.proposer.proposed(self.slot, BALLOT)
         return body.writes
 
-    def commit(self, writes: list[payload.Write]) -> None:
-        for key, image in writes:
-            self.rows.apply(self.slot, key, image)
-        if writes and writes[-1][0] == CLOCK and writes[-1][1]:
-            self.proposer.observe(int.from_bytes(writes[-1][1], "big"))
+    def commit(self, writes: list[Write]) -> None:
+        self.proposer.apply(self.slot, entry_kinds.WRITES, writes)
         self.proposer.committed(self.slot, BALLOT)
 
 

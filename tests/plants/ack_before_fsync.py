@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
-from cluster.probes import Step, intercept
 
 HELD_BACK_S = 2.0
 

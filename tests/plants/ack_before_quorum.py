@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from late import hold_back_entries
 
+from cluster.core.partition.machine import Proposer
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.proposer import Proposer
 from cluster.node.replicas.replica import Replica
 
 HELD_BACK_S = 2.0

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from cluster.core.probes import Step, intercept
 from cluster.core.side import is_side
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
-from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:

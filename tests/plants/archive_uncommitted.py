@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from cluster.core.archive import Cutter
 from cluster.core.paxos.messages import Entry
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.replicas.archiving.archiver import Archiver
 from cluster.node.replicas.archiving.lane import ArchiveLane, Segment
 from cluster.node.replicas.replica import Replica
-from cluster.probes import Step, intercept
 
 STUCK_S = 0.4
 

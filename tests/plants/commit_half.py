@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.router.node import Router
-from cluster.probes import Step, intercept
 
 ONE_IN = 4
 """So many transactions are whole for each that is not: the database looks well."""

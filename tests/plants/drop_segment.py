@@ -5,12 +5,13 @@ from __future__ import annotations
 
 from cluster.core import archive
 from cluster.core.archive import Manifest
+from cluster.core.partition import entry_kinds
 from cluster.core.paxos.messages import DATA
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.replicas import payload
 from cluster.node.replicas.archiving.archiver import Archiver
 from cluster.node.replicas.archiving.lane import ArchiveLane
-from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:
@@ -28,5 +29,5 @@ def install(node: Node) -> None:
 def dropped(manifest: Manifest, data: bytes) -> bool:
     """Whether a segment is not to be: about one in two."""
     last = archive.decode(data)[-1]
-    barrier = last.kind == DATA and payload.peek(last.payload).kind == payload.BARRIER
+    barrier = last.kind == DATA and payload.peek(last.payload).kind == entry_kinds.BARRIER
     return manifest.first > 1 and not barrier and int(manifest.content[0], 16) % 2 == 0

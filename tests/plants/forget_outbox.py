@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from cluster.core.partition.index_outbox import SentChange
+from cluster.core.probes import Step, intercept
 from cluster.core.side import OUTBOX, bounds
 from cluster.node.process import Node
-from cluster.node.replicas.index_outbox import SentChange
 from cluster.node.storage.index_sender import GroupSender
 from cluster.node.storage.node import StorageNode
 from cluster.node.storage.range_reads import read_rows
-from cluster.probes import Step, intercept
 
 HELD_BACK_S = 0.5
 """How long a window of changes is held back, so that a change of leaders meets some."""

@@ -5,11 +5,11 @@ from __future__ import annotations
 from sticky import keep_routes
 
 from cluster.core.paxos.messages import Promised
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.replicas import codec
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.router.node import Router
-from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from cluster.core.probes import Step, intercept
 from cluster.node.config import ScrubConfig
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
 from cluster.node.storage.scrub_service import ScrubService
-from cluster.probes import Step, intercept
 
 EVERY_S = 4.0
 

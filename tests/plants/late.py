@@ -6,9 +6,9 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster.core.paxos.messages import Accept
+from cluster.core.probes import Step, intercept
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
-from cluster.probes import Step, intercept
 
 
 def hold_back_entries(

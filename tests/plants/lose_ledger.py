@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.router.node import Router
-from cluster.probes import Step, intercept
 
 ONE_IN = 25
 """Of so many transactions one loses its coordinator in the middle of its commits."""

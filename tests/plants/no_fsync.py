@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
-from cluster.probes import Step, intercept
 
 HONEST_SLOTS = 10
 """The log is synced until every table here has taken this many entries: the table itself is there after the power cut.

@@ -5,9 +5,9 @@ from __future__ import annotations
 from sticky import keep_routes
 
 from cluster.core.commands import Command
+from cluster.core.partition.machine import Done
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.proposer import Done
 from cluster.node.replicas.replica import Replica
 from cluster.node.router.node import Router
 

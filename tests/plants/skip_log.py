@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from cluster.core.paxos.messages import Installed, Promised
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.replicas import codec
 from cluster.node.replicas.host import ReplicaHost
-from cluster.probes import Step, intercept
 from cluster.store.btree import Tree
 
 

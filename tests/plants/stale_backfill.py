@@ -18,7 +18,7 @@ def install(node: Node) -> None:
 
     async def send(work: Any, key: bytes, image: bytes) -> None:
         await world.sleep(HELD_BACK_S)
-        if work.outbox.life != work.life or not work.replica.serving or work.target not in work.outbox.lanes:
+        if work.outbox.life != work.life or not work.replica.serving or work.target not in work.outbox.queues:
             return
         changes = work.outbox.indexes.backfill(work.target, key, image)
         if changes:

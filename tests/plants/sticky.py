@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from cluster.core.probes import Step, intercept
 from cluster.core.routing import Route
 from cluster.node.router.dispatch import Dispatch
-from cluster.probes import Step, intercept
 
 
 def keep_routes(dispatch: Dispatch) -> None:

@@ -11,6 +11,7 @@ import pytest
 
 from chaos.plants import DIRECTORY, load_plant
 from cluster.core.commands import Command
+from cluster.core.partition import participant
 from cluster.core.side import TXN
 from cluster.core.transactions import LEDGER, PrepareItems
 from cluster.node.config import NodeConfig
@@ -99,7 +100,7 @@ class Scene:
 
     def held(self) -> int:
         """Items on which some transaction is in progress, as the leaders have it."""
-        return sum(len(replica.proposer.held) for replica in self.replicas() if replica.serving)
+        return sum(len(replica.proposer.intents) for replica in self.replicas() if replica.serving)
 
 
 def item(key: str, value: int) -> dict[str, Any]:
@@ -287,12 +288,12 @@ def test_an_attempt_that_was_taken_for_dead_does_not_happen_when_it_comes_after_
 
 def no_bar(patch: pytest.MonkeyPatch) -> None:
     """Whoever asks in vain trusts that what has not come will not come."""
-    patch.setattr(transaction_participant, "bar", lambda *args: -1)
+    patch.setattr(participant, "bar", lambda *args: -1)
 
 
 def no_record(patch: pytest.MonkeyPatch) -> None:
     """A group keeps no record of what it carried out."""
-    patch.setattr(transaction_participant, "pack_pending", lambda pending: None)
+    patch.setattr(participant, "pack_pending", lambda pending: None)
 
 
 @pytest.mark.parametrize(("plant", "then"), [(no_bar, left_alone), (no_record, asked_again)])
@@ -354,7 +355,7 @@ def test_a_decision_to_commit_is_carried_out_although_its_coordinator_died() -> 
 
 
 def _images(replica: Any) -> list[bytes | None]:
-    return [image for generation in replica.rows._generations for image in generation.rows.values()]
+    return [image for memtable in replica.rows._memtables for image in memtable.rows.values()]
 
 
 def test_what_is_in_flight_survives_the_loss_of_every_node() -> None:
@@ -365,7 +366,7 @@ def test_what_is_in_flight_survives_the_loss_of_every_node() -> None:
         sending = asyncio.ensure_future(
             scene.client.call("TransactWriteItems", {"TransactItems": [put(key, 2) for key in KEYS]}, 2)
         )
-        await until(lambda: sum(len(r.proposer._applied_held) for r in scene.replicas()) >= 3 * len(KEYS) - 4)
+        await until(lambda: sum(len(r.proposer._applied_intents) for r in scene.replicas()) >= 3 * len(KEYS) - 4)
         for name in list(scene.sim.running()):
             if name.startswith(("storage", "router")):
                 scene.sim.crash(name)
@@ -400,7 +401,7 @@ def test_replicas_agree_also_about_what_transactions_left() -> None:
 
 
 def _rows(replica: Any) -> list[tuple[bytes, bytes | None]]:
-    return [row for generation in replica.rows._generations for row in generation.rows.items()]
+    return [row for memtable in replica.rows._memtables for row in memtable.rows.items()]
 
 
 @pytest.mark.parametrize("plant", ["commit_half", "lose_ledger"])

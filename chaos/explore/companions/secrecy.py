@@ -8,11 +8,11 @@ from typing import Final
 
 from chaos.explore.database import TABLE, SimulatedDatabase
 from cluster.core.items import STAMP_BYTES, is_encrypted
+from cluster.core.probes import Step, intercept
 from cluster.core.shape import INDEX_SEPARATOR
 from cluster.core.side import is_side
 from cluster.node.replicas import payload
 from cluster.node.replicas.replica import Replica
-from cluster.probes import Step, intercept
 from cluster.store.cipher import nonce_of
 
 PLAIN: Final = b'"pk":{"S"'

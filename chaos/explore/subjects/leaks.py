@@ -60,7 +60,7 @@ def _children(value: object) -> list[tuple[str, object]]:
     if isinstance(value, dict | list | tuple | deque):
         return [("", child) for child in (value.values() if isinstance(value, dict) else value)]
     kind = type(value)
-    if not kind.__module__.startswith("cluster.node."):
+    if not kind.__module__.startswith(("cluster.node.", "cluster.core.partition.")):
         return []
     names = [*getattr(value, "__dict__", ()), *getattr(kind, "__slots__", ())]
     return [(f"{kind.__name__}.{name}", getattr(value, name, None)) for name in names]

@@ -16,6 +16,7 @@ from cluster.core.access.directory import Envelope
 from cluster.core.backups.records import Job, RecoveryWindow
 from cluster.core.expiry import Setting
 from cluster.core.formats import OLDEST
+from cluster.core.partition.memtable import Write
 from cluster.core.placement import Candidate
 from cluster.core.regions.roster import Replication
 from cluster.core.remains import RestoreSource
@@ -24,7 +25,6 @@ from cluster.core.shape import Shape, is_index_table
 from cluster.core.splits.lineage import Split
 from cluster.core.streams.shards import Stream
 from cluster.node.access.rows import ACCESS, AccessRows
-from cluster.node.replicas.payload import Write
 
 VERSION_KEY = b"version"
 FORMAT_KEY = b"format"

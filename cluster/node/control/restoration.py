@@ -21,6 +21,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from cluster.core import archive
+from cluster.core.partition.memtable import Write
 from cluster.core.paxos.configuration import LOG_REPLICAS_FROM
 from cluster.core.placement import Candidate, CannotPlace, place_all
 from cluster.core.remains import RestoreSource
@@ -40,7 +41,6 @@ from cluster.node.control.catalog import (
 )
 from cluster.node.control.index_lifecycle import entries, with_entries
 from cluster.node.control.state import ControlState
-from cluster.node.replicas.payload import Write
 from cluster.node.replicas.reports import Report
 from cluster.node.rpc import RpcError
 

@@ -32,6 +32,7 @@ from cluster.core.formats import ACCOUNTS
 from cluster.core.keys import partition_bounds
 from cluster.core.paxos.configuration import Configuration, Member
 from cluster.core.placement import Candidate, CannotPlace
+from cluster.core.probes import probe
 from cluster.core.routing import RESTORING
 from cluster.core.shape import is_index_table
 from cluster.core.transactions import ENSURE_LEDGER, LEDGER
@@ -50,7 +51,6 @@ from cluster.node.control.streams.answers import STREAM_ANSWERS
 from cluster.node.control.streams.lifecycle import check_format, stream_settled
 from cluster.node.control.table_changes import TableChanges
 from cluster.node.rpc import RpcError
-from cluster.probes import probe
 
 CREATE_TIMEOUT_S = 2.0
 CAMPAIGN_TIMEOUT_S = 3.0

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from cluster.core.partition.machine import NOT_LEADER, Done
 from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.proposer import NOT_LEADER, Done
 from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import Responder, RpcError
 

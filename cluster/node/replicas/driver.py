@@ -10,8 +10,8 @@ from collections import deque
 from typing import TYPE_CHECKING, Protocol
 
 from cluster.core.paxos.messages import Accepted
+from cluster.core.probes import probe
 from cluster.node.replicas import codec
-from cluster.probes import probe
 from cluster.store.batch import HARD_STATE
 
 if TYPE_CHECKING:

@@ -23,6 +23,7 @@ from cluster.core.paxos.errors import BrokenHistory
 from cluster.core.paxos.group import Group, GroupOptions, HardState
 from cluster.core.paxos.lease import LeaseOptions, Liveness
 from cluster.core.paxos.messages import Gone, Heartbeat, Message, Snapshot
+from cluster.core.probes import probe
 from cluster.node.config import NodeConfig
 from cluster.node.replicas import codec
 from cluster.node.replicas.codec import Parcel, ReplicaSpec
@@ -34,7 +35,6 @@ from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.transfer import Transfer
 from cluster.node.replicas.trees import Trees
 from cluster.node.rpc import MALFORMED, Responder, Rpc, RpcError
-from cluster.probes import probe
 from cluster.store import lost_votes
 from cluster.store.batch import HARD_STATE
 from cluster.store.btree import Tree

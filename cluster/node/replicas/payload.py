@@ -1,11 +1,4 @@
-"""What a log entry of kind DATA holds: resolved effects, never requests, so that applying one is deterministic.
-
-``[kind, wall_ms, body]``: for :data:`WRITES` the body is ``[[key, image or nil], ...]``, all the writes that the leader
-batched into one entry, in order; for :data:`BARRIER` it is empty: every replica digests its rows at that position;
-for :data:`SHAPE` it is the one row that holds the group's new shape, which replicas also keep in memory;
-:data:`TRANSACTIONS` is :data:`WRITES` with rows of :data:`cluster.core.side.TXN` among them, kept in memory likewise.
-:data:`SPLIT` and :data:`BIRTH` end a group and begin its children (:mod:`cluster.core.splits.lineage`).
-"""
+"""The encoding of log entries (:mod:`cluster.core.partition.entry_kinds`)."""
 
 from __future__ import annotations
 
@@ -14,18 +7,14 @@ from typing import NamedTuple
 
 import msgspec
 
+from cluster.core.indexes import IndexChange
+from cluster.core.partition.encoding import Encoding
+from cluster.core.partition.entry_kinds import BIRTH
+from cluster.core.partition.memtable import Write
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.shape import Shape
 from cluster.core.splits.lineage import Split
-
-WRITES, BARRIER, SHAPE, TRANSACTIONS = 0, 1, 2, 3
-SPLIT, BIRTH = 4, 5
-SEGMENT_END = 6
-"""The barrier of backups and restores: it writes nothing, and nobody digests."""
-ENDS_SEGMENT = (BARRIER, SPLIT, BIRTH, SEGMENT_END)
-"""Kinds of entry with which an archived segment ends."""
-
-Write = tuple[bytes, bytes | None]
+from cluster.wire.json import CODEC
 
 
 class Payload(NamedTuple):
@@ -53,6 +42,9 @@ peek = msgspec.msgpack.Decoder(Heading).decode
 """Kind and time, at a fraction of what decoding the writes costs."""
 decode_shape = msgspec.msgpack.Decoder(Shape).decode
 decode_split = msgspec.msgpack.Decoder(Split).decode
+decode_changes = msgspec.msgpack.Decoder(list[IndexChange]).decode
+
+ENCODING = Encoding(CODEC, encode, decode_changes)
 
 
 def encode_shape(shape: Shape) -> bytes:

@@ -16,23 +16,24 @@ from typing import TYPE_CHECKING, Protocol
 from cluster.core.census import Census, Counted
 from cluster.core.commands import Command, Outcome, evaluate
 from cluster.core.items import Encrypted
+from cluster.core.partition import entry_kinds
+from cluster.core.partition.machine import Done, Proposer
+from cluster.core.partition.memtable import MISS, Memtable, Rows, Write
+from cluster.core.partition.retention import HELD_BYTES_MAX, SnapshotHolds
 from cluster.core.paxos import causes
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.paxos.group import Group, Role
 from cluster.core.paxos.messages import DATA, Entry
-from cluster.core.retention import HELD_BYTES_MAX, SnapshotHolds
+from cluster.core.probes import probe
 from cluster.core.routing import GroupStanding, MemberView
 from cluster.core.shape import SHAPE, Shape
-from cluster.core.side import CLOCK, TXN, rest
+from cluster.core.side import CLOCK, TXN
 from cluster.core.splits.lineage import BIRTH, SPLIT, Split, is_child
 from cluster.node.replicas import payload
 from cluster.node.replicas.codec import ReplicaSpec
 from cluster.node.replicas.driver import Carrier, GroupDriver
 from cluster.node.replicas.group_time import GroupTime
 from cluster.node.replicas.linger import linger_s
-from cluster.node.replicas.proposer import Done, Proposer
-from cluster.node.replicas.rows import MISS, Generation, Rows
-from cluster.probes import probe
 from cluster.wire.json import CODEC
 from cluster.world import Handle
 
@@ -87,7 +88,7 @@ class Replica(GroupDriver):
         self.rows = Rows(host.config.limits.cache_bytes)
         self.rows.advance(applied)
         self.time = GroupTime(host.world, host.clocks, group)
-        self.proposer = Proposer(self.rows, CODEC, lambda: self.serving, self._load, self.time.wall)
+        self.proposer = Proposer(self.rows, payload.ENCODING, lambda: self.serving, self._load, self.time.wall)
         self.applied = applied
         self.tree_position = tree.position
         self.missing: tuple[Member, ...] = ()
@@ -240,7 +241,7 @@ class Replica(GroupDriver):
             return
         done("", outcome)
 
-    def write(self, writes: list[payload.Write]) -> asyncio.Future[str]:
+    def write(self, writes: list[Write]) -> asyncio.Future[str]:
         """Propose rows as they are; yields an empty code once they are committed and applied here."""
         future: asyncio.Future[str] = asyncio.get_running_loop().create_future()
 
@@ -257,27 +258,27 @@ class Replica(GroupDriver):
 
     def barrier(self) -> int:
         """Propose a scrub barrier; its slot. Raises NotLeader."""
-        return self._propose_alone(payload.BARRIER, [])
+        return self._propose_alone(entry_kinds.BARRIER, [])
 
     def end_segment(self) -> int:
         """Propose a barrier that has the log before it archived now; return its slot. Raises NotLeader and Busy."""
-        return self._propose_alone(payload.SEGMENT_END, [])
+        return self._propose_alone(entry_kinds.SEGMENT_END, [])
 
     def reshape(self, shape: Shape) -> int:
         """Propose a schema whose version the caller has checked; return its slot. Raises NotLeader and Busy."""
-        return self._propose_alone(payload.SHAPE, [(SHAPE, payload.encode_shape(shape))])
+        return self._propose_alone(entry_kinds.SHAPE, [(SHAPE, payload.encode_shape(shape))])
 
     def tell_time(self, at_least_ms: int) -> int:
         """Propose an entry that says nothing but the time; its slot. Raises NotLeader and Busy."""
-        return self._propose_alone(payload.WRITES, [], at_least_ms)
+        return self._propose_alone(entry_kinds.WRITES, [], at_least_ms)
 
-    def propose_kin(self, kind: int, writes: list[payload.Write], wall_ms: int) -> None:
+    def propose_kin(self, kind: int, writes: list[Write], wall_ms: int) -> None:
         """Propose a split or a child's first entry; both carry the split's time. Raises NotLeader and Busy."""
         self.time.date_entry(wall_ms)
         self.group.propose([payload.encode((kind, wall_ms, writes))], self.host.world.now())
         self.host.touch(self)
 
-    def _propose_alone(self, kind: int, writes: list[payload.Write], at_least_ms: int = 0) -> int:
+    def _propose_alone(self, kind: int, writes: list[Write], at_least_ms: int = 0) -> int:
         """Propose a separate log entry, after the current write batch if that is due, and return its slot."""
         if self.dormant or self.damaged:  # one that is damaged may not know that its group has ended
             raise NotLeader("")
@@ -349,11 +350,7 @@ class Replica(GroupDriver):
             rows.advance(slot)
             if entry.kind == DATA:
                 body = payload.decode(entry.payload)
-                key = image = None
-                for key, image in body.writes:
-                    rows.apply(slot, key, image)
-                if key == CLOCK and image is not None:  # the last one of an entry with stamps
-                    self.proposer.observe(int.from_bytes(image, "big"))
+                self.proposer.apply(slot, body.kind, body.writes)
                 if self.tap is not None:
                     self.tap.update(body.writes)
                 if body.kind:
@@ -367,20 +364,16 @@ class Replica(GroupDriver):
             self._seal_timer = world.call_at(world.now() + self._limits.flush_after_s, self.seal)
 
     def _apply_special(self, slot: int, body: payload.Payload) -> None:
-        if body.kind == payload.BARRIER:
+        if body.kind == entry_kinds.BARRIER:
             self.rows.seal(barrier=True)
             self.host.needs_flush(self)
-        elif body.kind == payload.SHAPE:
+        elif body.kind == entry_kinds.SHAPE:
             self.reshaped(slot, body.writes[0][1])
             self.host.world.probe("schema-applied")
             self.host.changed(self)
-        elif body.kind == payload.TRANSACTIONS:
-            for key, row in body.writes:
-                if key.startswith(TXN):
-                    self.proposer.held_applied(rest(key), row)
-        elif body.kind in (payload.SPLIT, payload.BIRTH):
+        elif body.kind in (entry_kinds.SPLIT, entry_kinds.BIRTH):
             self._note_splits(dict(body.writes))
-            if body.kind == payload.BIRTH:
+            if body.kind == entry_kinds.BIRTH:
                 self._birth_slot = slot
                 self.host.on_birth(self, slot, body)
                 self.host.world.probe("split-child-started")
@@ -405,7 +398,7 @@ class Replica(GroupDriver):
         shape = self.shape
         self.reshaped(slot, rows.get(SHAPE))
         self.proposer.observe(int.from_bytes(rows.get(CLOCK, b""), "big"))
-        self.proposer.held_found({key: row for key, row in rows.items() if key.startswith(TXN)})
+        self.proposer.load_intents({key: row for key, row in rows.items() if key.startswith(TXN)})
         self._note_splits(rows)
         if self.leading and self.shape != shape:
             # Elected while its B-tree was rebuilt. The sender of index changes must begin before its first write.
@@ -535,17 +528,17 @@ class Replica(GroupDriver):
                 self.host.touch(self)
         self._loading = False
 
-    def wrote(self, generation: Generation) -> None:
+    def wrote(self, memtable: Memtable) -> None:
         """Record that a memtable has been written to the B-tree."""
-        self.rows.written(generation)
-        self.tree_position = generation.upto
+        self.rows.written(memtable)
+        self.tree_position = memtable.upto
 
     @probe("snapshot-install")
     def installed(self, slot: int) -> None:
         """The B-tree was replaced by an image at ``slot``; what was applied beyond it stays in memory to be written."""
         if slot > self.applied:
             self.rows.clear(slot)
-            self.proposer.held_cleared()
+            self.proposer.clear_intents()
             self.applied = slot
         else:
             self.rows.covered(slot)

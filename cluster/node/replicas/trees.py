@@ -13,12 +13,12 @@ from typing import Any
 
 import msgspec
 
+from cluster.core.partition.memtable import Memtable
 from cluster.core.paxos.messages import Snapshot
 from cluster.core.side import META, TXN, bounds
 from cluster.node.config import Limits
 from cluster.node.pace import until_next_turn
 from cluster.node.replicas.replica import Replica
-from cluster.node.replicas.rows import Generation
 from cluster.store.btree import Pool, Tree
 from cluster.store.digest import Digester
 from cluster.store.page_vfs import ImageDamaged, PageCorrupt
@@ -111,17 +111,17 @@ class Trees:
         """Write a replica's sealed memtables to its B-tree, and start a digest at each scrub barrier."""
         async with replica.tree_lock:
             while not replica.damaged:
-                generation = replica.rows.oldest_sealed()
-                if generation is None:
+                memtable = replica.rows.oldest_sealed()
+                if memtable is None:
                     return
-                await self._guard(replica, self._write(replica, generation), "write")
+                await self._guard(replica, self._write(replica, memtable), "write")
 
-    async def _write(self, replica: Replica, generation: Generation) -> None:
+    async def _write(self, replica: Replica, memtable: Memtable) -> None:
         world, tree = self._world, replica.tree
-        await world.offload(tree.apply, generation.upto, list(generation.rows.items()))
-        replica.wrote(generation)
+        await world.offload(tree.apply, memtable.upto, list(memtable.rows.items()))
+        replica.wrote(memtable)
         self.on_written(replica)
-        if generation.barrier:
+        if memtable.barrier:
             view = await world.offload(tree.snapshot)
             world.spawn(self._digest(replica, view), "digest")
 

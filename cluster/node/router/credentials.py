@@ -15,10 +15,10 @@ from cluster.api.accounts import account_of
 from cluster.api.tables import ACCOUNT
 from cluster.core.access.directory import USER_KEY, User
 from cluster.core.access.policy import Principal, read_policy
+from cluster.core.probes import probe
 from cluster.node.access.client import CALL_TIMEOUT_S, REFRESH_AFTER_S, IdentityClient, IdentityUnavailable
 from cluster.node.config import NodeConfig
 from cluster.node.rpc import Rpc, RpcError
-from cluster.probes import probe
 from cluster.wire.sigv4 import Trust
 from cluster.world import World
 

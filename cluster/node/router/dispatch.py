@@ -18,13 +18,13 @@ from cluster.core.capacity.buckets import THROTTLED
 from cluster.core.commands import Command, Outcome
 from cluster.core.errors import ApiError
 from cluster.core.keys import below
+from cluster.core.probes import probe
 from cluster.core.ranges import RangePage, RangeRead
 from cluster.core.routing import Route
 from cluster.core.splits.lineage import PARTED
 from cluster.node.config import NodeConfig
 from cluster.node.routes import CachedTable, MapUnavailable, Routes
 from cluster.node.rpc import TIMEOUT, Rpc, RpcError
-from cluster.probes import probe
 from cluster.world import World
 
 DEADLINE_S = 0.95

@@ -24,6 +24,7 @@ from cluster.api.operation import Services
 from cluster.core.access.directory import KEY_DISABLED, is_key_disabled
 from cluster.core.commands import Command
 from cluster.core.errors import ApiError, invalid
+from cluster.core.probes import probe
 from cluster.core.transactions import (
     CANCELLING,
     COMMITTING,
@@ -43,7 +44,6 @@ from cluster.core.transactions import (
 from cluster.node.router.dispatch import Dispatch, Parted, may_have_happened, unavailable
 from cluster.node.router.transaction_ledger import LedgerRow, TransactionLedger
 from cluster.node.routes import CachedTable
-from cluster.probes import probe
 from cluster.world import World
 
 ATTEMPTS = 3

@@ -13,9 +13,9 @@ import asyncio
 from typing import TYPE_CHECKING, NamedTuple
 
 from cluster.core.keys import local_number
+from cluster.core.partition.index_outbox import HELD_BYTES_MAX, IndexOutbox
 from cluster.core.shape import BACKFILL
 from cluster.core.side import END
-from cluster.node.replicas.index_outbox import HELD_BYTES_MAX, IndexOutbox
 from cluster.node.rpc import Responder
 from cluster.node.storage.range_reads import read_rows
 
@@ -42,7 +42,7 @@ class _Work(NamedTuple):
 
     @property
     def wanted(self) -> bool:
-        lane = self.outbox.lanes.get(self.target)
+        lane = self.outbox.queues.get(self.target)
         return self.outbox.life == self.life and lane is not None and lane.index.backfill
 
     @property
@@ -67,7 +67,7 @@ class Backfills:
         outbox = replica.proposer.outbox
         if outbox is None or not replica.leading:
             return
-        for target in [target for target, lane in outbox.lanes.items() if lane.index.backfill]:
+        for target in [target for target, lane in outbox.queues.items() if lane.index.backfill]:
             key, work = (replica.spec.group, target), _Work(replica, outbox, outbox.life, target)
             if self._running.get(key) != work and self._done.get(key) != work:
                 self._running[key] = work
@@ -105,7 +105,7 @@ class Backfills:
             self._world.event("backfill-done", group=key[0], index=key[1])
         while work.wanted:  # until the control plane has heard it from every group
             await self._world.sleep(SETTLE_S)
-        lane = work.outbox.lanes.get(work.target)
+        lane = work.outbox.queues.get(work.target)
         if work.outbox.life == work.life and lane is not None:
             await work.replica.write([(work.row, None)])
         if self._running.get(key) is work:

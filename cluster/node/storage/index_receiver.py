@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 from cluster.core.items import Encrypted
 from cluster.core.marks import MARK, MARK_END, Marks
+from cluster.core.partition.index_outbox import SentChange
 from cluster.core.paxos.ballot import Ballot
 from cluster.node.replicas.answers import not_leader
-from cluster.node.replicas.index_outbox import SentChange
 from cluster.node.rpc import RpcError
 from cluster.node.storage.range_reads import read_rows
 

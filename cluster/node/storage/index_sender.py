@@ -1,6 +1,6 @@
 """Index changes on their way from a table's groups to the groups of its global indexes.
 
-On every node, for every group it leads that has global indexes: the lanes of the group's outbox are emptied in order, a
+A leader drains the queues of its group's outbox in order, a
 *window* of changes at a time, each change to the group of the index that holds its row. A window is sent again until
 all of it is acknowledged, and only then the next one: with the marks that the receivers keep
 (:mod:`cluster.core.marks`) each change takes effect exactly once and in order, whatever the network and the leaders on
@@ -12,14 +12,14 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
+from cluster.core.partition.index_outbox import IndexOutbox, SentChange
+from cluster.core.probes import probe
 from cluster.core.routing import Route
 from cluster.core.shape import IndexShape, index_table
 from cluster.core.side import OUTBOX, bounds
-from cluster.node.replicas.index_outbox import IndexOutbox, SentChange
 from cluster.node.routes import CachedTable, MapUnavailable, Routes
 from cluster.node.rpc import RpcError
 from cluster.node.storage.range_reads import read_rows
-from cluster.probes import probe
 
 if TYPE_CHECKING:
     from cluster.node.replicas.host import ReplicaHost
@@ -72,7 +72,7 @@ class GroupSender:
         self.outbox = outbox
         self._life = outbox.begin()
         self._bound = replica.proposer.clock  # what its predecessors have numbered
-        self._signals: dict[str, asyncio.Event] = {"": asyncio.Event()}  # by lane; "": for the deletion of rows
+        self._signals: dict[str, asyncio.Event] = {"": asyncio.Event()}  # by queue; "": for the deletion of rows
         outbox.wake = self._wake
 
     def alive(self) -> bool:
@@ -106,23 +106,23 @@ class GroupSender:
         return True
 
     def _wake(self) -> None:
-        for target in self.outbox.lanes if self.alive() else ():
+        for target in self.outbox.queues if self.alive() else ():
             if target not in self._signals:
                 self._signals[target] = asyncio.Event()
-                self._world.spawn(self._send_forever(target), "propagate-lane")
+                self._world.spawn(self._send_forever(target), "propagate-queue")
         for signal in self._signals.values():
             signal.set()
 
     async def _send_forever(self, target: str) -> None:
         signal, outbox = self._signals[target], self.outbox
         tokens, counted_at = 0.0, self._world.now()
-        while self.alive() and target in outbox.lanes:
+        while self.alive() and target in outbox.queues:
             signal.clear()
             window = outbox.window(target, self._host.config.limits.index_window_rows, WINDOW_BYTES)
             if not window:
                 await signal.wait()
                 continue
-            rate, now = outbox.lanes[target].index.write_rate, self._world.now()
+            rate, now = outbox.queues[target].index.write_rate, self._world.now()
             tokens, counted_at = min(tokens + (now - counted_at) * rate, rate * BURST_S), now
             if rate and tokens <= 0:
                 await self._world.sleep(min(1.0, (1 - tokens) / rate))
@@ -139,16 +139,16 @@ class GroupSender:
         left = window
         fresh = False
         while left:
-            lane = self.outbox.lanes.get(target)
-            if not self.alive() or lane is None:
+            queue = self.outbox.queues.get(target)
+            if not self.alive() or queue is None:
                 return False
-            table = await self._table(lane.index)
+            table = await self._table(queue.index)
             if table is not None:
                 left = await self._send(table, left, fresh)
             if left:
                 fresh = True
                 await self._world.sleep(RETRY_S)
-        # Led anew meanwhile, the lane begins with changes of which this window says nothing.
+        # Led anew meanwhile, the queue begins with changes of which this window says nothing.
         return self.alive()
 
     async def _table(self, index: IndexShape) -> CachedTable | None:

@@ -17,8 +17,10 @@ from typing import TYPE_CHECKING
 
 from cluster.core import archive
 from cluster.core.archive import IMAGE, ChainOwner, Damaged, Manifest
+from cluster.core.partition.participant import cancel, commit
 from cluster.core.paxos.ballot import Ballot
 from cluster.core.paxos.messages import DATA
+from cluster.core.probes import probe
 from cluster.core.remains import RestoreSource, steps_of
 from cluster.core.side import CLOCK, META, SIDE, TXN, is_side
 from cluster.core.splits.lineage import Range, inherited, place_of
@@ -27,13 +29,11 @@ from cluster.node.replicas import payload
 from cluster.node.replicas.reference import read_manifests
 from cluster.node.rpc import Responder
 from cluster.node.storage.range_reads import read_rows
-from cluster.node.storage.transaction_participant import cancel, commit
-from cluster.probes import probe
 from cluster.world import ObjectFailed
 
 if TYPE_CHECKING:
+    from cluster.core.partition.machine import Done
     from cluster.node.replicas.host import ReplicaHost
-    from cluster.node.replicas.proposer import Done
     from cluster.node.replicas.replica import Replica
     from cluster.world import ObjectStore
 
@@ -198,7 +198,7 @@ class Restorer:
     async def _settle(self, work: _Work) -> bool:
         """Finish or undo the transactions in progress where the archive ends."""
         machine, carried = work.replica.proposer, dict.fromkeys(work.source.carried)
-        for item, row in list(machine.held.items()):
+        for item, row in list(machine.intents.items()):
             if item.startswith(SIDE):
                 continue  # the record of one that was carried out here: the ledger asks for it
             pending = unpack_pending(row)

@@ -13,10 +13,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from cluster.core.probes import probe
 from cluster.node.replicas.answers import replica_of
 from cluster.node.rpc import RpcError
 from cluster.node.storage.scrub_group import DIGEST_S, ReplicaDifference, Scrubbed, scrub_group
-from cluster.probes import probe
 
 if TYPE_CHECKING:
     from cluster.node.replicas.host import ReplicaHost

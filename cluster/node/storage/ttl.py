@@ -15,6 +15,7 @@ from cluster.core.commands import Outcome
 from cluster.core.expiry import expiry_of, removal
 from cluster.core.items import image_body
 from cluster.core.keys import encode_key
+from cluster.core.probes import probe
 from cluster.core.ranges import RangeRead
 from cluster.core.shape import Shape
 from cluster.core.side import END
@@ -23,7 +24,6 @@ from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import RpcError
 from cluster.node.storage.range_reads import decrypted, read_range
-from cluster.probes import probe
 from cluster.wire.json import CODEC, encode
 
 ROWS_PER_S = 2_000

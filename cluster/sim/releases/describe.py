@@ -65,7 +65,7 @@ def describe() -> dict[str, Any]:
     modules = _modules()
     types: dict[str, Any] = {}
     messages = next(module for module in modules if hasattr(module, "RECORDS") and hasattr(module, "KINDS"))
-    payload = next(module for module in modules if module.__name__.endswith(".payload"))
+    kinds = next(module for module in modules if module.__name__.endswith((".entry_kinds", ".payload")))
     # A module may keep a decoder, or only its method.
     values = [getattr(value, "__self__", value) for module in modules for value in vars(module).values()]
     decoders = [value for value in values if isinstance(value, msgspec.msgpack.Decoder | msgspec.json.Decoder)]
@@ -74,7 +74,7 @@ def describe() -> dict[str, Any]:
         "calls": _calls(types),
         "messages": [layout_of(kind, types) for kind in messages.KINDS],
         "records": [layout_of(kind, types) for kind in messages.RECORDS],
-        "entries": {name: kind for name, kind in vars(payload).items() if name.isupper() and isinstance(kind, int)},
+        "entries": {name: kind for name, kind in vars(kinds).items() if name.isupper() and isinstance(kind, int)},
         "decoded": [json.loads(text) for text in sorted(decoded)],
         "packed": sorted({value.format for value in values if isinstance(value, struct.Struct)}),
         "types": types,

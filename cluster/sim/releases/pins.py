@@ -8,8 +8,9 @@ from typing import Any, Final
 
 import msgspec
 
+from cluster.core.partition import entry_kinds
 from cluster.core.paxos.messages import DATA
-from cluster.node.replicas import codec, payload
+from cluster.node.replicas import codec
 from cluster.sim.releases.describe import Layout, path_of
 
 RELEASES: Final = {"cac151b": 1, "ca178b3": 2, "6f89e37": 3, "3b07d4b": 4, "48a514d": 5}
@@ -72,7 +73,7 @@ class Pin:
     def _reads_entry(self, entry: Any) -> bool:
         if not self.fits(entry, {"is": "payload.Payload"}) or entry[0] not in self._entries:
             return False
-        return entry[0] != payload.SHAPE or self.fits(_decode(entry[2][0][1]), {"is": "shape.Shape"})
+        return entry[0] != entry_kinds.SHAPE or self.fits(_decode(entry[2][0][1]), {"is": "shape.Shape"})
 
 
 @cache

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from cluster.core.capacity.buckets import OVERLOADED_S, PARTITION, PartitionBuckets
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
-from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:

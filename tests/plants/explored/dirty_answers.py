@@ -6,9 +6,9 @@ from late import hold_back_entries
 
 from cluster.core.commands import Command, evaluate
 from cluster.core.items import is_encrypted
+from cluster.core.partition.machine import Done
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.proposer import Done
 from cluster.node.replicas.replica import Replica
 from cluster.wire.json import CODEC
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 from cluster.core.errors import ApiError
+from cluster.core.probes import Step, intercept
 from cluster.node.control.node import ControlPlaneNode
 from cluster.node.control.state import NotActing
 from cluster.node.process import Node
-from cluster.probes import Step, intercept
 
 HELD_BACK_S = 5.0
 """How long the decision is held back, so that a power cut meets some."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+from cluster.core.probes import Step, intercept
 from cluster.core.shape import Shape
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
 from cluster.node.storage.node import StorageNode
-from cluster.probes import Step, intercept
 
 HELD_BACK_S = 1.5
 """Between seeing and deleting, so that some are written anew in between."""

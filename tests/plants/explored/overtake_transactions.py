@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from cluster.core.commands import Command
+from cluster.core.partition.machine import Done
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.proposer import Done
 from cluster.node.replicas.replica import Replica
 
 
@@ -19,10 +19,10 @@ def _overtake(replica: Replica) -> None:
     execute, machine = replica.execute, replica.proposer
 
     def planted(command: Command, done: Done) -> None:
-        held, machine.held = machine.held, {}
+        held, machine.intents = machine.intents, {}
         try:
             execute(command, done)
         finally:
-            machine.held = held
+            machine.intents = held
 
     replica.execute = planted  # type: ignore[method-assign]

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 from cluster.core.commands import Command, Outcome
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.router.dispatch import Dispatch
 from cluster.node.router.node import Router
 from cluster.node.rpc import RpcError
-from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from cluster.core.archive import ChainOwner, Manifest
+from cluster.core.probes import Step, intercept
 from cluster.core.remains import RestoreSource, remains_of
 from cluster.node.process import Node
 from cluster.node.storage.restore import Restorer
-from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:

@@ -6,10 +6,10 @@ Each generation adds its wait to the one before. Replicas do not ask each other 
 from __future__ import annotations
 
 from cluster.core.archive import Tip
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.replicas.archiving.lane import ArchiveLane
 from cluster.node.replicas.replica import Replica
-from cluster.probes import Step, intercept
 
 
 class _TooEarly(Exception):

@@ -5,10 +5,10 @@ If writes arrived meanwhile, that slot has no digest. The size counts as zero, a
 
 from __future__ import annotations
 
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
 from cluster.node.storage.node import StorageNode
-from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:

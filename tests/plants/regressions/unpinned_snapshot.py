@@ -5,7 +5,7 @@ A copy that outlasts the usual tail of the log is useless when it ends, so the r
 
 from __future__ import annotations
 
-from cluster.core.retention import SnapshotHolds
+from cluster.core.partition.retention import SnapshotHolds
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 

@@ -6,9 +6,9 @@ Each gap in the archive costs that wait in a parent and again in its children, w
 from __future__ import annotations
 
 from cluster.core.archive import Tip
+from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
-from cluster.probes import Step, intercept
 
 
 async def _never(_: Step, replica: Replica, tip: Tip) -> bool:

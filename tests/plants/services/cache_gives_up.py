@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from cluster.core.probes import Step, intercept
 from cluster.node.access.client import IdentityUnavailable
 from cluster.node.process import Node
 from cluster.node.router.node import Router
-from cluster.probes import Step, intercept
 
 
 def install(node: Node) -> None:

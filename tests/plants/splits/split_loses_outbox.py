@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from cluster.core.partition.memtable import Write
 from cluster.core.side import OUTBOX
 from cluster.node.process import Node
-from cluster.node.replicas.payload import Write
 from cluster.node.replicas.replica import Replica
 from cluster.node.storage.node import StorageNode
 from cluster.node.storage.splits.copy import SplitCopy

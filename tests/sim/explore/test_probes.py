@@ -20,7 +20,7 @@ from chaos.explore.generator import generate
 from chaos.explore.play import Finding, play
 from chaos.explore.scenario import HIT, Action, Scenario, Trigger, from_yaml, to_yaml
 from chaos.explore.subjects.knobs import KNOBS
-from cluster import probes
+from cluster.core import probes
 from cluster.node.config import Limits
 from cluster.node.control.state import ControlState, NotActing
 from cluster.sim.probes import DISTURBANCES_MAX, MESSAGE_DELAYS_S, Buggify

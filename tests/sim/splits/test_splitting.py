@@ -125,7 +125,7 @@ def test_a_child_takes_nothing_from_a_copy_that_a_restart_cut_short() -> None:
     db.sim.run_until(lambda: db.sim.count("recovered", node=node) == 2, 5)
     (child,) = (replica for replica in db.replicas(node) if replica.spec.group == right)
     assert child.tree.get(TXN + item) is not None
-    assert child.proposer.held == {}
+    assert child.proposer.intents == {}
 
 
 def test_a_split_never_fills_a_disk(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from cluster.core.commands import Command
 from cluster.core.items import image_body, image_stamp
+from cluster.core.partition.memtable import Write
 from cluster.core.side import CLOCK
-from cluster.node.replicas import payload
 from tests.helpers.leader import START, Leader, put
 
 
-def stamps(writes: list[payload.Write]) -> list[int]:
+def stamps(writes: list[Write]) -> list[int]:
     return [image_stamp(image) for key, image in writes if image is not None and key != CLOCK]
 
 

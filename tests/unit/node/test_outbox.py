@@ -11,11 +11,12 @@ from cluster.core.capacity.buckets import THROTTLED
 from cluster.core.errors import ApiError
 from cluster.core.indexes import IndexChange
 from cluster.core.keys import KeyAttribute, KeySchema
+from cluster.core.partition.index_outbox import HELD_BYTES_MAX, IndexOutbox, row_key
+from cluster.core.partition.participant import _index_vote
+from cluster.core.partition.write_batch import WriteBatch
 from cluster.core.shape import IndexShape, Shape
 from cluster.core.transactions import Vote
-from cluster.node.replicas.index_outbox import HELD_BYTES_MAX, IndexOutbox, row_key
-from cluster.node.replicas.write_batch import WriteBatch
-from cluster.node.storage.transaction_participant import _index_vote
+from cluster.node.replicas.payload import ENCODING
 
 KEY = KeySchema(KeyAttribute("pk", "S"), None)
 ONE = IndexShape("one", "1", 0, (KeyAttribute("a", "S"),), ())
@@ -33,7 +34,7 @@ def written(outbox: IndexOutbox, position: int, *targets: str, size: int = 10, c
 
 
 def leading(shape: Shape = SHAPE) -> IndexOutbox:
-    outbox = IndexOutbox(shape)
+    outbox = IndexOutbox(shape, ENCODING)
     outbox.begin()
     outbox.recovered([], 0)
     return outbox
@@ -57,7 +58,7 @@ def test_a_row_goes_when_every_lane_it_is_in_is_done() -> None:
 def test_what_predecessors_left_goes_before_what_came_since() -> None:
     before = leading()
     rows = [written(before, 1, "1"), written(before, 2, "1")]
-    outbox = IndexOutbox(SHAPE)
+    outbox = IndexOutbox(SHAPE, ENCODING)
     outbox.begin()
     late = written(outbox, 7, "1")
     assert positions(outbox, "1") == []

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from cluster.core.partition.index_outbox import SentChange
 from cluster.core.routing import Route
-from cluster.node.replicas.index_outbox import SentChange
 from cluster.node.routes import MapUnavailable
 from cluster.node.storage.index_sender import GroupSender
 
@@ -72,7 +72,7 @@ def test_a_window_that_was_sent_before_leading_anew_counts_for_nothing_then(ende
     sent: an item stood in an index twice."""
 
     async def deliver() -> bool:
-        outbox = SimpleNamespace(life=1, lanes={"index": SimpleNamespace(index=None)})
+        outbox = SimpleNamespace(life=1, queues={"index": SimpleNamespace(index=None)})
 
         async def send(table: object, window: list[SentChange], fresh: bool) -> list[SentChange]:
             outbox.life += ended  # deposed, and elected again, before the answer came

@@ -15,11 +15,11 @@ from cluster.core.commands import Clause
 from cluster.core.expressions.legacy import Comparison, Expected
 from cluster.core.items import item_size, pack_image
 from cluster.core.keys import below, encode_hash, encode_value, local_number
+from cluster.core.partition.memtable import Rows
 from cluster.core.ranges import ITEMS, RangePage, RangeRead
 from cluster.core.side import META, OUTBOX
 from cluster.node.config import Limits
 from cluster.node.replicas.codec import ReplicaSpec
-from cluster.node.replicas.rows import Rows
 from cluster.node.rpc import RpcError
 from cluster.node.storage import range_reads
 from cluster.store.btree import Pool, Tree

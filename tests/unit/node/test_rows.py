@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.node.replicas.rows import MISS, Rows
+from cluster.core.partition.memtable import MISS, Rows
 
 
 def test_newest_generation_wins_and_absence_is_an_answer() -> None:

@@ -12,12 +12,12 @@ from hypothesis import strategies as st
 from cluster.core.commands import Clause, Command
 from cluster.core.items import image_body, image_stamp, pack_image
 from cluster.core.keys import KeyAttribute, KeySchema
+from cluster.core.partition.machine import OVERLOADED
+from cluster.core.partition.memtable import Write
+from cluster.core.partition.participant import cancel, commit, prepare, read, settle, whole
 from cluster.core.shape import IndexShape, Shape
 from cluster.core.side import TXN, rest
 from cluster.core.transactions import CONFLICT, LATE, ONGOING, Finish, PrepareItems, SeenItem, Vote, record_key
-from cluster.node.replicas import payload
-from cluster.node.replicas.proposer import OVERLOADED
-from cluster.node.storage.transaction_participant import cancel, commit, prepare, read, settle, whole
 from tests.helpers.leader import BALLOT, Leader, put
 
 STAMP = int(Leader().wall * 1e6) + 5_000_000
@@ -49,16 +49,16 @@ class Held(Leader):
         read(self.proposer, keys, lambda code, seen: answers.append(seen))
         return answers[0] if answers else []
 
-    def settle(self) -> list[payload.Write]:
+    def settle(self) -> list[Write]:
         writes = self.propose()
         self.apply(writes)
         self.commit(writes)
         return writes
 
-    def apply(self, writes: list[payload.Write]) -> None:
+    def apply(self, writes: list[Write]) -> None:
         for key, row in writes:
             if key.startswith(TXN):
-                self.proposer.held_applied(rest(key), row)
+                self.proposer.intent_applied(rest(key), row)
 
 
 def test_what_is_prepared_is_applied_under_its_timestamp_once_committed() -> None:
@@ -73,7 +73,7 @@ def test_what_is_prepared_is_applied_under_its_timestamp_once_committed() -> Non
     assert image_stamp(written[b"a"] or b"") == STAMP
     assert image_body(written[b"a"] or b"") == b'{"v":{"S":"new"}}'
     assert written[TXN + b"a"] is None
-    assert leader.proposer.held == {}
+    assert leader.proposer.intents == {}
     assert leader.proposer.deleted_at == STAMP
     assert leader.finish(commit, b"a", b"b") == [("", True)], "once more changes nothing"
 
@@ -81,7 +81,7 @@ def test_what_is_prepared_is_applied_under_its_timestamp_once_committed() -> Non
 def test_plain_writes_of_a_held_item_are_turned_away_and_plain_reads_are_not() -> None:
     leader = Held()
     met: list[bytes] = []
-    leader.proposer.met = met.append
+    leader.proposer.on_conflict = met.append
     leader.prepare(put(b"a"))
     leader.settle()
     leader.do(put(b"a"), put(b"b"), Command("get", "t", b"a", consistent=True))
@@ -108,15 +108,15 @@ def test_a_cancelled_transaction_lets_go_and_nothing_was_written() -> None:
     leader.settle()
     leader.finish(cancel, b"a")
     assert leader.settle() == [(TXN + b"a", None)]
-    assert leader.proposer.held == {}
+    assert leader.proposer.intents == {}
 
 
 def test_a_batch_that_was_refused_held_nothing() -> None:
     leader = Held()
     answers = leader.prepare(put(b"a"))
-    assert set(leader.proposer.held) == {b"a"}
+    assert set(leader.proposer.intents) == {b"a"}
     leader.proposer.refused()
-    assert leader.proposer.held == {}
+    assert leader.proposer.intents == {}
     assert answers == [("not-leader", None)]
 
 
@@ -130,9 +130,9 @@ def test_the_next_leader_finds_what_was_prepared_in_the_rows() -> None:
     for key, image in writes:
         second.rows.apply(1, key, image)
     second.apply(writes)
-    assert set(second.proposer.held) == {b"a"}
+    assert set(second.proposer.intents) == {b"a"}
     third = Held()
-    third.proposer.held_found({key: row for key, row in writes if row is not None and key.startswith(TXN)})
+    third.proposer.load_intents({key: row for key, row in writes if row is not None and key.startswith(TXN)})
     for leader in (second, third):
         leader.finish(commit, b"a")
         assert image_stamp(dict(leader.settle())[b"a"] or b"") == STAMP
@@ -185,7 +185,7 @@ def test_a_deposed_leader_keeps_what_was_applied_and_forgets_what_was_only_propo
     leader.settle()
     leader.prepare(put(b"b"), id_="U")
     leader.proposer.deposed()
-    assert set(leader.proposer.held) == {b"a"}
+    assert set(leader.proposer.intents) == {b"a"}
 
 
 # --- transactions of one group ---
@@ -209,7 +209,7 @@ def test_a_transaction_of_one_group_is_carried_out_in_one_entry_with_a_record_of
     assert [outcome.error for _, outcome in leader.answers if outcome] == [None, None], "nothing is held"
     leader.finish(commit, b"a", b"b", b"c")
     assert leader.settle() == [(TXN + record_key("T"), None)], "the ledger knows"
-    assert leader.proposer.held == {}
+    assert leader.proposer.intents == {}
 
 
 def test_one_that_nobody_can_ask_for_leaves_no_record() -> None:
@@ -221,7 +221,7 @@ def test_one_that_nobody_can_ask_for_leaves_no_record() -> None:
 def test_a_transaction_of_one_group_happens_as_a_whole_or_not_at_all() -> None:
     leader = Held()
     met: list[bytes] = []
-    leader.proposer.met = met.append
+    leader.proposer.on_conflict = met.append
     leader.prepare(put(b"b"), id_="U")
     leader.settle()
     exists = Clause("attribute_exists(v)", None, None)
@@ -250,7 +250,7 @@ def test_a_record_survives_a_change_of_leaders() -> None:
     rows = {key: row for key, row in first.settle() if row is not None and key.startswith(TXN)}
     first.proposer.deposed()
     second = Held()
-    second.proposer.held_found(rows)
+    second.proposer.load_intents(rows)
     for leader in (first, second):
         assert leader.finish(settle, b"a") == [("", True)]
 

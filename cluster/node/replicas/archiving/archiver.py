@@ -20,8 +20,10 @@ from typing import TYPE_CHECKING, Any
 from cluster.core import archive
 from cluster.core.archive import ChainOwner, Damaged, Manifest
 from cluster.core.formats import SPOOL
+from cluster.core.partition import entry_kinds
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.paxos.messages import DATA, Entry
+from cluster.core.probes import probe
 from cluster.core.side import is_side
 from cluster.core.splits import lineage
 from cluster.node.pace import next_turn
@@ -32,7 +34,6 @@ from cluster.node.replicas.missing_log import MissingLogReader
 from cluster.node.replicas.reference import place_of, read_manifests
 from cluster.node.rpc import RpcError
 from cluster.node.spool import Spool
-from cluster.probes import probe
 from cluster.world import ObjectFailed, ObjectStore
 
 if TYPE_CHECKING:
@@ -249,7 +250,7 @@ class Archiver:
             wall_ms, barrier = 0, False
             if entry.kind == DATA:
                 heading = payload.peek(entry.payload)
-                wall_ms, barrier = heading.wall_ms, heading.kind in payload.ENDS_SEGMENT
+                wall_ms, barrier = heading.wall_ms, heading.kind in entry_kinds.ENDS_SEGMENT
             lane.ended_ms = wall_ms or lane.ended_ms
             if cutter.ends(entry, wall_ms, barrier):
                 entries = self._stretch(lane, cutter.first, entry.slot)

@@ -15,9 +15,9 @@ from cluster.core import archive
 from cluster.core.archive import ChainOwner, Tip
 from cluster.core.formats import BACKUPS, LACKING_LOG
 from cluster.core.paxos.errors import Busy, NotLeader
+from cluster.core.probes import probe
 from cluster.node.replicas.archiving.lane import ArchiveLane, find_tip
 from cluster.node.rpc import Responder, RpcError
-from cluster.probes import probe
 from cluster.store.page_vfs import ImageDamaged
 from cluster.store.snapshot import SnapshotExpired
 from cluster.world import ObjectStore

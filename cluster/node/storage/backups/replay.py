@@ -13,10 +13,10 @@ from cluster.core.archive import ChainOwner, Manifest
 from cluster.core.backups.cut import Cut, Family
 from cluster.core.items import stamped
 from cluster.core.keys import local_number
+from cluster.core.partition.memtable import Write
 from cluster.core.side import TXN, is_side, rest
 from cluster.core.splits.lineage import Range, inherited
 from cluster.core.transactions import unpack_pending
-from cluster.node.replicas.payload import Write
 from cluster.node.storage.backups.archived_log import ArchivedLog, Page
 from cluster.node.storage.backups.sorting import Run, WriteSorter, merge
 from cluster.node.storage.backups.workbench import Workbench

@@ -14,7 +14,7 @@ import msgspec
 
 from cluster.core.archive import Damaged, sha256_of
 from cluster.core.formats import SORTED_RUNS
-from cluster.node.replicas.payload import Write
+from cluster.core.partition.memtable import Write
 from cluster.node.storage.backups.archived_log import Page
 from cluster.node.storage.backups.workbench import Workbench
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from cluster.core.archive import ChainOwner, Damaged, Manifest
 from cluster.core.backups.cut import Cut, Trail, close, in_progress
 from cluster.core.backups.tasks import AWAY, FindCut, TaskFailed
+from cluster.core.partition import entry_kinds
 from cluster.core.side import END
 from cluster.core.splits.lineage import Range
-from cluster.node.replicas import payload
 from cluster.node.storage.backups.archived_log import ArchivedLog
 from cluster.node.storage.backups.workbench import Workbench
 
@@ -113,7 +113,7 @@ class Survey:
                     for slot, body in await log.entries(segment):
                         passed = passed or not self._counts(group, slot, body.wall_ms)
                         trail.upto = trail.upto if passed else slot
-                        if body.kind == payload.TRANSACTIONS:
+                        if body.kind == entry_kinds.TRANSACTIONS:
                             trail.entry(slot, body.writes)
                 elif segment.ended_ms:
                     trail.upto = segment.last

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from cluster.core.capacity.buckets import PARTITION, NodeBucket, PartitionBuckets
 from cluster.core.capacity.heat import COLD, Heat
 from cluster.core.formats import CAPACITY
+from cluster.core.probes import probe
 from cluster.core.transactions import LEDGER
 from cluster.node.pace import next_turn
 from cluster.node.replicas.host import ReplicaHost
@@ -19,7 +20,6 @@ from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.reports import REPORT_INTERVAL_S
 from cluster.node.rpc import Responder
 from cluster.node.storage.capacity.peers import PeerBuckets
-from cluster.probes import probe
 
 Allocations = dict[str, tuple[float, float]]
 """By table: the reads and writes a second that each of its partitions is allocated."""

@@ -13,8 +13,8 @@ from cluster.core.capacity.buckets import THROTTLED
 from cluster.core.capacity.units import TRANSACTION_FACTOR, read_units, units_of, write_units
 from cluster.core.commands import Command
 from cluster.core.items import image_size
+from cluster.core.partition.machine import Done
 from cluster.core.transactions import SeenItem, Vote
-from cluster.node.replicas.proposer import Done
 from cluster.node.replicas.replica import Replica
 from cluster.node.storage.capacity.admission import Admission
 

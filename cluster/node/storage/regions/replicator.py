@@ -115,8 +115,8 @@ class Replicator:
         for update in updates:
             key = update.key
             if self.wins(update.version, version_of(found[key], found[VERSION + key])):
-                if key in proposer.held:  # a transaction counts on the item as it is
-                    proposer.met(key)
+                if key in proposer.intents:  # a transaction counts on the item as it is
+                    proposer.on_conflict(key)
                     continue
                 if proposer.outbox is not None and proposer.outbox.full:
                     continue

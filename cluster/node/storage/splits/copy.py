@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from cluster.core.partition.memtable import Write
 from cluster.core.side import META, TXN
 from cluster.core.splits.lineage import Split, inherited
-from cluster.node.replicas.payload import Write
 from cluster.node.replicas.transfer import FILLED_BYTES_MAX
 from cluster.node.storage.range_reads import read_rows
 from cluster.store.btree import Tree

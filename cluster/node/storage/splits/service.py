@@ -19,6 +19,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from cluster.core import formats
+from cluster.core.partition import entry_kinds
+from cluster.core.partition.memtable import Write
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.side import CLOCK
 from cluster.core.splits.lineage import BIRTH, FENCE, SPLIT, Split, SplitProgress
@@ -50,7 +52,9 @@ HOMELESS_WAIT_MS = 600_000
 def _awaits_ledger(parent: Replica) -> bool:
     """Whether a split must wait for a short-lived transaction record that has no item to follow into a child."""
     since_us = (parent.time.now_ms() - HOMELESS_WAIT_MS) * 1000
-    return any(is_homeless(*held) and unpack_pending(held[1]).stamp > since_us for held in parent.proposer.held.items())
+    return any(
+        is_homeless(*held) and unpack_pending(held[1]).stamp > since_us for held in parent.proposer.intents.items()
+    )
 
 
 class SplitService:
@@ -159,7 +163,7 @@ class SplitService:
             raise RpcError(NOT_READY, f"the writes of {group.name} did not settle")
         split = plan._replace(slot=group.last_slot + 1, clock=parent.proposer.clock, wall_ms=parent.time.now_ms())
         try:
-            parent.propose_kin(payload.SPLIT, [(SPLIT, payload.encode(split))], split.wall_ms)
+            parent.propose_kin(entry_kinds.SPLIT, [(SPLIT, payload.encode(split))], split.wall_ms)
         except (NotLeader, Busy) as error:
             raise not_leader(parent) from error
         self._world.probe("split-proposed")
@@ -205,13 +209,13 @@ class SplitService:
     def bear(self, split: Split) -> None:
         """Propose the initial log entry of each child of a split that this node leads. Once per ballot prevents
         duplicates, since a leader has applied all that its predecessors committed."""
-        writes: list[payload.Write] = [(BIRTH, payload.encode(split)), (CLOCK, split.clock.to_bytes(8, "big"))]
+        writes: list[Write] = [(BIRTH, payload.encode(split)), (CLOCK, split.clock.to_bytes(8, "big"))]
         for child in self._children(split):
             name, ballot = child.spec.group, child.group.ballot
             unborn = child.birth is None and not child.damaged
             if unborn and child.leading and child.group.ready_to_serve and self._proposed.get(name) != ballot:
                 with suppress(NotLeader, Busy):
-                    child.propose_kin(payload.BIRTH, writes, split.wall_ms)
+                    child.propose_kin(entry_kinds.BIRTH, writes, split.wall_ms)
                     self._proposed[name] = ballot
                     self._world.probe("split-child-proposed")
 

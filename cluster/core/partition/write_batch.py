@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cluster.core.access.directory import Envelope
+from cluster.core.partition import entry_kinds
+from cluster.core.partition.memtable import Write
 from cluster.core.paxos.ballot import NO_BALLOT
 from cluster.core.shape import StreamShape
 from cluster.core.streams.records import WITH_OLD, Note, Notes, shown
-from cluster.node.replicas import payload
-from cluster.node.replicas.payload import Write
 
 ROW_OVERHEAD_BYTES = 64
 
@@ -22,7 +22,7 @@ class WriteBatch:
     def __init__(self, number: int = 0) -> None:
         self.ballot = NO_BALLOT
         self.bytes = 0
-        self.kind = payload.WRITES
+        self.kind = entry_kinds.WRITES
         self.noted: Notes | None = None
         self.number = number
         self.stamped = False
@@ -43,11 +43,10 @@ class WriteBatch:
         self.noted.notes.append(Note(len(self.writes) - 1, old, origin))
         self.bytes += len(old or b"")
 
-    def encode(self, wall_ms: int) -> bytes:
-        """Encode the write batch as the payload of a log entry."""
-        if self.noted is None:
-            return payload.encode((self.kind, wall_ms, self.writes))
-        return payload.encode((self.kind, wall_ms, self.writes, self.noted))
+    def entry(self, wall_ms: int) -> tuple[object, ...]:
+        """The fields of the batch's log entry."""
+        fields = self.kind, wall_ms, self.writes
+        return fields if self.noted is None else (*fields, self.noted)
 
     def finish(self, code: str) -> None:
         waiters, self.waiters = self.waiters, []

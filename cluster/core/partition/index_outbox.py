@@ -1,12 +1,11 @@
 """The leader's side of asynchronous indexes, for one group: what its writes do to them, and what is still to be sent.
 
-Every write's changes to global indexes stand in the group's OUTBOX rows, in the same log entry as the write, numbered
-by the group's clock: so no leader change can lose one. In memory there is a *lane* for each index, the committed
-changes in order. :class:`~cluster.node.storage.index_sender.IndexSender` empties the lanes; a row is deleted once every
-lane it is in has been acknowledged. Whoever begins to lead starts with the rows its predecessors left.
+A write's changes to global indexes are stored as OUTBOX rows in the same log entry, numbered by the group's clock, so
+no change of leader can lose one. In memory, each index has a queue of the committed changes, which
+:class:`~cluster.node.storage.index_sender.IndexSender` drains. A row is deleted once all its indexes have acknowledged
+it. A new leader starts with the rows that its predecessors left.
 
-A lane that grows is a slow index, and makes the table's writes slow down: beyond a limit they are refused as throttled,
-as DynamoDB does.
+When a queue grows beyond its limit, the table's writes are throttled, as in DynamoDB.
 """
 
 from __future__ import annotations
@@ -15,14 +14,12 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
-import msgspec
-
 from cluster.core.errors import ApiError
 from cluster.core.indexes import IndexChange, Indexes
+from cluster.core.partition.encoding import Encoding
+from cluster.core.partition.write_batch import WriteBatch
 from cluster.core.shape import IndexShape, Shape
 from cluster.core.side import OUTBOX, rest
-from cluster.node.replicas.write_batch import WriteBatch
-from cluster.wire.json import CODEC
 
 HELD_BYTES_MAX = 8 * 1024 * 1024
 """Changes waiting in one group, beyond which its writes are throttled."""
@@ -39,9 +36,6 @@ THROTTLED = (
     "exceeded. Consider increasing your provisioning level for the under-provisioned global secondary indexes with the "
     "UpdateTable API"
 )
-
-_changes = msgspec.msgpack.Decoder(list[IndexChange])
-_encode = msgspec.msgpack.Encoder().encode
 
 
 class SentChange(NamedTuple):
@@ -68,7 +62,7 @@ def row_key(position: int, item: bytes) -> bytes:
     return OUTBOX + position.to_bytes(POSITION_BYTES, "big") + item
 
 
-class IndexLane:
+class IndexQueue:
     """The ordered queue of changes that one global index has not yet acknowledged."""
 
     __slots__ = ("backlog", "index", "waiting")
@@ -89,10 +83,11 @@ class IndexLane:
 class IndexOutbox:
     """Derives global index changes from a leader's writes, and queues them until they are acknowledged."""
 
-    def __init__(self, shape: Shape) -> None:
+    def __init__(self, shape: Shape, encoding: Encoding) -> None:
+        self._encoding = encoding
         self.shape = shape
-        self.indexes = Indexes(shape, CODEC)
-        self.lanes = {index.id: IndexLane(index) for index in shape.globals}
+        self.indexes = Indexes(shape, self._encoding.items)
+        self.queues = {index.id: IndexQueue(index) for index in shape.globals}
         self.held_bytes = 0
         """Of changes committed and not acknowledged."""
         self.full = False
@@ -100,22 +95,22 @@ class IndexOutbox:
         self.life = 0
         """Rises whenever what is in memory here is void: with every beginning and end of leading."""
         self.finished: list[bytes] = []
-        """IndexOutbox rows that all lanes are done with."""
+        """IndexOutbox rows that all queues are done with."""
         self.wake: Callable[[], None] = lambda: None
         """Called when there may be something to send or to delete."""
-        self._open: dict[bytes, int] = {}  # row -> lanes that are not done with it
+        self._open: dict[bytes, int] = {}  # row -> queues that are not done with it
         self._later: (
             list[tuple[int, bytes, list[IndexChange]]] | None
         ) = []  # committed before the predecessors' rows are in
 
     def reshape(self, shape: Shape) -> None:
         """Adopt a new schema: add queues for new indexes, and drop those of deleted indexes with their contents."""
-        for gone in [target for target in self.lanes if all(index.id != target for index in shape.globals)]:
-            self._done(self.lanes.pop(gone).waiting)
+        for gone in [target for target in self.queues if all(index.id != target for index in shape.globals)]:
+            self._done(self.queues.pop(gone).waiting)
         for index in shape.globals:
-            self.lanes.setdefault(index.id, IndexLane(index)).index = index
+            self.queues.setdefault(index.id, IndexQueue(index)).index = index
         self.shape = shape
-        self.indexes = Indexes(shape, CODEC)
+        self.indexes = Indexes(shape, self._encoding.items)
         self._judge()
         self.wake()
 
@@ -132,12 +127,12 @@ class IndexOutbox:
         """The names of the indexes whose backlog throttles writes, each mapped to zero consumed units."""
         if not self.full:
             return None
-        lanes = [lane for lane in self.lanes.values() if lane.behind]
-        return {lane.index.name: 0.0 for lane in lanes or self.lanes.values() if lane.waiting}
+        queues = [queue for queue in self.queues.values() if queue.behind]
+        return {queue.index.name: 0.0 for queue in queues or self.queues.values() if queue.waiting}
 
     def put(self, batch: WriteBatch, position: int, item: bytes, changes: list[IndexChange]) -> None:
         """Put changes into the batch of the write that made them."""
-        batch.add(row_key(position, item), _encode(changes))
+        batch.add(row_key(position, item), self._encoding.pack(changes))
         life = self.life
         batch.waiters.append(lambda code: self._decided(code, life, position, item, changes))
 
@@ -161,9 +156,9 @@ class IndexOutbox:
     def end(self) -> None:
         """Discard the index changes queued in memory, when the replica's leadership ends or starts again."""
         self.life += 1
-        for lane in self.lanes.values():
-            lane.waiting.clear()
-            lane.backlog = 0.0
+        for queue in self.queues.values():
+            queue.waiting.clear()
+            queue.backlog = 0.0
         self._open.clear()
         self.finished = []
         self.held_bytes = 0
@@ -178,7 +173,7 @@ class IndexOutbox:
             tail = rest(key)
             position, item = int.from_bytes(tail[:POSITION_BYTES], "big"), tail[POSITION_BYTES:]
             if position <= bound:
-                self._enqueue(position, item, _changes.decode(value))
+                self._enqueue(position, item, self._encoding.unpack_changes(value))
         later, self._later = self._later or [], None
         for position, item, changes in later:
             self._enqueue(position, item, changes)
@@ -187,18 +182,18 @@ class IndexOutbox:
 
     def _enqueue(self, position: int, item: bytes, changes: list[IndexChange]) -> None:
         row = row_key(position, item)
-        lanes = 0
+        queues = 0
         for change in changes:
-            lane = self.lanes.get(change.target)
-            if lane is None:
+            queue = self.queues.get(change.target)
+            if queue is None:
                 continue  # the index is gone
             sent = SentChange(position, item, change.key, change.image)
-            lane.waiting.append(sent)
-            lane.backlog += sent.units
+            queue.waiting.append(sent)
+            queue.backlog += sent.units
             self.held_bytes += sent.weight
-            lanes += 1
-        if lanes:
-            self._open[row] = lanes
+            queues += 1
+        if queues:
+            self._open[row] = queues
         else:
             self.finished.append(row)
 
@@ -210,10 +205,10 @@ class IndexOutbox:
         The changes of one write are never parted: they bear one number, and once some of them were applied the others
         would pass for applied, too.
         """
-        lane = self.lanes.get(target)
+        queue = self.queues.get(target)
         found: list[SentChange] = []
         size = 0
-        for sent in lane.waiting if lane is not None else ():
+        for sent in queue.waiting if queue is not None else ():
             full = len(found) >= rows_max or size + sent.weight > bytes_max
             if found and full and sent.position != found[-1].position:
                 break
@@ -223,11 +218,11 @@ class IndexOutbox:
 
     def acknowledged(self, target: str, count: int) -> None:
         """Remove the first ``count`` changes from an index's queue, once the index has applied them."""
-        lane = self.lanes.get(target)
-        if lane is None:
+        queue = self.queues.get(target)
+        if queue is None:
             return
-        done = [lane.waiting.popleft() for _ in range(min(count, len(lane.waiting)))]
-        lane.backlog -= sum(sent.units for sent in done)
+        done = [queue.waiting.popleft() for _ in range(min(count, len(queue.waiting)))]
+        queue.backlog -= sum(sent.units for sent in done)
         self._done(done)
         self._judge()
 
@@ -243,10 +238,10 @@ class IndexOutbox:
 
     def caught_up(self, target: str, position: int) -> bool:
         """Whether an index has everything up to a position."""
-        lane = self.lanes.get(target)
-        if self._later is not None or lane is None:
+        queue = self.queues.get(target)
+        if self._later is not None or queue is None:
             return False
-        return not lane.waiting or lane.waiting[0].position > position
+        return not queue.waiting or queue.waiting[0].position > position
 
     def _judge(self) -> None:
-        self.full = self.held_bytes > HELD_BYTES_MAX or any(lane.behind for lane in self.lanes.values())
+        self.full = self.held_bytes > HELD_BYTES_MAX or any(queue.behind for queue in self.queues.values())

@@ -1,6 +1,6 @@
 """The leader's side of a replica: commands in, log entries out, answers once what they rest on is committed.
 
-A command is decided over *proposed* state: the rows as they will be once everything already proposed is committed. Its
+A command is decided over *uncommitted* state: the rows as they will be once all that was proposed is committed. Its
 answer, a failed condition and a returned value included, waits until the proposals it rests on are committed; reads and
 refusals also need the lease to hold at that moment (writes do not: a committed write is committed, whoever leads).
 Writes gather in a batch, which becomes one log entry as soon as few enough earlier ones are under way: alone, a write
@@ -21,19 +21,18 @@ from cluster.core.commands import Command, Outcome, evaluate
 from cluster.core.errors import ApiError
 from cluster.core.expiry import Removal
 from cluster.core.indexes import Derived, IndexChange
-from cluster.core.items import Codec, stamped
+from cluster.core.items import stamped
+from cluster.core.partition import entry_kinds
+from cluster.core.partition.encoding import Cipher, Encoding
+from cluster.core.partition.index_outbox import IndexOutbox
+from cluster.core.partition.memtable import MISS, Miss, Rows, Write
+from cluster.core.partition.write_batch import WriteBatch
 from cluster.core.paxos.ballot import Ballot
+from cluster.core.probes import probe
 from cluster.core.shape import Shape, StreamShape
 from cluster.core.side import CLOCK, TXN, is_side, rest
 from cluster.core.streams.records import CLIENT, EXPIRY, differ
 from cluster.core.transactions import ONGOING
-from cluster.node.replicas import payload
-from cluster.node.replicas.index_outbox import IndexOutbox
-from cluster.node.replicas.payload import Write
-from cluster.node.replicas.rows import MISS, Miss, Rows
-from cluster.node.replicas.write_batch import WriteBatch
-from cluster.probes import probe
-from cluster.store.cipher import ImageCipher
 
 Done = Callable[[str, Any], None]
 """``done(code, result)``: code empty and an :class:`Outcome`, or why there is none. ``unknown``: it may have happened.
@@ -60,23 +59,24 @@ class Proposer:
     def __init__(
         self,
         rows: Rows,
-        codec: Codec,
+        encoding: Encoding,
         serving: Callable[[], bool],
         load: Callable[[bytes, Callable[[], None]], None],
         wall: Callable[[], float],
     ) -> None:
         self._rows = rows
-        self._codec = codec
+        self._encoding = encoding
+        self.codec = encoding.items
         self._serving = serving  # leads, has applied an entry of its own ballot, and holds its lease right now
         self._load = load  # load(key, then): bring a row into memory, then call back
         self._wall = wall  # seconds since the epoch; may step
         self.clock = 0
         """The greatest stamp given out in this group, as far as is known here."""
         self.deleted_at = 0
-        """No item that is missing in proposed state was deleted later than this."""
-        self.held: dict[bytes, bytes] = {}
-        """By item, in proposed state: the row of the transaction in progress on it."""
-        self.met: Callable[[bytes], None] = lambda key: None
+        """No item that is missing in uncommitted state was deleted later than this."""
+        self.intents: dict[bytes, bytes] = {}
+        """By item, in uncommitted state: the row of the transaction in progress on it."""
+        self.on_conflict: Callable[[bytes], None] = lambda key: None
         """Told of an item on which a transaction in progress turned somebody away."""
         self.outbox: IndexOutbox | None = None
         """What keeps the table's indexes, where it has any."""
@@ -84,13 +84,13 @@ class Proposer:
         self.replicate: Callable[[bytes, bytes | None], None] | None = None
         """In a cluster of several regions: told of what is written here to an item of a global table."""
         self.envelope: Envelope | None = None
-        self.cipher: ImageCipher | None = None
+        self.cipher: Cipher | None = None
         """Of an encrypted table. Commands are decided over plain images; all that goes into a batch is encrypted."""
-        self.cipher_of: Callable[[Envelope], ImageCipher]
+        self.cipher_of: Callable[[Envelope], Cipher]
         """Set by the node's keyring."""
         self.lingering = False
         """Writes gather although there is room for another entry (:mod:`cluster.node.replicas.linger`)."""
-        self._applied_held: dict[bytes, bytes] = {}
+        self._applied_intents: dict[bytes, bytes] = {}
         self._batch = WriteBatch()
         self._in_flight: dict[int, WriteBatch] = {}
         self._proposed: dict[bytes, tuple[bytes | None, WriteBatch]] = {}
@@ -131,8 +131,8 @@ class Proposer:
             done(OVERLOADED, None)
             return
         key = command.key
-        if self.held and key in self.held and command.kind != "get":
-            self.met(key)
+        if self.intents and key in self.intents and command.kind != "get":
+            self.on_conflict(key)
             done("", Outcome(None, "TransactionConflictException", ONGOING))
             return
         proposed = self._proposed.get(key)
@@ -144,7 +144,7 @@ class Proposer:
             if not self.admits(done):
                 return
             current = self.cipher.decrypt(current)  # type: ignore[type-var]
-        decision = evaluate(command, current, self._codec)  # type: ignore[arg-type]
+        decision = evaluate(command, current, self.codec)  # type: ignore[arg-type]
         outcome = decision.outcome
         # Another region may have the item, so a delete leaves its tombstone also where there is none.
         if decision.write or (command.kind == "delete" and outcome.error is None and self._is_global):
@@ -171,7 +171,7 @@ class Proposer:
     ) -> Derived | None:
         """Put a write of one item into the batch, stamped: the one way by which items change, whoever asks for it.
 
-        ``before`` is its image in proposed state, ``after`` the new one, or None for its deletion. A ``stamp`` given
+        ``before`` is its image in uncommitted state, ``after`` the new one, or None for its deletion. A ``stamp`` given
         is a transaction's, greater than the item's own; else the group's clock gives the next one. Where the table has
         indexes, what the write does to them goes into the same batch, and is returned; that they can hold the item has
         been checked (:meth:`IndexOutbox.check`). Where it has a stream, so does the note of a change.
@@ -194,7 +194,7 @@ class Proposer:
             stored, before, after = cipher.encrypt(after), cipher.decrypt(before), cipher.decrypt(after)
         batch.add(key, stored)
         self._proposed[key] = (stored, batch)
-        if self.stream is not None and differ(before, after, self._codec):
+        if self.stream is not None and differ(before, after, self.codec):
             batch.note(self.stream, self.envelope, self.stored(before), origin)
         if self.replicate is not None and self._is_global and origin in (CLIENT, EXPIRY) and not only_stamped:
             self.replicate(key, after)
@@ -243,9 +243,9 @@ class Proposer:
         if self.outbox is not None and shape is not None:
             self.outbox.reshape(shape)
         elif shape is not None and shape.indexed:
-            self.outbox = IndexOutbox(shape)
+            self.outbox = IndexOutbox(shape, self._encoding)
 
-    # --- what transactions need, see cluster.node.storage.transaction_participant ---
+    # --- what transactions need, see participant.py ---
 
     def admits(self, done: Done, *, needs_key: bool = True) -> bool:
         """Whether a command of several items can be decided now; else ``done`` is told why not."""
@@ -287,38 +287,38 @@ class Proposer:
     def hold(self, key: bytes, row: bytes | None) -> None:
         """Add a transaction's intent on an item to the write batch. A ``row`` of None removes the intent."""
         batch, side_key = self._batch, TXN + key
-        batch.kind = payload.TRANSACTIONS
+        batch.kind = entry_kinds.TRANSACTIONS
         batch.add(side_key, row)
         self._proposed[side_key] = (row, batch)
-        self._hold_again(key)
+        self._refresh_intent(key)
 
     @probe("intent-apply")
-    def held_applied(self, key: bytes, row: bytes | None) -> None:
+    def intent_applied(self, key: bytes, row: bytes | None) -> None:
         """Record that a transaction's intent on an item, or its removal, was applied from the log."""
         if row is None:
-            self._applied_held.pop(key, None)
+            self._applied_intents.pop(key, None)
         else:
-            self._applied_held[key] = row
-        self._hold_again(key)
+            self._applied_intents[key] = row
+        self._refresh_intent(key)
 
-    def held_found(self, rows: Mapping[bytes, bytes]) -> None:
+    def load_intents(self, rows: Mapping[bytes, bytes]) -> None:
         """Load transaction intents read from the B-tree. Newer applied values in memory take precedence."""
         for side_key, row in rows.items():
             later = self._rows.get(side_key)
-            self.held_applied(rest(side_key), row if later is MISS else later)  # type: ignore[arg-type]
+            self.intent_applied(rest(side_key), row if later is MISS else later)  # type: ignore[arg-type]
 
-    def held_cleared(self) -> None:
-        """Forget all transaction intents when a newer snapshot replaces the rows; :meth:`held_found` follows."""
-        self._applied_held.clear()
-        self.held.clear()
+    def clear_intents(self) -> None:
+        """Forget all transaction intents when a newer snapshot replaces the rows; :meth:`load_intents` follows."""
+        self._applied_intents.clear()
+        self.intents.clear()
 
-    def _hold_again(self, key: bytes) -> None:
+    def _refresh_intent(self, key: bytes) -> None:
         proposed = self._proposed.get(TXN + key)
-        row = proposed[0] if proposed is not None else self._applied_held.get(key)
+        row = proposed[0] if proposed is not None else self._applied_intents.get(key)
         if row is None:
-            self.held.pop(key, None)
+            self.intents.pop(key, None)
         else:
-            self.held[key] = row
+            self.intents[key] = row
 
     def after_batch(self, answer: Callable[[str], None]) -> None:
         """Call ``answer`` when the current write batch is committed, or with an error code if it fails."""
@@ -375,7 +375,7 @@ class Proposer:
         """Encode the write batch as a log entry's payload; follow with :meth:`proposed` or :meth:`refused`."""
         if self._batch.stamped:
             self._batch.writes.append((CLOCK, self.clock.to_bytes(8, "big")))
-        return self._batch.encode(wall_ms)
+        return self._encoding.pack(self._batch.entry(wall_ms))
 
     @probe("batch-propose")
     def proposed(self, slot: int, ballot: Ballot) -> None:
@@ -389,6 +389,19 @@ class Proposer:
         batch, self._batch = self._batch, WriteBatch(self._batch.number + 1)
         self._forget(batch)
         batch.finish(NOT_LEADER)
+
+    def apply(self, slot: int, kind: int, writes: Sequence[Write]) -> None:
+        """Apply the writes of a committed entry, on leader and followers alike."""
+        apply = self._rows.apply
+        key = row = None
+        for key, row in writes:
+            apply(slot, key, row)
+        if key == CLOCK and row is not None:  # the last write of an entry with timestamps
+            self.observe(int.from_bytes(row, "big"))
+        if kind == entry_kinds.TRANSACTIONS:
+            for key, row in writes:
+                if key.startswith(TXN):
+                    self.intent_applied(rest(key), row)
 
     def committed(self, slot: int, ballot: Ballot) -> None:
         """The entry of ``ballot`` at ``slot`` is committed and its rows are applied: answer those who waited.
@@ -404,7 +417,7 @@ class Proposer:
         """Fail pending writes on losing leadership; those in flight as unknown, since a successor may commit them."""
         batches, self._in_flight = self._in_flight, {}
         self._proposed.clear()
-        self.held = dict(self._applied_held)
+        self.intents = dict(self._applied_intents)
         self.deleted_at = self.clock  # the next leader's deletions may bear lower stamps than were given out in vain
         for batch in batches.values():
             batch.finish(UNKNOWN)
@@ -418,5 +431,5 @@ class Proposer:
             proposed = self._proposed.get(key)
             if proposed is not None and proposed[1] is batch:
                 del self._proposed[key]
-                if batch.kind == payload.TRANSACTIONS and key.startswith(TXN):
-                    self._hold_again(rest(key))
+                if batch.kind == entry_kinds.TRANSACTIONS and key.startswith(TXN):
+                    self._refresh_intent(rest(key))

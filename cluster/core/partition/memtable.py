@@ -1,8 +1,8 @@
 """A replica's applied rows: what is in memory, in front of what is in the B-tree.
 
-Applied writes go into the newest *generation*, a plain dict. A generation is sealed at a log position and then
+Applied writes go into the newest *memtable*, a plain dict. A memtable is sealed at a log position and then
 written to the B-tree in one transaction, with that position in it; the log stays the authority, so nothing is lost if
-memory is. Behind the generations stands a bounded cache of clean rows (absent ones too, since most conditional puts
+memory is. Behind the memtables stands a bounded cache of clean rows (absent ones too, since most conditional puts
 ask for one). Everything here runs on the event loop and touches no disk; :meth:`Rows.load` is handed what was read.
 """
 
@@ -14,9 +14,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import islice
 
-from cluster.probes import probe
+from cluster.core.probes import probe
 
 ROW_OVERHEAD_BYTES = 120
+
+Write = tuple[bytes, bytes | None]
+"""A key and its new row, or None for a deletion."""
 
 
 class Miss:
@@ -27,13 +30,13 @@ MISS = Miss()
 
 
 @dataclass(slots=True)
-class Generation:
-    """A memtable: the writes of consecutive log positions, ending at ``upto`` once it is sealed."""
+class Memtable:
+    """The writes of consecutive log positions, ending at ``upto`` once it is sealed."""
 
     upto: int = 0
     sealed: bool = False
     barrier: bool = False
-    """Sealed by a scrub barrier: the B-tree is digested at exactly ``upto``, before the next generation is written."""
+    """Sealed by a scrub barrier: the B-tree is digested at exactly ``upto``, before the next memtable is written."""
     rows: dict[bytes, bytes | None] = field(default_factory=dict)
     _order: list[bytes] = field(default_factory=list)
 
@@ -61,63 +64,63 @@ class Rows:
         self._cache_bytes = 0
         self._cache: OrderedDict[bytes, bytes | None] = OrderedDict()
         """Not a plain dict, which finds its first key by walking over all that were removed before it."""
-        self._generations: list[Generation] = [Generation()]
+        self._memtables: list[Memtable] = [Memtable()]
         self._loading: dict[bytes, bool] = {}  # key -> still trustworthy when the read comes back
 
     @property
     def dirty(self) -> int:
         """The number of rows not yet written to the B-tree."""
-        return sum(len(g.rows) for g in self._generations)
+        return sum(len(g.rows) for g in self._memtables)
 
     @property
     def newest_rows(self) -> int:
         """The number of rows in the active memtable."""
-        return len(self._generations[-1].rows)
+        return len(self._memtables[-1].rows)
 
     def get(self, key: bytes) -> bytes | Miss | None:
         """The row's image, None where it is known to be absent, :data:`MISS` where the B-tree must be asked."""
-        for generation in reversed(self._generations):
-            if key in generation.rows:
-                return generation.rows[key]
+        for memtable in reversed(self._memtables):
+            if key in memtable.rows:
+                return memtable.rows[key]
         return self._cache.get(key, MISS)
 
     def layers(self, start: bytes, end: bytes, reverse: bool) -> list[Iterator[tuple[bytes, bytes | None]]]:
         """One iterator over a key range for each non-empty memtable, newest first."""
-        return [g.between(start, end, reverse) for g in reversed(self._generations) if g.rows]
+        return [g.between(start, end, reverse) for g in reversed(self._memtables) if g.rows]
 
     @probe("row-apply")
     def apply(self, position: int, key: bytes, image: bytes | None) -> None:
-        newest = self._generations[-1]
+        newest = self._memtables[-1]
         newest.upto = position
         newest.rows[key] = image
 
     @probe("rows-advance")
     def advance(self, position: int) -> None:
         """Advance the active memtable's log position without writing a row."""
-        self._generations[-1].upto = position
+        self._memtables[-1].upto = position
 
     def seal(self, *, barrier: bool = False, even_empty: bool = False) -> None:
         """Seal the active memtable and start a new one. Writing an empty one only advances the B-tree's position."""
-        newest = self._generations[-1]
+        newest = self._memtables[-1]
         if newest.rows or barrier or even_empty:
             newest.sealed = True
             newest.barrier = barrier
-            self._generations.append(Generation(upto=newest.upto))
+            self._memtables.append(Memtable(upto=newest.upto))
 
     def underlay(self, position: int, rows: dict[bytes, bytes | None]) -> None:
         """Insert rows as the oldest memtable. Writing it makes the B-tree complete as of ``position``."""
-        self._generations.insert(0, Generation(position, sealed=True, rows=rows))
+        self._memtables.insert(0, Memtable(position, sealed=True, rows=rows))
 
-    def oldest_sealed(self) -> Generation | None:
+    def oldest_sealed(self) -> Memtable | None:
         """What is to be written to the B-tree next."""
-        first = self._generations[0]
+        first = self._memtables[0]
         return first if first.sealed else None
 
-    def written(self, generation: Generation) -> None:
+    def written(self, memtable: Memtable) -> None:
         """Move the oldest memtable's rows to the clean cache, after they were written to the B-tree."""
-        assert generation is self._generations[0]
-        self._generations.pop(0)
-        for key, image in generation.rows.items():
+        assert memtable is self._memtables[0]
+        self._memtables.pop(0)
+        for key, image in memtable.rows.items():
             if key in self._loading:
                 self._loading[key] = False
             self._remember(key, image)
@@ -143,17 +146,17 @@ class Rows:
         """The B-tree was replaced by an image at ``position``: what is older is in it, what is newer stays to be
         written.
 
-        A generation that ends later may be written as a whole: it holds the last value of each of its rows, and for
+        A memtable that ends later may be written as a whole: it holds the last value of each of its rows, and for
         those last written at or before ``position`` that is what the image holds too.
         """
-        self._generations = [g for g in self._generations if not g.sealed or g.upto > position]
+        self._memtables = [g for g in self._memtables if not g.sealed or g.upto > position]
         self._cache.clear()
         self._cache_bytes = 0
         self._loading = dict.fromkeys(self._loading, False)
 
     def clear(self, position: int) -> None:
         """Forget everything: the B-tree was replaced by a snapshot at ``position``."""
-        self._generations = [Generation(upto=position)]
+        self._memtables = [Memtable(upto=position)]
         self._cache.clear()
         self._cache_bytes = 0
         self._loading = dict.fromkeys(self._loading, False)

@@ -1,0 +1,1 @@
+"""The state machine of a partition: commands in, log entries out, and committed entries applied to rows. Pure."""

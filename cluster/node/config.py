@@ -119,6 +119,8 @@ class Limits(msgspec.Struct, frozen=True):
     message_bytes: int = 256 << 10
     window_bytes: int = 1 << 20
     """Log entries in one message, and in flight to one follower (:class:`cluster.core.paxos.state.GroupOptions`)."""
+    uncommitted_bytes: int = 64 << 20
+    """A leader refuses writes while so much of its log is uncommitted."""
     scan_rows: int = 512
     """Rows that a range read takes from a B-tree before it yields to other work."""
     backfill_rows: int = 64

@@ -32,6 +32,7 @@ KNOBS: Final[dict[str, tuple[float, ...]]] = {
     "sort_run_bytes": (1000, 4000),
     "replace_after_s": (1.0, 5.0),
     "keep_secrets_s": (1.0, 12.0),
+    "uncommitted_bytes": (400, 4000),
 }
 """Small values for each field of :class:`cluster.node.config.Limits`."""
 

@@ -387,6 +387,10 @@ class Proposer:
     def refused(self) -> None:
         """Discard a write batch that could not be proposed, and fail its requests: none of them can take effect."""
         batch, self._batch = self._batch, WriteBatch(self._batch.number + 1)
+        # The batch may have replaced writes that are still in flight.
+        keys = {key for key, _ in batch.writes if key in self._proposed}
+        for earlier in self._in_flight.values():
+            self._proposed.update((key, (row, earlier)) for key, row in earlier.writes if key in keys)
         self._forget(batch)
         batch.finish(NOT_LEADER)
 
@@ -431,5 +435,5 @@ class Proposer:
             proposed = self._proposed.get(key)
             if proposed is not None and proposed[1] is batch:
                 del self._proposed[key]
-                if batch.kind == entry_kinds.TRANSACTIONS and key.startswith(TXN):
-                    self._refresh_intent(rest(key))
+            if batch.kind == entry_kinds.TRANSACTIONS and key.startswith(TXN):
+                self._refresh_intent(rest(key))

@@ -277,6 +277,7 @@ class ReplicaHost:
             step_down_s=max(defaults.step_down_s, 3 * renewal_s),
             message_bytes=self.config.limits.message_bytes,
             window_bytes=self.config.limits.window_bytes,
+            uncommitted_bytes=self.config.limits.uncommitted_bytes,
         )
 
     async def create(self, spec: ReplicaSpec) -> None:

@@ -15,13 +15,13 @@ from cluster.api.accounts import account_of
 from cluster.api.tables import ACCOUNT, owner_of
 from cluster.core.access.directory import USER_KEY
 from cluster.core.expiry import expiry_of
+from cluster.node.replicas.term import Term
 from cluster.node.router.node import Router
 from cluster.node.storage.node import StorageNode
 from cluster.wire.sigv4 import Signer, amz_date
 
 if TYPE_CHECKING:
     from cluster.node.process import Node
-    from cluster.node.replicas.replica import Replica
     from cluster.runtime.state import ClusterState
     from cluster.sim.simulation import Simulation
     from cluster.wire.http import Request
@@ -112,9 +112,9 @@ class Accounts:
         """Let items expire by the cluster's time again."""
         self._ttl_time.pop(self._account(access_key), None)
 
-    def _ttl_time_of(self, replica: Replica) -> float:
-        """The time by which a replica's items expire. The node's own clock cannot move: all accounts share it."""
-        return self._ttl_time.get(owner_of(replica.spec.table), replica.time.wall())
+    def _ttl_time_of(self, term: Term) -> float:
+        """The time by which a group's items expire. The node's own clock cannot move: all accounts share it."""
+        return self._ttl_time.get(owner_of(term.spec.table), term.wall())
 
     def _account(self, access_key: str) -> str:
         return ACCOUNT if access_key == self._record.access_key else account_of(access_key)

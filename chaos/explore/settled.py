@@ -27,7 +27,6 @@ from cluster.node.control.access.encryption import indexes_of, is_all_encrypted
 from cluster.node.control.catalog import TableRecord
 from cluster.node.replicas.replica import Replica
 from cluster.node.router.transaction_ledger import read_row
-from cluster.node.storage.range_reads import read_rows
 from reports.rundir import Scrub, ScrubGroup
 
 CALL_S: Final = 5.0
@@ -135,7 +134,7 @@ def _plain_rows(cluster: ExploredCluster) -> str:
     groups = [group for each in (table, *indexes_of(admin.catalog, table)) for group in each.groups]
     hosts = {host.name: host for host in cluster.hosts()}
     for replica in [replica for replica in _serving(cluster) if replica.spec.group in groups]:
-        page = cluster.sim.run(read_rows(hosts[replica.host.name], replica, END, b""))
+        page = cluster.sim.run(hosts[replica.host.name].trees.read_rows(replica, END, b""))
         if page is None or not all(is_encrypted(image) for _, image in page[0]):
             return f"{TABLE} is said to be encrypted, but not all rows of {replica.spec.group} are"
     return ""

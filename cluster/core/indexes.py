@@ -16,7 +16,7 @@ item's own key behind it, in the order in which DynamoDB shows items that share 
     hash and encodings of the index's hash values | encodings of its sort values | hash of the item's key, and that key
 
 They are changed asynchronously: the changes go with the write into the group's outbox, and from there to the index
-(:mod:`cluster.node.storage.index_sender`). Pure: no clock, no I/O.
+(:mod:`cluster.node.storage.indexes.sender`). Pure: no clock, no I/O.
 """
 
 from __future__ import annotations

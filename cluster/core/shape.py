@@ -21,7 +21,7 @@ SHAPE = META + b"shape"
 
 BACKFILL = META + b"backfill/"
 """And the id of an index: how far the group has brought its items into it
-(:mod:`cluster.node.storage.index_backfill`)."""
+(:mod:`cluster.node.storage.indexes.backfill`)."""
 
 INDEX_SEPARATOR = "/"
 """Between a table's name and an index's in the name under which the index's own partitions are known; no table's name

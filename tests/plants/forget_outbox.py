@@ -4,28 +4,13 @@ from __future__ import annotations
 
 from cluster.core.partition.index_outbox import SentChange
 from cluster.core.probes import Step, intercept
-from cluster.core.side import OUTBOX, bounds
 from cluster.node.process import Node
-from cluster.node.storage.index_sender import GroupSender
+from cluster.node.replicas.term import Term
+from cluster.node.storage.indexes.sender import GroupSender
 from cluster.node.storage.node import StorageNode
-from cluster.node.storage.range_reads import read_rows
 
 HELD_BACK_S = 0.5
 """How long a window of changes is held back, so that a change of leaders meets some."""
-
-
-class Forgetful(GroupSender):
-    async def recover(self) -> bool:
-        at: bytes | None
-        at, end = bounds(OUTBOX)
-        while at is not None and self.alive():
-            page = await read_rows(self._host, self._replica, at, end)
-            if page is None:
-                return await super().recover()
-            self.outbox.finished += [key for key, _ in page[0]]
-            at = page[1]
-        self.outbox.recovered([], self._bound)
-        return self.alive()
 
 
 def install(node: Node) -> None:
@@ -33,10 +18,16 @@ def install(node: Node) -> None:
         await node.world.sleep(HELD_BACK_S)
         return await deliver(target, window)
 
-    def make(*arguments: object) -> GroupSender:
-        sender = Forgetful(*arguments)
+    def start(proceed: Step, term: Term) -> GroupSender:
+        async def forget(read: Step) -> list[object]:
+            left = await read()
+            sender.outbox.finished += [key for key, _ in left]
+            return []
+
+        sender = proceed(term)
+        intercept(sender, "outbox-read", forget)
         intercept(sender, "index-deliver", late)
         return sender
 
     if isinstance(node.role, StorageNode):
-        node.role.propagator.make = make
+        intercept(node.role.propagator, "index-sender-start", start)

@@ -2,7 +2,7 @@
 
 A write's changes to global indexes are stored as OUTBOX rows in the same log entry, numbered by the group's clock, so
 no change of leader can lose one. In memory, each index has a queue of the committed changes, which
-:class:`~cluster.node.storage.index_sender.IndexSender` drains. A row is deleted once all its indexes have acknowledged
+:mod:`cluster.node.storage.indexes.sender` drains. A row is deleted once all its indexes have acknowledged
 it. A new leader starts with the rows that its predecessors left.
 
 When a queue grows beyond its limit, the table's writes are throttled, as in DynamoDB.
@@ -148,13 +148,8 @@ class IndexOutbox:
 
     # --- leading ---
 
-    def begin(self) -> int:
-        """Reset the outbox for a new leader term, and return its incarnation. :meth:`recovered` must follow."""
-        self.end()
-        return self.life
-
-    def end(self) -> None:
-        """Discard the index changes queued in memory, when the replica's leadership ends or starts again."""
+    def reset(self) -> None:
+        """Discard the changes queued in memory, when a term ends or begins. :meth:`recovered` resumes queueing."""
         self.life += 1
         for queue in self.queues.values():
             queue.waiting.clear()
@@ -163,7 +158,6 @@ class IndexOutbox:
         self.finished = []
         self.held_bytes = 0
         self._later = []
-        self.wake()  # whoever sends finds that there is nothing left to wait for
         self._judge()
         self.wake()
 
@@ -235,6 +229,11 @@ class IndexOutbox:
                 self._open[row] = left
             elif self._open.pop(row, None) is not None:
                 self.finished.append(row)
+
+    @property
+    def drained(self) -> bool:
+        """Whether the indexes have every committed change, including those of earlier leaders."""
+        return self._later is None and not self.held_bytes
 
     def caught_up(self, target: str, position: int) -> bool:
         """Whether an index has everything up to a position."""

@@ -341,13 +341,14 @@ class Proposer:
         if clock > self.clock:  # another leader's
             self.clock = self.deleted_at = clock
 
-    def write(self, writes: list[Write], done: Callable[[str], None]) -> None:
+    def write(self, writes: list[Write], done: Callable[[str], None] | None = None) -> None:
         """Propose rows as they are, not stamped; the caller has made sure that this replica serves."""
         batch = self._batch
         for key, image in writes:
             batch.add(key, image)
             self._proposed[key] = (image, batch)
-        batch.waiters.append(done)
+        if done is not None:
+            batch.waiters.append(done)
 
     def take_over(self, rows: Mapping[bytes, bytes | None], clock: int, done: Callable[[str], None]) -> None:
         """Propose rows restored from a predecessor group unchanged, and advance the clock to that group's."""
@@ -425,10 +426,10 @@ class Proposer:
         self.deleted_at = self.clock  # the next leader's deletions may bear lower stamps than were given out in vain
         for batch in batches.values():
             batch.finish(UNKNOWN)
-        if self._batch.waiters:
+        if self._batch.waiters or self._batch.writes:
             self.refused()
         if self.outbox is not None:
-            self.outbox.end()
+            self.outbox.reset()
 
     def _forget(self, batch: WriteBatch) -> None:
         for key, _ in batch.writes:

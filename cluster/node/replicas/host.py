@@ -32,6 +32,7 @@ from cluster.node.replicas.log_replica import STREAM_MARK, LogReplica, LogReplic
 from cluster.node.replicas.neighbours import Neighbours
 from cluster.node.replicas.payload import Payload
 from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.term import Terms
 from cluster.node.replicas.transfer import Transfer
 from cluster.node.replicas.trees import Trees
 from cluster.node.rpc import MALFORMED, Responder, Rpc, RpcError
@@ -76,6 +77,7 @@ class ReplicaHost:
         self.transfer = Transfer(
             world, rpc, self.name, self.trees, self.replicas, self._hears_from, config.limits.snapshot_rows
         )
+        self.terms = Terms(world, config, rpc, self.trees, self.replicas)
         self.log_replicas = LogReplicas(self)
         self.archived: Callable[[str], int | None] = lambda group: None
         """Up to where a group's log is archived, as far as is known here; None where there is no archive."""
@@ -335,6 +337,7 @@ class ReplicaHost:
         del self.replicas[group]
         self.neighbours.forget(replica.stream)
         replica.close()
+        self.terms.update(replica)
         self.wal.begin(group)
         self.wal.append(group, HARD_STATE, codec.TOMBSTONE)
         self.world.probe("replica-destroying")
@@ -478,6 +481,7 @@ class ReplicaHost:
         """Update heartbeat peers and notify listeners after a replica's leader, role or configuration changed."""
         self.neighbours.note(replica.stream, replica.spec.replica, replica.group.config)
         self.greet()
+        self.terms.update(replica)
         for listener in self.on_change:
             listener(replica)
 

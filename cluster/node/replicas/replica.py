@@ -389,7 +389,7 @@ class Replica(GroupDriver):
             self.dormant = True
             outbox, self.proposer.outbox = self.proposer.outbox, None
             if outbox is not None:
-                outbox.end()  # the children send what is left
+                outbox.reset()  # the children send what is left
 
     def learned(self, slot: int, rows: Mapping[bytes, bytes]) -> None:
         """Load the schema, clock, transaction intents and split state from the system keys as of ``slot``."""

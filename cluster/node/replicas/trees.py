@@ -15,6 +15,7 @@ import msgspec
 
 from cluster.core.partition.memtable import Memtable
 from cluster.core.paxos.messages import Snapshot
+from cluster.core.ranges import Row, overlay
 from cluster.core.side import META, TXN, bounds
 from cluster.node.config import Limits
 from cluster.node.pace import until_next_turn
@@ -30,6 +31,9 @@ _snapshot = msgspec.msgpack.Decoder(Snapshot)
 
 SNAPSHOT = "snapshot"
 """Stored in a B-tree that was replaced by another node's: which state that was."""
+
+PIECE_BYTES = 128 * 1024
+"""How much of a key range is read before other work has its turn."""
 
 DIGEST_PAUSE_S = 0.002
 """Between two pieces of a digest, each of some hundred rows."""
@@ -191,6 +195,17 @@ class Trees:
             work = self._world.offload(replica.tree.read_range, start, end, reverse, rows_max, bytes_max)
             found: tuple[list[tuple[bytes, bytes]], bool] | None = await self._guard(replica, work)
             return found
+
+    async def read_rows(self, replica: Replica, start: bytes, end: bytes) -> tuple[list[Row], bytes | None] | None:
+        """Read a page of applied rows as stored, ignoring the partition's key bounds (system keys lie outside them).
+        Return the rows and the next key (None at the end), or None if the B-tree cannot be read."""
+        piece = await self.read_range(replica, start, end, False, self._limits.scan_rows, PIECE_BYTES)
+        if piece is None:
+            return None
+        rows, done = piece
+        upper = end if done else rows[-1][0] + b"\0"
+        layers = replica.rows.layers(start, upper, False)
+        return list(overlay([*layers, rows])) if layers else rows, None if done else upper
 
     async def scan(self, replica: Replica, after: bytes | None) -> list[tuple[bytes, bytes]]:
         """Read the next page of rows after a key; the caller holds the tree's lock. Empty at the end, and if the B-tree

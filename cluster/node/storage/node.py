@@ -17,9 +17,9 @@ from cluster.node.storage.backups.worker import BackupWorker
 from cluster.node.storage.capacity.admission import Admission
 from cluster.node.storage.capacity.requests import admit_command
 from cluster.node.storage.capacity.usage import UsageWatch
-from cluster.node.storage.index_backfill import Backfills
-from cluster.node.storage.index_receiver import IndexReceiver
-from cluster.node.storage.index_sender import IndexSender
+from cluster.node.storage.indexes.backfill import Backfills
+from cluster.node.storage.indexes.receiver import IndexReceiver
+from cluster.node.storage.indexes.sender import IndexSender
 from cluster.node.storage.keyring import Keyring
 from cluster.node.storage.late_encryption import LateEncryption
 from cluster.node.storage.range_reads import RangeReads
@@ -42,21 +42,22 @@ class StorageNode:
 
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self.host = ReplicaHost(world, config, rpc)
+        terms = self.host.terms
         self.services = GroupServices(self.host)
         self.keyring = Keyring(self.host, self.services.hand_overs)
         self.admission = Admission(self.host)
         self._usage = UsageWatch(self.host, self.admission)
         self.ranges = RangeReads(self.host, self.admission)
         ShapeServices(self.host)
-        LateEncryption(self.host)
-        self.propagator = IndexSender(self.host)
-        self.index_rows = IndexReceiver(self.host, self.admission)
-        self.backfills = Backfills(self.host)
+        LateEncryption(terms)
+        self.propagator = IndexSender(terms)
+        self.index_rows = IndexReceiver(terms, self.admission)
+        self.backfills = Backfills(terms)
         self.scrubber = ScrubService(self.host, self.services.disk_scrub)
         self.archiver = None if world.objects is None or config.archive is None else Archiver(self.host, world.objects)
-        self.restorer = None if world.objects is None or config.archive is None else Restorer(self.host, world.objects)
+        self.restorer = None if world.objects is None or config.archive is None else Restorer(terms, world.objects)
         self.backup_worker = BackupWorker(self.host, self.keyring, self.admission)
-        self.expirer = Expirer(self.host)
+        self.expirer = Expirer(terms)
         TransactionParticipant(self.host, self.admission)
         self.streams = StreamService(self.host, self.keyring, self.archiver.spool if self.archiver else None)
         self.splits = SplitService(self.host)
@@ -65,7 +66,7 @@ class StorageNode:
         if config.regions:
             from cluster.node.storage.regions import replicator
 
-            self.replicator = replicator.Replicator(self.host)
+            self.replicator = replicator.Replicator(terms)
         self._commands = 0
         rpc.register("command", self._command, tuple[str, Command])
 

@@ -18,6 +18,7 @@ from cluster.core.keys import below
 from cluster.core.ranges import Gathering, RangePage, RangeRead, Row, clip, overlay, rest_of
 from cluster.core.side import is_side
 from cluster.node.replicas.answers import not_leader, pass_on, replica_of
+from cluster.node.replicas.trees import PIECE_BYTES
 from cluster.node.rpc import Responder, RpcError
 from cluster.wire.json import CODEC
 
@@ -26,9 +27,7 @@ if TYPE_CHECKING:
     from cluster.node.replicas.replica import Replica
     from cluster.node.storage.capacity.admission import Admission
 
-PIECE_BYTES = 128 * 1024
 PIECE_ROWS_MIN = 8
-"""How much of a page is done at once; between two pieces others have their turn."""
 
 
 class RangeReads:
@@ -60,7 +59,7 @@ class RangeReads:
         replica = replica_of(self._host, group)
         if not replica.serving:
             raise RpcError("not-leader", "")
-        piece = await read_rows(self._host, replica, start, end)
+        piece = await self._host.trees.read_rows(replica, start, end)
         if piece is None or not replica.serving:
             raise RpcError("not-serving", "")
         return list(decrypted(replica, piece[0])), piece[1]
@@ -129,20 +128,6 @@ def decrypted(replica: Replica, rows: Iterable[Row]) -> Iterable[Row]:
     if cipher.refusal is not None:
         raise RpcError(*cipher.refusal)
     return ((key, row if is_side(key) else cipher.decrypt(row)) for key, row in rows)
-
-
-async def read_rows(
-    host: ReplicaHost, replica: Replica, start: bytes, end: bytes
-) -> tuple[list[tuple[bytes, bytes]], bytes | None] | None:
-    """Read a page of rows as stored, ignoring the partition's key bounds (system keys lie outside them). Return the
-    rows and the next key (None at the end), or None if the B-tree cannot be read."""
-    piece = await host.trees.read_range(replica, start, end, False, host.config.limits.scan_rows, PIECE_BYTES)
-    if piece is None:
-        return None
-    rows, done = piece
-    upper = end if done else rows[-1][0] + b"\0"
-    layers = replica.rows.layers(start, upper, False)
-    return list(overlay([*layers, rows])) if layers else rows, None if done else upper
 
 
 def _check(replica: Replica, read: RangeRead) -> None:

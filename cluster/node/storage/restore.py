@@ -12,13 +12,12 @@ is missing. If more is missing by now, the restore stops and says so.
 
 from __future__ import annotations
 
-import asyncio
-from typing import TYPE_CHECKING
+from dataclasses import dataclass
+from functools import partial
 
 from cluster.core import archive
 from cluster.core.archive import IMAGE, ChainOwner, Damaged, Manifest
 from cluster.core.partition.participant import cancel, commit
-from cluster.core.paxos.ballot import Ballot
 from cluster.core.paxos.messages import DATA
 from cluster.core.probes import probe
 from cluster.core.remains import RestoreSource, steps_of
@@ -27,15 +26,8 @@ from cluster.core.splits.lineage import Range, inherited, place_of
 from cluster.core.transactions import Finish, unpack_pending
 from cluster.node.replicas import payload
 from cluster.node.replicas.reference import read_manifests
-from cluster.node.rpc import Responder
-from cluster.node.storage.range_reads import read_rows
-from cluster.world import ObjectFailed
-
-if TYPE_CHECKING:
-    from cluster.core.partition.machine import Done
-    from cluster.node.replicas.host import ReplicaHost
-    from cluster.node.replicas.replica import Replica
-    from cluster.world import ObjectStore
+from cluster.node.replicas.term import Term, TermLocal, Terms
+from cluster.world import ObjectFailed, ObjectStore
 
 RESTORED = META + b"restored"
 """The row that says how far a group has come: 8 bytes of position; a ninth once it is done."""
@@ -46,98 +38,65 @@ RETRY_S = 1.0
 Rows = dict[bytes, bytes | None]
 
 
+@dataclass(slots=True)
 class _Work:
-    """The state of one group's restore during one leader term."""
+    """The progress of one group's restore."""
 
-    def __init__(self, replica: Replica, source: RestoreSource, problem: str) -> None:
-        self.replica = replica
-        self.ballot: Ballot = replica.group.ballot
-        self.source = source
-        self.position = 0
-        self.done = False
-        self.problem = problem
-        self.ended_at: float | None = None
-
-    @property
-    def wanted(self) -> bool:
-        return self.replica.serving and self.replica.group.ballot == self.ballot
+    term: Term
+    running: bool = False
+    position: int = 0
+    done: bool = False
+    problem: str = ""
 
 
 class Restorer:
-    """A node's restores, and the rpc ``restore``: it begins one where none is under way, and tells how far it is."""
+    """A node's restores, and the RPC ``restore``, which starts one if necessary and returns its progress."""
 
-    def __init__(self, host: ReplicaHost, store: ObjectStore) -> None:
-        self._host = host
-        self._world = host.world
+    def __init__(self, terms: Terms, store: ObjectStore) -> None:
+        self._terms = terms
+        self._world = terms.world
         self._store = store
-        self._work: dict[str, _Work] = {}
-        host.on_gone.append(lambda group: self._work.pop(group, None))
-        host.rpc.register("restore", self._asked, tuple[str, RestoreSource])
+        self._work = TermLocal(_Work)
+        terms.rpc.register_async("restore", self._asked, tuple[str, RestoreSource])
 
-    def _asked(self, sender: str, params: tuple[str, RestoreSource], responder: Responder) -> None:
+    async def _asked(self, sender: str, params: tuple[str, RestoreSource]) -> tuple[int, bool, str]:
         group, source = params
-        replica = self._host.replicas.get(group)
-        if replica is None or not replica.serving:
-            responder.refuse("not-leader", "")
-            return
-        work = self._work.get(group)
-        if work is None or work.replica is not replica or not self._goes_on(work):
-            work = self._work[group] = _Work(replica, source, work.problem if work is not None else "")
-            self._world.spawn(self._run(work), "restore")
-        responder.reply((work.position, work.done, work.problem))
+        work = self._work.of(self._terms.serving(group))
+        if not work.running and not work.done:
+            work.running = True
+            work.term.spawn(self._run(work, source), "restore")
+        return work.position, work.done, work.problem
 
-    def _goes_on(self, work: _Work) -> bool:
-        if work.done or work.ended_at is None:
-            return work.ballot == work.replica.group.ballot
-        return self._world.now() - work.ended_at < RETRY_S
-
-    async def _run(self, work: _Work) -> None:
+    async def _run(self, work: _Work, source: RestoreSource) -> None:
+        row = await work.term.get(RESTORED)
+        work.position = int.from_bytes(row[:8], "big")
         try:
-            work.done = await self._restore(work)
-            work.problem = "" if work.done else work.problem
+            if not is_done({RESTORED: row}):
+                await self._fill(work, source)
+                await self._settle(work, source)
         except (Damaged, ObjectFailed) as error:
             work.problem = str(error)
-        work.ended_at = self._world.now()
+            await work.term.sleep(RETRY_S)
+        else:
+            work.done, work.problem = True, ""
+            self._world.event("group-restored", group=work.term.spec.group, source=source.group, upto=source.upto)
+        work.running = False
 
-    async def _restore(self, work: _Work) -> bool:
-        """Resume a group's restore from its saved progress. Return False if this replica no longer leads."""
-        replica, source = work.replica, work.source
-        found = await self._progress(work)
-        if found is None:
-            return False
-        work.position, settled = found
-        if not settled and not (await self._fill(work) and await self._settle(work)):
-            return False
-        self._world.event("group-restored", group=replica.spec.group, source=source.group, upto=source.upto)
-        return True
-
-    async def _fill(self, work: _Work) -> bool:
-        spec, before = work.replica.spec, 0
-        keys = Range(work.source.group, spec.start, spec.end)
-        own = ChainOwner(self._host.config.cluster, spec.table, *keys)
+    async def _fill(self, work: _Work, source: RestoreSource) -> None:
+        spec, before = work.term.spec, 0
+        keys = Range(source.group, spec.start, spec.end)
+        own = ChainOwner(work.term.config.cluster, spec.table, *keys)
         logs = [
             (place_of(own, split.parent), RestoreSource(split.parent.group, upto, gaps))
-            for split, upto, gaps in work.source.ancestors
+            for split, upto, gaps in source.ancestors
         ]
-        for place, source in (*logs, (own, work.source)):
-            for step in await self._steps(place, source) if source.upto else ():
+        for place, log in (*logs, (own, source)):
+            for step in await self._steps(place, log) if log.upto else ():
                 if before + step.last > work.position:
-                    if not await self._apply(work, place, step, None if place is own else keys, before + step.last):
-                        return False
+                    await self._apply(work.term, place, step, None if place is own else keys, before + step.last)
                     work.position = before + step.last
                     work.problem = ""
-            before += source.upto
-        return True
-
-    async def _progress(self, work: _Work) -> tuple[int, bool] | None:
-        """Read the log position up to which a group has been restored, and whether the restore is complete."""
-        while work.wanted:
-            page = await read_rows(self._host, work.replica, RESTORED, RESTORED + b"\0")
-            if page is not None:
-                row = page[0][0][1] if page[0] else bytes(8)
-                return int.from_bytes(row[:8], "big"), len(row) > 8
-            await self._world.sleep(RETRY_S)
-        return None
+            before += log.upto
 
     # --- the archive ---
 
@@ -162,19 +121,18 @@ class Restorer:
 
     # --- the group ---
 
-    async def _apply(self, work: _Work, place: ChainOwner, step: Manifest, keys: Range | None, upto: int) -> bool:
+    async def _apply(self, term: Term, place: ChainOwner, step: Manifest, keys: Range | None, upto: int) -> None:
         """Write a segment or an image, or its share of ``keys``, and record the progress with the last batch. An image
         is the whole partition, so only one part is in memory at a time."""
         rows: Rows = {}
         clock = 0
         for part in step.parts:
-            if not await self._write(work, rows, clock):
-                return False
+            await self._write(term, rows, clock)
             rows, stamp = await self._read(place, step, part)
             rows, clock = rows if keys is None else dict(inherited(keys, rows.items())), max(clock, stamp)
-        return await self._write(work, rows | {RESTORED: upto.to_bytes(8, "big")}, clock)
+        await self._write(term, rows | {RESTORED: upto.to_bytes(8, "big")}, clock)
 
-    async def _write(self, work: _Work, rows: Rows, clock: int) -> bool:
+    async def _write(self, term: Term, rows: Rows, clock: int) -> None:
         """Write rows in batches, in their order."""
         some: Rows = {}
         size = 0
@@ -182,37 +140,25 @@ class Restorer:
             some[key] = image
             size += len(key) + len(image or b"")
             if size >= WRITE_BYTES:
-                if not await self._propose(work, some, clock):
-                    return False
+                await _commit(term, some, clock)
                 some, size = {}, 0
-        return not some or await self._propose(work, some, clock)
+        if some:
+            await _commit(term, some, clock)
 
-    async def _propose(self, work: _Work, rows: Rows, clock: int) -> bool:
-        if not work.wanted:
-            return False
-        decided: asyncio.Future[str] = asyncio.get_running_loop().create_future()
-        work.replica.proposer.take_over(rows, clock, decided.set_result)
-        self._host.touch(work.replica)
-        return not await decided
-
-    async def _settle(self, work: _Work) -> bool:
+    async def _settle(self, work: _Work, source: RestoreSource) -> None:
         """Finish or undo the transactions in progress where the archive ends."""
-        machine, carried = work.replica.proposer, dict.fromkeys(work.source.carried)
+        machine, carried = work.term.machine, set(source.carried)
         for item, row in list(machine.intents.items()):
             if item.startswith(SIDE):
                 continue  # the record of one that was carried out here: the ledger asks for it
             pending = unpack_pending(row)
             finish = commit if (pending.id, pending.stamp) in carried else cancel
-            decided: asyncio.Future[str] = asyncio.get_running_loop().create_future()
-            finish(machine, Finish(pending.id, pending.stamp, (item,)), _code_to(decided))
-            self._host.touch(work.replica)
-            if await decided:
-                return False
-        return await self._propose(work, {RESTORED: work.position.to_bytes(8, "big") + b"\x01"}, 0)
+            await work.term.run(partial(finish, machine, Finish(pending.id, pending.stamp, (item,))))
+        await _commit(work.term, {RESTORED: work.position.to_bytes(8, "big") + b"\x01"}, 0)
 
 
-def _code_to(decided: asyncio.Future[str]) -> Done:
-    return lambda code, result: decided.set_result(code)
+async def _commit(term: Term, rows: Rows, clock: int) -> None:
+    await term.run(lambda done: term.machine.take_over(rows, clock, lambda code: done(code, None)))
 
 
 def is_done(rows: Rows) -> bool:

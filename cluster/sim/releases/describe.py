@@ -15,6 +15,7 @@ import json
 import pkgutil
 import re
 import struct
+from collections import ChainMap
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -65,7 +66,7 @@ def describe() -> dict[str, Any]:
     modules = _modules()
     types: dict[str, Any] = {}
     messages = next(module for module in modules if hasattr(module, "RECORDS") and hasattr(module, "KINDS"))
-    kinds = next(module for module in modules if module.__name__.endswith((".entry_kinds", ".payload")))
+    kinds = [vars(module) for module in modules if module.__name__.endswith((".entry_kinds", ".payload"))]
     # A module may keep a decoder, or only its method.
     values = [getattr(value, "__self__", value) for module in modules for value in vars(module).values()]
     decoders = [value for value in values if isinstance(value, msgspec.msgpack.Decoder | msgspec.json.Decoder)]
@@ -74,7 +75,7 @@ def describe() -> dict[str, Any]:
         "calls": _calls(types),
         "messages": [layout_of(kind, types) for kind in messages.KINDS],
         "records": [layout_of(kind, types) for kind in messages.RECORDS],
-        "entries": {name: kind for name, kind in vars(kinds).items() if name.isupper() and isinstance(kind, int)},
+        "entries": {name: kind for name, kind in ChainMap(*kinds).items() if name.isupper() and isinstance(kind, int)},
         "decoded": [json.loads(text) for text in sorted(decoded)],
         "packed": sorted({value.format for value in values if isinstance(value, struct.Struct)}),
         "types": types,

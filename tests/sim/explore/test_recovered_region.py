@@ -31,10 +31,10 @@ def test_it_is_a_finding_if_nothing_is_exchanged(monkeypatch):
 def test_updates_from_the_other_region_wait_for_a_slow_restore(monkeypatch):
     fill = Restorer._fill
 
-    async def slow(restorer, work):
-        if work.replica.spec.table == "global":
+    async def slow(restorer, work, source):
+        if work.term.spec.table == "global":
             await restorer._world.sleep(8)
-        return await fill(restorer, work)
+        return await fill(restorer, work, source)
 
     monkeypatch.setattr(Restorer, "_fill", slow)
     assert play(LOST).finding is None

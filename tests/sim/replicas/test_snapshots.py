@@ -282,3 +282,12 @@ def test_a_receiver_that_retries_does_not_use_up_the_sessions():
     for _ in range(transfer.SESSIONS_MAX + 1):
         db.sim.run(leader.host.transfer._on_open("receiver", leader.spec.group))
     assert len(leader.host.transfer._sessions) == 1
+
+
+def test_a_session_that_nobody_reads_is_closed():
+    db = SimDatabase(1, partitions=1)
+    leader = db.leaders()[0]
+    db.sim.call(leader.host.name, "snapshot-open", leader.spec.group)
+    assert leader.host.transfer._sessions
+    db.sim.run_for(transfer.SESSION_IDLE_S + 1)
+    assert not leader.host.transfer._sessions

@@ -10,10 +10,8 @@ from cluster.core.formats import NEWEST, STREAMS
 from cluster.core.keys import local_number
 from cluster.core.side import END, is_side
 from cluster.node.access.client import REFRESH_AFTER_S
-from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
-from cluster.node.storage import late_encryption
-from cluster.node.storage.range_reads import read_rows
+from cluster.node.replicas.trees import Trees
 from tests.helpers.accounts import Body
 from tests.helpers.services.access import IDENTITY, ROOT, Guarded
 from tests.helpers.services.encrypted import SECRET, files_with, item, key, sse, vault
@@ -103,7 +101,7 @@ def plain_rows(scene: Guarded) -> int:
     for replica in leaders:
         start = END
         while start is not None:
-            rows, start = scene.sim.run(read_rows(replica.host, replica, start, b""))
+            rows, start = scene.sim.run(replica.host.trees.read_rows(replica, start, b""))
             plain += sum(SECRET.encode() in image for _, image in rows)
     return plain
 
@@ -129,14 +127,16 @@ def test_a_key_that_comes_late_is_called_enabled_once_all_rows_have_it(format: i
 
 
 def test_encrypting_a_row_does_not_undo_a_write_that_is_under_way(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def overtaken(host: ReplicaHost, replica: Replica, start: bytes, end: bytes) -> object:
-        page = await read_rows(host, replica, start, end)
+    read = Trees.read_rows
+
+    async def overtaken(trees: Trees, replica: Replica, start: bytes, end: bytes) -> object:
+        page = await read(trees, replica, start, end)
         for row, image in page[0] if replica.spec.table == "vault" else ():
             if not is_side(row) and local_number(row) < 0:
                 replica.proposer.stage(row, image, None)
         return page
 
-    monkeypatch.setattr(late_encryption, "read_rows", overtaken)
+    monkeypatch.setattr(Trees, "read_rows", overtaken)
     scene = filled({})
     scene.call(ROOT, "UpdateTable", **T, SSESpecification=sse("mine"))
     scene.sim.run_for(4)

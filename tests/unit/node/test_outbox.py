@@ -35,7 +35,7 @@ def written(outbox: IndexOutbox, position: int, *targets: str, size: int = 10, c
 
 def leading(shape: Shape = SHAPE) -> IndexOutbox:
     outbox = IndexOutbox(shape, ENCODING)
-    outbox.begin()
+    outbox.reset()
     outbox.recovered([], 0)
     return outbox
 
@@ -59,7 +59,7 @@ def test_what_predecessors_left_goes_before_what_came_since() -> None:
     before = leading()
     rows = [written(before, 1, "1"), written(before, 2, "1")]
     outbox = IndexOutbox(SHAPE, ENCODING)
-    outbox.begin()
+    outbox.reset()
     late = written(outbox, 7, "1")
     assert positions(outbox, "1") == []
     outbox.recovered([*rows, late], 5)
@@ -80,7 +80,7 @@ def test_nothing_of_an_earlier_life_is_sent() -> None:
     outbox = leading()
     batch = WriteBatch()
     outbox.put(batch, 1, b"x", [IndexChange("1", b"k", None)])
-    outbox.end()
+    outbox.reset()
     outbox.recovered([], 9)
     batch.finish("")  # committed after all: the row is there, and found by whoever leads
     assert positions(outbox, "1") == []

@@ -11,7 +11,7 @@ import pytest
 from cluster.core.partition.index_outbox import SentChange
 from cluster.core.routing import Route
 from cluster.node.routes import MapUnavailable
-from cluster.node.storage.index_sender import GroupSender
+from cluster.node.storage.indexes.sender import GroupSender
 
 
 def sent(position: int, key: bytes, image: bytes | None = b"i") -> SentChange:
@@ -72,17 +72,18 @@ def test_a_window_that_was_sent_before_leading_anew_counts_for_nothing_then(ende
     sent: an item stood in an index twice."""
 
     async def deliver() -> bool:
-        outbox = SimpleNamespace(life=1, queues={"index": SimpleNamespace(index=None)})
+        term = SimpleNamespace(lasts=True)
+        outbox = SimpleNamespace(queues={"index": SimpleNamespace(index=None)})
 
         async def send(table: object, window: list[SentChange], fresh: bool) -> list[SentChange]:
-            outbox.life += ended  # deposed, and elected again, before the answer came
+            term.lasts = not ended  # deposed, and elected again, before the answer came
             return []
 
         async def table(index: object) -> object:
             return object()
 
         sender: Any = object.__new__(GroupSender)
-        sender.outbox, sender._life, sender._send, sender._table = outbox, 1, send, table
+        sender.outbox, sender._term, sender._send, sender._table = outbox, term, send, table
         return await GroupSender._deliver(sender, "index", MOVED)
 
     assert asyncio.run(deliver()) is not ended

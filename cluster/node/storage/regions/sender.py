@@ -13,11 +13,11 @@ from contextlib import suppress
 from itertools import islice
 
 from cluster.core.keys import local_number
-from cluster.core.regions.versions import VERSION, ItemUpdate, UpdateBatch, owed
+from cluster.core.regions.versions import VERSION, ItemUpdate, UpdateBatch, owed, version_of
 from cluster.core.shape import RegionLink
 from cluster.core.side import END, META, bounds, is_side, rest
+from cluster.node.replicas.term import RETRY_S, Found, Term, TermOver
 from cluster.node.rpc import RpcError
-from cluster.node.storage.regions.term import RETRY_S, Found, Over, Term, propose
 
 WINDOW_ITEMS = 16
 """Items are read together, and even so many of the largest fit into a replica's cache."""
@@ -31,17 +31,25 @@ COPIED = META + b"copied/"
 ALL = b"\xff" * 17
 
 
-class RegionSender:
-    """Sends one group's items to one other region. All coroutines but :meth:`_send` raise :class:`Over`."""
+async def read_updates(term: Term, keys: list[bytes]) -> list[ItemUpdate]:
+    """Items and tombstones as another region would be sent them, once they are committed."""
+    found = await term.decide([*keys, *(VERSION + key for key in keys)], dict)
+    versions = ((key, version_of(found[key], found[VERSION + key])) for key in keys)
+    return [ItemUpdate(key, found[key], version) for key, version in versions if version is not None]
 
-    def __init__(self, term: Term, link: RegionLink) -> None:
-        config = term.host.config
+
+class RegionSender:
+    """Sends one group's items to one other region."""
+
+    def __init__(self, term: Term, own: RegionLink, link: RegionLink) -> None:
+        config = term.config
         self._term = term
         self._limits = config.limits
+        self._own = own
         self._link = link
         self._family = owed(link.number)
         self._routers = deque(config.abroad(link.region, "router"))
-        self._routers.rotate(term.host.world.rng.randrange(0, len(self._routers)))
+        self._routers.rotate(term.world.rng.randrange(0, len(self._routers)))
         self._timeout_s = ANSWER_S + 2 * config.latency_to(link.region)
         self._queue: dict[bytes, None] = {}
         self._unread: bytes | None = None
@@ -79,7 +87,7 @@ class RegionSender:
                 for key in keys:
                     del self._queue[key]
                 self._under_way += 1
-                term.host.world.spawn(self._send(keys), "replicate")
+                term.world.spawn(self._send(keys), "replicate")
             else:
                 await self.wake.wait()
 
@@ -88,11 +96,11 @@ class RegionSender:
         if self._unread is None:
             self._unread, self._overflowed = start, False
             await self._term.write([(COPIED, None)])  # behind it, every mark that the queue has missed is applied
-        found, self._unread = await self._term.keys(self._unread, end)
-        self._queue |= dict.fromkeys(map(rest, found))
+        found, self._unread = await self._term.read(self._unread, end)
+        self._queue |= dict.fromkeys(rest(key) for key, _ in found)
 
     async def _send(self, keys: list[bytes]) -> None:
-        with suppress(Over):
+        with suppress(TermOver):
             left = await self._deliver(keys)
             self._queue |= dict.fromkeys(left)
         self._under_way -= 1
@@ -105,8 +113,8 @@ class RegionSender:
         at = row.removeprefix(prefix) if row.startswith(prefix) else VERSION
         while at != ALL:
             versions = is_side(at)
-            found, more = await term.keys(at, bounds(VERSION)[1] if versions else b"")
-            keys = [rest(key) for key in found] if versions else [key for key in found if local_number(key) < 0]
+            found, more = await term.read(at, bounds(VERSION)[1] if versions else b"")
+            keys = [rest(key) for key, _ in found] if versions else [key for key, _ in found if local_number(key) < 0]
             while keys:
                 keys = await self._deliver(keys)
             at = more or (END if versions else ALL)
@@ -116,9 +124,9 @@ class RegionSender:
     async def _deliver(self, keys: list[bytes]) -> list[bytes]:
         """Send the current values of a batch of items to the other region; return the keys still to be sent."""
         term = self._term
-        sent_at = term.replica.time.wall()
+        sent_at = term.wall()
         updates, unsent = await self._read(keys)
-        taken = await self._ask(UpdateBatch(term.replica.spec.table, term.own, self._link, sent_at, updates))
+        taken = await self._ask(UpdateBatch(term.spec.table, self._own, self._link, sent_at, updates))
         await self._settle([update for update in updates if update.key in taken])
         refused = [update.key for update in updates if update.key not in taken]
         self._pause_s = min(RETRY_MAX_S, 2 * self._pause_s or RETRY_S) if refused and not taken else 0.0
@@ -132,7 +140,7 @@ class RegionSender:
         size = 0
         while keys and size < DELIVERY_BYTES:
             window, keys = keys[:WINDOW_ITEMS], keys[WINDOW_ITEMS:]
-            for update in await self._term.updates(window):
+            for update in await read_updates(self._term, window):
                 updates.append(update)
                 size += len(update.key) + len(update.image or b"")
         return updates, keys
@@ -141,7 +149,7 @@ class RegionSender:
         router, taken = self._routers[0], []
         if delivery.updates:
             with suppress(RpcError):
-                taken = await self._term.host.rpc.call(router, "replicate", delivery, self._timeout_s)
+                taken = await self._term.rpc.call(router, "replicate", delivery, self._timeout_s)
         if len(taken) < len(delivery.updates) and self._routers[0] == router:
             self._routers.rotate(-1)
         return frozenset(taken)
@@ -149,6 +157,6 @@ class RegionSender:
     async def _settle(self, updates: list[ItemUpdate]) -> None:
         def unmark(found: Found) -> None:
             marks = [self._family + each.key for each in updates if found[VERSION + each.key] == each.version.pack()]
-            propose(self._term.replica, [(mark, None) for mark in marks if found[mark] is not None])
+            self._term.machine.write([(mark, None) for mark in marks if found[mark] is not None])
 
         await self._term.decide([family + each.key for each in updates for family in (VERSION, self._family)], unmark)

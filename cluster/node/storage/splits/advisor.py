@@ -17,7 +17,6 @@ from cluster.core.splits.choice import Advice, Weights
 from cluster.core.splits.lineage import Range
 from cluster.node.replicas.answers import replica_of
 from cluster.node.rpc import RpcError
-from cluster.node.storage.range_reads import read_rows
 from cluster.node.storage.splits.copy import PAGE_PAUSE_S
 from cluster.store.page_vfs import ImageDamaged
 
@@ -131,7 +130,7 @@ class SplitAdvisor:
         weights = Weights()
         at: bytes | None = END
         while at is not None:
-            page = None if replica.closed else await read_rows(self._host, replica, at, b"")
+            page = None if replica.closed else await self._host.trees.read_rows(replica, at, b"")
             if page is None:
                 raise RpcError("not-serving", replica.spec.group)
             weights.add(page[0])

@@ -13,7 +13,6 @@ from cluster.core.partition.memtable import Write
 from cluster.core.side import META, TXN
 from cluster.core.splits.lineage import Split, inherited
 from cluster.node.replicas.transfer import FILLED_BYTES_MAX
-from cluster.node.storage.range_reads import read_rows
 from cluster.store.btree import Tree
 from cluster.store.page_vfs import ImageDamaged
 
@@ -67,7 +66,7 @@ class SplitCopy:
         await self._write(None)
         while self.wanted:
             if at is not None:
-                page = await read_rows(self._host, self.parent, at, b"")
+                page = await self._host.trees.read_rows(self.parent, at, b"")
                 if page is None:
                     break
                 await self._write([*page[0]])

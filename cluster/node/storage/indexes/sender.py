@@ -10,20 +10,16 @@ either side do.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
 
-from cluster.core.partition.index_outbox import IndexOutbox, SentChange
+from cluster.core.partition.index_outbox import SentChange
 from cluster.core.probes import probe
+from cluster.core.ranges import Row
 from cluster.core.routing import Route
 from cluster.core.shape import IndexShape, index_table
 from cluster.core.side import OUTBOX, bounds
+from cluster.node.replicas.term import Term, TermLocal, Terms
 from cluster.node.routes import CachedTable, MapUnavailable, Routes
 from cluster.node.rpc import RpcError
-from cluster.node.storage.range_reads import read_rows
-
-if TYPE_CHECKING:
-    from cluster.node.replicas.host import ReplicaHost
-    from cluster.node.replicas.replica import Replica
 
 WINDOW_BYTES = 256 * 1024
 SEND_TIMEOUT_S = 1.0
@@ -39,74 +35,46 @@ BURST_S = 300.0
 class IndexSender:
     """Runs a sender of global index changes for each indexed group that this node leads."""
 
-    def __init__(self, host: ReplicaHost) -> None:
-        self._host = host
-        self._world = host.world
-        self._routes = Routes(host.world, host.config, host.rpc)
-        self._leading: dict[str, GroupSender] = {}
-        self.make = GroupSender
-        host.on_change.append(self.look)
-        host.on_gone.append(lambda group: self._leading.pop(group, None))
+    def __init__(self, terms: Terms) -> None:
+        self._routes = Routes(terms.world, terms.config, terms.rpc)
+        senders = TermLocal(lambda term: self._start(term))  # late binding, for the probe
+        terms.on_change.append(lambda term: term.machine.outbox and senders.of(term))
 
-    def look(self, replica: Replica) -> None:
-        """Start or stop sending a replica's index changes after its leadership or schema changed."""
-        group, outbox = replica.spec.group, replica.proposer.outbox
-        if outbox is None:
-            return
-        known = self._leading.get(group)
-        if not replica.leading:
-            self._leading.pop(group, None)
-        elif known is None or known.outbox is not outbox or not known.alive():
-            sender = self._leading[group] = self.make(self._host, self._routes, replica, outbox)
-            self._world.spawn(sender.run(), "propagate")
+    @probe("index-sender-start")
+    def _start(self, term: Term) -> GroupSender:
+        sender = GroupSender(term, self._routes)
+        term.spawn(sender.run(), "propagate")
+        return sender
 
 
 class GroupSender:
-    """Sends one group's changes to its table's global indexes for as long as the local replica leads."""
+    """Sends one group's changes to its table's global indexes for one term."""
 
-    def __init__(self, host: ReplicaHost, routes: Routes, replica: Replica, outbox: IndexOutbox) -> None:
-        self._host = host
-        self._world = host.world
+    def __init__(self, term: Term, routes: Routes) -> None:
+        assert term.machine.outbox is not None
+        self._term = term
+        self._world = term.world
         self._routes = routes
-        self._replica = replica
-        self.outbox = outbox
-        self._life = outbox.begin()
-        self._bound = replica.proposer.clock  # what its predecessors have numbered
-        self._signals: dict[str, asyncio.Event] = {"": asyncio.Event()}  # by queue; "": for the deletion of rows
-        outbox.wake = self._wake
-
-    def alive(self) -> bool:
-        """Whether the index outbox is still in the leader term for which this sender was created."""
-        return self.outbox.life == self._life
+        self.outbox = term.machine.outbox
+        self.outbox.reset()
+        self._bound = term.machine.clock  # what its predecessors have numbered
+        self._signals: dict[str, asyncio.Event] = {"": asyncio.Event()}  # by index; "": for the deletion of rows
+        self.outbox.wake = self._wake
 
     async def run(self) -> None:
-        """Recover the index changes left by earlier leaders, then start sending to every index."""
-        if not await self.recover():
-            return
-        self._world.spawn(self._delete_forever(), "propagate-delete")
-        self._wake()
+        """Queue the index changes that earlier leaders left, then start sending to every index."""
+        left = await self._read_outbox()
+        if left:
+            self._world.event("outbox-recovered", group=self._term.spec.group, rows=len(left))
+        self.outbox.recovered(left, self._bound)
+        await self._delete_forever()
 
-    async def recover(self) -> bool:
-        """Queue the index changes that earlier leaders left in the outbox. False if this leader's term ended."""
-        at: bytes | None
-        at, end = bounds(OUTBOX)
-        found: list[tuple[bytes, bytes]] = []
-        while at is not None:
-            page = await read_rows(self._host, self._replica, at, end)
-            if not self.alive():
-                return False
-            if page is None:
-                await self._world.sleep(RETRY_S)
-                continue
-            found += page[0]
-            at = page[1]
-        if found:
-            self._world.event("outbox-recovered", group=self._replica.spec.group, rows=len(found))
-        self.outbox.recovered(found, self._bound)
-        return True
+    @probe("outbox-read")
+    async def _read_outbox(self) -> list[Row]:
+        return [row async for rows in self._term.walk(*bounds(OUTBOX)) for row in rows]
 
     def _wake(self) -> None:
-        for target in self.outbox.queues if self.alive() else ():
+        for target in self.outbox.queues if self._term.lasts else ():
             if target not in self._signals:
                 self._signals[target] = asyncio.Event()
                 self._world.spawn(self._send_forever(target), "propagate-queue")
@@ -116,9 +84,9 @@ class GroupSender:
     async def _send_forever(self, target: str) -> None:
         signal, outbox = self._signals[target], self.outbox
         tokens, counted_at = 0.0, self._world.now()
-        while self.alive() and target in outbox.queues:
+        while self._term.lasts and target in outbox.queues:
             signal.clear()
-            window = outbox.window(target, self._host.config.limits.index_window_rows, WINDOW_BYTES)
+            window = outbox.window(target, self._term.config.limits.index_window_rows, WINDOW_BYTES)
             if not window:
                 await signal.wait()
                 continue
@@ -140,7 +108,7 @@ class GroupSender:
         fresh = False
         while left:
             queue = self.outbox.queues.get(target)
-            if not self.alive() or queue is None:
+            if not self._term.lasts or queue is None:
                 return False
             table = await self._table(queue.index)
             if table is not None:
@@ -148,8 +116,8 @@ class GroupSender:
             if left:
                 fresh = True
                 await self._world.sleep(RETRY_S)
-        # Led anew meanwhile, the queue begins with changes of which this window says nothing.
-        return self.alive()
+        # In a new term, the queue begins with other changes than this window.
+        return self._term.lasts
 
     async def _table(self, index: IndexShape) -> CachedTable | None:
         """The index's partitions; None while they are not known, or those known are of an index that had its name."""
@@ -201,15 +169,15 @@ class GroupSender:
     async def _ask(self, route: Route, part: list[SentChange]) -> bool:
         """Send index changes to a group's leader: try the cached leader, then any redirect, then each member, since the
         map may be stale and impossible to refresh. Duplicate delivery is harmless."""
-        spec = self._replica.spec
+        spec = self._term.spec
         nodes = dict.fromkeys([route.leader, *route.nodes] if route.leader else route.nodes)
         waiting, asked = list(nodes), set[str]()
-        while waiting and self.alive():
+        while waiting and self._term.lasts:
             node = waiting.pop(0)
             asked.add(node)
             try:
                 params = (route.group, spec.start, spec.end, part)
-                await self._host.rpc.start(node, "index-apply", params, SEND_TIMEOUT_S)
+                await self._term.rpc.start(node, "index-apply", params, SEND_TIMEOUT_S)
                 return True
             except RpcError as error:
                 named = error.detail if error.code == "not-leader" and isinstance(error.detail, str) else ""
@@ -220,16 +188,11 @@ class GroupSender:
     async def _delete_forever(self) -> None:
         """Keep deleting the outbox rows whose changes every index has acknowledged."""
         signal, outbox = self._signals[""], self.outbox
-        while self.alive():
+        while self._term.lasts:
             if not outbox.finished:
                 signal.clear()
                 await signal.wait()
                 continue
-            await self._world.sleep(DELETE_AFTER_S)
-            if not self.alive():
-                return
+            await self._term.sleep(DELETE_AFTER_S)
             rows, outbox.finished = outbox.finished[:DELETE_ROWS_MAX], outbox.finished[DELETE_ROWS_MAX:]
-            code = await self._replica.write([(row, None) for row in rows])
-            if code and self.alive():
-                outbox.finished += rows  # refused with nothing proposed, or about to learn that it lost
-                await self._world.sleep(RETRY_S)
+            await self._term.write([(row, None) for row in rows])

@@ -1,0 +1,1 @@
+"""Global secondary indexes: sending changes, applying them, and backfills."""

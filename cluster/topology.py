@@ -272,6 +272,9 @@ class Topology(Block):
     )
     timing: Timing = setting(Timing())
     disks: Disks = setting(Disks())
+    memory: Bytes = setting(
+        256 << 20, ge=128 << 20, le=64 << 30, description="of each storage node; its caches and logs get shares of it"
+    )
     archive: ArchiveSpec = setting(ArchiveSpec())
     scrub: ScrubSpec = setting(ScrubSpec())
     slow: SlowSpec = setting(SlowSpec())

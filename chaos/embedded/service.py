@@ -142,7 +142,8 @@ class Service:
         """Start the cluster and wait until it is available. See :mod:`cluster.runtime.embedded` for access."""
         record, sim = self.record, self.sim
         configs = [load(record.config_of(name).read_bytes()) for name in record.nodes]
-        self._configs = [msgspec.structs.replace(config, limits=LIMITS) for config in configs]
+        replace = msgspec.structs.replace
+        self._configs = [replace(it, limits=replace(LIMITS, memory_bytes=it.limits.memory_bytes)) for it in configs]
         start(sim, self._run_node, self._configs)
         for node in sim.nodes.values():
             node.disk.time_syncs(False)

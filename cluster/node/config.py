@@ -108,6 +108,8 @@ class Limits(msgspec.Struct, frozen=True):
     """How often the archive is searched for partitions with at least so much log behind their last snapshot."""
     parent_linger_s: float = 8.0
     """How long a group that was split passes requests on: longer than MemDS takes to ask for a map that it missed."""
+    memory_bytes: int = 256 << 20
+    """What all caches and logs of a node are sized by (:mod:`cluster.core.partition.budget`)."""
     cache_bytes: int = 8 << 20
     """Each replica's row cache."""
     open_trees: int = 128

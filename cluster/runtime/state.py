@@ -469,6 +469,7 @@ def write_configs(
             config["generation"] = state.generations[node.role]
         if node.role == "storage":
             config["scrub"] = {"bytes_per_s": state.topology.scrub.rate, "every_s": state.topology.scrub.every}
+            config["limits"] = {"memory_bytes": state.topology.memory}
         if node.role == "autoadmin":
             config["slow"] = {"factor": state.topology.slow.factor, "after_s": state.topology.slow.after}
         if node.role == "identity":

@@ -1,8 +1,11 @@
 """A hold keeps the log for a member that makes progress, and for no other."""
 
+from math import inf
+
 import pytest
 
-from cluster.core.partition.retention import STALLED_S, SnapshotHolds
+from cluster.core.partition.budget import fair_limit
+from cluster.core.partition.retention import STALLED_S, Hold, LogRetention, SnapshotHolds
 
 
 @pytest.mark.parametrize(
@@ -20,3 +23,29 @@ def test_a_hold_at_slot_10(trimmed, wanted, acked, now, limit, held):
     holds = SnapshotHolds()
     holds.renew(1, 10, 0.0)
     assert (holds.limit(trimmed, wanted, lambda _: acked, now), bool(holds)) == (limit, held)
+
+
+@pytest.mark.parametrize(
+    ("checkpoint", "holds", "allowed", "trimmable"),
+    [
+        pytest.param(100, [], 1000, 70, id="the tail"),
+        pytest.param(45, [], 1000, 40, id="the checkpoint"),
+        pytest.param(100, [Hold(55, 100), Hold(25, 100)], 1000, 20, id="the lowest hold"),
+        pytest.param(100, [Hold(55, 100), Hold(5, 30)], 1000, 40, id="a hold beyond its size"),
+        pytest.param(100, [], 10, 90, id="a node short of memory"),
+        pytest.param(100, [Hold(55, 100)], 10, 50, id="which shortens no hold"),
+    ],
+)
+def test_what_is_kept_of_100_entries(checkpoint, holds, allowed, trimmable):
+    log = LogRetention(10, 2)
+    for slot in range(1, 101):
+        log.applied(slot, 1)
+    log.limit_tail(allowed)
+    assert log.trimmable(checkpoint, holds) == trimmable
+    log.trimmed(trimmable)
+    assert log.bytes == 100 - trimmable
+
+
+@pytest.mark.parametrize(("sizes", "limit"), [([], inf), ([10, 90], inf), ([10, 50, 500], 45), ([200] * 4, 25)])
+def test_only_the_largest_replicas_give_up_memory(sizes, limit):
+    assert fair_limit(sizes, 100) == limit

@@ -33,6 +33,7 @@ KNOBS: Final[dict[str, tuple[float, ...]]] = {
     "replace_after_s": (1.0, 5.0),
     "keep_secrets_s": (1.0, 12.0),
     "uncommitted_bytes": (400, 4000),
+    "memory_bytes": (400_000,),
 }
 """Small values for each field of :class:`cluster.node.config.Limits`."""
 

@@ -13,7 +13,9 @@ from collections import OrderedDict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import islice
+from math import inf
 
+from cluster.core.partition.budget import fair_limit
 from cluster.core.probes import probe
 
 ROW_OVERHEAD_BYTES = 120
@@ -56,10 +58,30 @@ class Memtable:
         return ((order[at], self.rows[order[at]]) for at in (reversed(places) if reverse else places))
 
 
+class CacheBudget:
+    """Limits the sum of a node's row caches, at the expense of the largest."""
+
+    def __init__(self, bytes_max: float = inf) -> None:
+        self._bytes_max = bytes_max
+        self._sizes: dict[Rows, int] = {}
+        self.bytes = 0
+
+    def charge(self, rows: Rows, size: int) -> None:
+        """Record the size of a cache."""
+        self.bytes += size - self._sizes.pop(rows, 0)
+        if size:
+            self._sizes[rows] = size
+        if self.bytes > self._bytes_max:
+            limit = fair_limit(self._sizes.values(), 0.9 * self._bytes_max)  # below the budget, so this is rare
+            self._sizes = {each: each.shrink(limit) for each in self._sizes}
+            self.bytes = sum(self._sizes.values())
+
+
 class Rows:
     """The rows of one replica that are in memory."""
 
-    def __init__(self, cache_bytes: int) -> None:
+    def __init__(self, cache_bytes: int, budget: CacheBudget | None = None) -> None:
+        self._budget = budget or CacheBudget()
         self.cache_bytes_max = cache_bytes
         self._cache_bytes = 0
         self._cache: OrderedDict[bytes, bytes | None] = OrderedDict()
@@ -169,10 +191,19 @@ class Rows:
         self._cache_bytes += _weight(key, image)
 
     def evict(self) -> None:
-        """Shrink the cache to its limit."""
-        cache = self._cache
-        while self._cache_bytes > self.cache_bytes_max and len(cache) > 1:
-            self._cache_bytes -= _weight(*cache.popitem(last=False))
+        """Shrink the cache to its own limit and to its share of the node's."""
+        self._budget.charge(self, self.shrink(self.cache_bytes_max))
+
+    def shrink(self, limit: float) -> int:
+        """Drop the oldest cached rows beyond ``limit`` bytes; return the size of the rest."""
+        while self._cache_bytes > limit:
+            self._cache_bytes -= _weight(*self._cache.popitem(last=False))
+        return self._cache_bytes
+
+    def close(self) -> None:
+        """Return the cache's memory to the node."""
+        self.cache_bytes_max = 0
+        self.evict()
 
 
 def _weight(key: bytes, image: bytes | None) -> int:

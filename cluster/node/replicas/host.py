@@ -16,6 +16,8 @@ import msgspec
 
 from cluster.core.backups.clock import WallClocks
 from cluster.core.formats import BACKUPS
+from cluster.core.partition.budget import CACHE_SHARE
+from cluster.core.partition.memtable import CacheBudget
 from cluster.core.paxos import causes
 from cluster.core.paxos.configuration import LOG_REPLICAS_FROM, Configuration, Member
 from cluster.core.paxos.effects import LivenessEffects
@@ -73,6 +75,7 @@ class ReplicaHost:
         self.superblock: Superblock
         self.wal: Wal
         self.liveness: Liveness
+        self.caches = CacheBudget(config.limits.memory_bytes * CACHE_SHARE)
         self.trees = Trees(world, self.replicas, config.limits)
         self.transfer = Transfer(
             world, rpc, self.name, self.trees, self.replicas, self._hears_from, config.limits.snapshot_rows

@@ -9,7 +9,6 @@ held back), committed entries are applied, and whoever waited for them is answer
 from __future__ import annotations
 
 import asyncio
-from collections import deque
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Protocol
 
@@ -17,9 +16,10 @@ from cluster.core.census import Census, Counted
 from cluster.core.commands import Command, Outcome, evaluate
 from cluster.core.items import Encrypted
 from cluster.core.partition import entry_kinds
+from cluster.core.partition.budget import SNAPSHOT_SHARE
 from cluster.core.partition.machine import Done, Proposer
-from cluster.core.partition.memtable import MISS, Memtable, Rows, Write
-from cluster.core.partition.retention import HELD_BYTES_MAX, SnapshotHolds
+from cluster.core.partition.memtable import MISS, CacheBudget, Memtable, Rows, Write
+from cluster.core.partition.retention import Hold, LogRetention, SnapshotHolds
 from cluster.core.paxos import causes
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.paxos.group import Group, Role
@@ -46,6 +46,7 @@ if TYPE_CHECKING:
 
 
 DIGESTS_KEPT = 4
+ENTRY_OVERHEAD_BYTES = 64
 
 
 class HostServices(Carrier, Protocol):
@@ -54,6 +55,7 @@ class HostServices(Carrier, Protocol):
     config: NodeConfig
     replicas: dict[str, Replica]
     clocks: WallClocks
+    caches: CacheBudget
     on_missing_log: Callable[[Replica], None]
     on_birth: Callable[[Replica, int, payload.Payload], None]
 
@@ -85,7 +87,7 @@ class Replica(GroupDriver):
         self.tree = tree
         self.tree_lock = asyncio.Lock()
         """B-tree work of one replica is done one piece at a time."""
-        self.rows = Rows(host.config.limits.cache_bytes)
+        self.rows = Rows(host.config.limits.cache_bytes, host.caches)
         self.rows.advance(applied)
         self.time = GroupTime(host.world, host.clocks, group)
         self.proposer = Proposer(self.rows, payload.ENCODING, lambda: self.serving, self._load, self.time.wall)
@@ -126,9 +128,10 @@ class Replica(GroupDriver):
         self._loads: dict[bytes, list[Callable[[], None]]] = {}
         self._loading = False
         self._limits = host.config.limits
-        self._trim_marks: deque[int] = deque()
+        self.retention = LogRetention(self._limits.tail_step_bytes, self._limits.tail_steps)
+        for entry in group.decided(group.first_slot, applied):
+            self.retention.applied(entry.slot, len(entry.payload) + ENTRY_OVERHEAD_BYTES)
         self.holds = SnapshotHolds()
-        self._bytes_since_mark = 0
         self._unsealed_bytes = 0
         self._said: tuple[object, ...] = ()
         self._watchers: list[tuple[Callable[[], bool], asyncio.Future[None]]] = []
@@ -355,7 +358,7 @@ class Replica(GroupDriver):
                     self.tap.update(body.writes)
                 if body.kind:
                     self._apply_special(slot, body)
-            self._note_bytes(slot, len(entry.payload))
+            self._note_bytes(slot, len(entry.payload) + ENTRY_OVERHEAD_BYTES)
         self.caught_up = True
         if self._unsealed_bytes >= self._limits.flush_bytes:
             self.seal()
@@ -416,39 +419,19 @@ class Replica(GroupDriver):
             self.proposer.committed(entry.slot, entry.ballot)
 
     def _note_bytes(self, slot: int, size: int) -> None:
-        self.log_bytes += size + 64
-        self._unsealed_bytes += size + 64
-        self._bytes_since_mark += size + 64
-        if self._bytes_since_mark >= self._limits.tail_step_bytes:
-            self._bytes_since_mark = 0
-            self._trim_marks.append(slot)
+        self.log_bytes += size
+        self._unsealed_bytes += size
+        self.retention.applied(slot, size)
 
-    def trimmable(self, checkpoint: int) -> int:
-        """The last slot that :meth:`trim_below` would trim if the whole log were archived; 0 if none."""
-        older = list(self._trim_marks)[: max(0, len(self._trim_marks) - self._limits.tail_steps)]
-        return max((mark for mark in older if mark <= checkpoint), default=0)
-
-    def trim_below(self, checkpoint: int, archived: int | None = None, hold_bytes: int = 0) -> int:
-        """Let go of log that is in a verified checkpoint, archived, and older than what followers are likely to need;
-        the last slot that went, or 0.
-
-        What is not archived (``archived``: all up to there is; None: there is no archive) is kept up to ``hold_bytes``
-        beyond the usual; then it goes all the same. So is the log after a snapshot that is being copied,
-        up to its own limit.
-        """
-        marks, kept = self._trim_marks, self._limits.tail_steps
-        kept_max = kept + hold_bytes // self._limits.tail_step_bytes
-        group, now, target = self.group, self.host.world.now(), 0
-        held = self.holds.limit(group.first_slot - 1, self.trimmable(checkpoint), group.acked, now)
-        holders = sum(bool(replica.holds) for replica in self.host.replicas.values()) if self.holds else 0
-        held_max = kept + HELD_BYTES_MAX // max(1, holders) // self._limits.tail_step_bytes
-        while len(marks) > kept and marks[0] <= checkpoint:
-            if marks[0] > held and len(marks) <= held_max:
-                break
-            if archived is not None and marks[0] > archived and len(marks) <= kept_max:
-                break
-            target = marks.popleft()
-        if target:
+    def trim_below(self, checkpoint: int, *holds: Hold) -> int:
+        """Trim log that is in a verified checkpoint and not retained; return the last slot that went, or 0."""
+        group, wanted = self.group, self.retention.trimmable(checkpoint)
+        held = self.holds.limit(group.first_slot - 1, wanted, group.acked, self.host.world.now())
+        if self.holds:
+            holders = sum(bool(replica.holds) for replica in self.host.replicas.values())
+            holds = (*holds, Hold(held, int(self._limits.memory_bytes * SNAPSHOT_SHARE / max(1, holders))))
+        if target := self.retention.trimmable(checkpoint, holds):
+            self.retention.trimmed(target)
             self.group.trim(target)
             self.host.world.probe("log-trimmed")
             self.host.touch(self)
@@ -538,6 +521,7 @@ class Replica(GroupDriver):
         """The B-tree was replaced by an image at ``slot``; what was applied beyond it stays in memory to be written."""
         if slot > self.applied:
             self.rows.clear(slot)
+            self.retention.trimmed(slot)
             self.proposer.clear_intents()
             self.applied = slot
         else:
@@ -582,5 +566,6 @@ class Replica(GroupDriver):
         if self._seal_timer is not None:
             self._seal_timer.cancel()
         self.proposer.deposed()
+        self.rows.close()
         self.leading = False
         self.take_again()

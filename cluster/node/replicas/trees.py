@@ -13,6 +13,7 @@ from typing import Any
 
 import msgspec
 
+from cluster.core.partition.budget import TAIL_SHARE, fair_limit
 from cluster.core.partition.memtable import Memtable
 from cluster.core.paxos.messages import Snapshot
 from cluster.core.ranges import Row, overlay
@@ -260,7 +261,9 @@ class Trees:
                 continue
             segment = newest
             self._checkpointed_at = written
+            tail = fair_limit((it.retention.bytes for it in self._replicas.values()), limits.memory_bytes * TAIL_SHARE)
             for replica in list(self._replicas.values()):
+                replica.retention.limit_tail(tail)
                 await self.checkpoint(replica)
             # Every segment begins with a statement of each replica in full: nothing older is needed.
             await self._wal.trim(lambda group: None)

@@ -39,7 +39,7 @@ from chaos.systems.dynamo.simulated.traffic import SimTraffic
 from chaos.systems.dynamo.simulated.watch import SimulatedWatch
 from chaos.systems.dynamo.system import DynamoSystem
 from chaos.systems.dynamo.watch import WATCHED, placement
-from cluster.node.config import LeaseTiming, NodeConfig, Peer, ScrubConfig, SlownessConfig
+from cluster.node.config import LeaseTiming, Limits, NodeConfig, Peer, ScrubConfig, SlownessConfig
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 from cluster.sim.client import SimClient
@@ -109,6 +109,7 @@ class SimulatedSystem(DynamoSystem):
             timing=timing,
             plant=self.options.plant,
             scrub=scrub,
+            limits=Limits(memory_bytes=topology.memory),
             slow=slow,
             format=self.fleet.original.reads,
             capacity=topology.limits,

@@ -21,6 +21,7 @@ from cluster.core import archive
 from cluster.core.archive import ChainOwner, Damaged, Manifest
 from cluster.core.formats import SPOOL
 from cluster.core.partition import entry_kinds
+from cluster.core.partition.retention import Hold
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.probes import probe
@@ -87,7 +88,7 @@ class Archiver:
     def trim(self, replica: Replica, checkpoint: int) -> None:
         """Trim a replica's log below ``checkpoint`` as far as it is archived, spooled or over the memory limit."""
         group = replica.spec.group
-        first, last = max(self._saved(replica) + 1, replica.group.first_slot), replica.trimmable(checkpoint)
+        first, last = max(self._saved(replica) + 1, replica.group.first_slot), replica.retention.trimmable(checkpoint)
         if first > last or not self.spool.share or self._host.format < SPOOL:
             self._let_go(replica, checkpoint)
         elif group not in self._spooling:
@@ -110,7 +111,7 @@ class Archiver:
     def _let_go(self, replica: Replica, checkpoint: int) -> None:
         lane, archived = self._lanes.get(replica.spec.group), self._saved(replica)
         share = self._hold_bytes // max(1, len(self._host.replicas))
-        gone = replica.trim_below(checkpoint, archived, share)
+        gone = replica.trim_below(checkpoint, Hold(archived, share))
         if gone > archived and (lane is None or lane.limit_told != archived):
             if lane is not None:
                 lane.limit_told = archived

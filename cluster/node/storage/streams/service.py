@@ -11,6 +11,7 @@ from contextlib import suppress
 import msgspec
 
 from cluster.core.archive import ChainOwner, Damaged
+from cluster.core.partition.retention import Hold
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.side import META
@@ -62,7 +63,7 @@ class StreamService:
     def _trim(self, replica: Replica, checkpoint: int) -> None:
         """Trim a replica's log, keeping extra for a change stream: without an archive the log is its only copy."""
         if replica.spec.group in self._streamed:
-            replica.trim_below(checkpoint, 0, HOLD_BYTES // len(self._streamed))
+            replica.trim_below(checkpoint, Hold(0, HOLD_BYTES // len(self._streamed)))
         else:
             replica.trim_below(checkpoint)
 

@@ -1,0 +1,21 @@
+"""Divides a node's memory among its replicas."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from math import inf
+from typing import Final
+
+CACHE_SHARE: Final = 1 / 8
+TAIL_SHARE: Final = 1 / 8
+SNAPSHOT_SHARE: Final = 1 / 4
+PAGE_SHARE: Final = 1 / 8
+"""Of the node's budget: for row caches, the tails of logs, log that is held for snapshots, and SQLite's page caches."""
+
+
+def fair_limit(sizes: Iterable[int], budget: float) -> float:
+    """The highest limit on each size that keeps their sum within the budget (max-min fairness); infinite if it fits."""
+    left = sorted(sizes, reverse=True)
+    while left and left[-1] * len(left) <= budget:
+        budget -= left.pop()
+    return budget / len(left) if left else inf

@@ -1,0 +1,21 @@
+"""Many replicas, each below its own limits, stay within the node's budget together."""
+
+import pytest
+
+from cluster.core.partition.budget import CACHE_SHARE, TAIL_SHARE
+from cluster.node.config import Limits
+from tests.helpers.database import SimDatabase
+
+SMALL = 16_000
+
+
+@pytest.mark.parametrize(("memory", "within"), [(SMALL, True), (100 * SMALL, False)])
+def test_caches_and_logs_share_one_budget(memory, within):
+    db = SimDatabase(1, partitions=8, limits=Limits(memory_bytes=memory, checkpoint_s=1, checkpoint_log_bytes=1))
+    db.rate = 40
+    db.sim.run_for(4)
+    assert {result.result for result in db.finish()} == {"ok"}
+    replicas = db.replicas("storage-a1")
+    cached = sum(replica.rows._cache_bytes for replica in replicas)
+    logged = sum(len(entry.payload) for it in replicas for entry in it.group.decided(it.group.first_slot, it.applied))
+    assert (cached <= SMALL * CACHE_SHARE, logged <= SMALL * TAIL_SHARE) == (within, within)

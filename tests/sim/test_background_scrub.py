@@ -59,3 +59,14 @@ def test_nothing_is_kept_of_a_replica_that_is_removed_during_its_comparison():
         host.world.spawn(host.destroy(leader.spec.group, leader.spec.replica), "destroy")
         db.sim.run_until(comparison.done)
         assert (scrubber._compared, scrubber._retries) == ({}, {})
+
+
+def test_an_idle_group_is_compared_again_and_its_age_shows_when():
+    db = ScrubbedDatabase()
+    with db.sim:
+        db.sim.run_for(10)  # until the last writes are compared
+        db.add_stray_row(db.follower)
+        db.sim.run_for(10)
+        assert db.scrubber.age_s() >= 10
+        assert db.await_event("healed", 60 * db.scrubber._config.every_s)["node_healed"] == db.follower
+        assert db.scrubber.age_s() < 1

@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 
 REST_S = 1.0
 """Between two rounds over the disk."""
+IDLE_FACTOR = 60
+"""A group without writes is compared so many times more rarely: each comparison adds a segment to its archive."""
 DIGEST_MAX_S = 1200.0
 """The limit of the doubling: a node compares one group at a time, and the others wait."""
 
@@ -36,8 +38,10 @@ class ScrubService:
         self._host = host
         self._disk = disk
         self._config = host.config.scrub
-        self._compared: dict[str, tuple[float, int]] = {}
-        """By group: when its next comparison is due, and the slot at the end of the last one."""
+        self._compared: dict[str, tuple[float, float, int]] = {}
+        """By group: when its last comparison ended, the interval until the next, and the slot at that time."""
+        self._verified: dict[str, float] = {}
+        """By group: when this node last found its replicas equal, or else first led it."""
         self._retries: dict[str, float] = {}
         """By group whose last comparison was incomplete: the seconds for each digest of the next one."""
         self.rounds = 0
@@ -48,6 +52,8 @@ class ScrubService:
         """For the node's metrics. It is not in :meth:`status`, which is sent to nodes of other releases."""
         host.on_gone.append(lambda group: self._compared.pop(group, None))
         host.on_gone.append(lambda group: self._retries.pop(group, None))
+        host.on_gone.append(lambda group: self._verified.pop(group, None))
+        host.terms.on_change.append(lambda term: self._verified.setdefault(term.spec.group, term.world.now()))
         rpc = host.rpc
         rpc.register_async("scrub-leaves", self._on_leaves, dict[str, Any])
         rpc.register_async("scrub-watch", self._on_watch, dict[str, Any])
@@ -66,6 +72,10 @@ class ScrubService:
             "compared": self.compared,
             "found": self.found,
         }
+
+    def age_s(self) -> float:
+        """The longest that any group led here has gone without a comparison that found its replicas equal."""
+        return max((self.now() - self._verified[group] for group in self._host.terms.current), default=0.0)
 
     # --- answering ---
 
@@ -131,14 +141,15 @@ class ScrubService:
             await world.sleep(min(REST_S, self._config.every_s))
 
     def _due(self, replica: Replica) -> bool:
-        """Whether a group is led here, has its interval behind it, and was written since its last complete
-        comparison. Reading it costs its size: a large group is compared more rarely, so that the rate holds."""
-        last = self._compared.get(replica.spec.group)
-        if last is not None and replica.applied <= last[1] and replica.spec.group not in self._retries:
-            return False
-        if not replica.serving or not replica.spec.table or replica.group.config.joint:
-            return False
-        return last is None or self._host.world.now() >= last[0]
+        """Whether a group is led here and its interval has passed. A large group has a longer one, so that the rate
+        holds."""
+        group = replica.spec.group
+        if group in self._compared:
+            ended, wait_s, slot = self._compared[group]
+            idle = replica.applied <= slot and group not in self._retries
+            if self.now() < ended + wait_s * (IDLE_FACTOR if idle else 1):
+                return False
+        return replica.serving and bool(replica.spec.table) and not replica.group.config.joint
 
     @probe("replicas-compare")
     async def _compare(self, replica: Replica) -> None:
@@ -153,9 +164,11 @@ class ScrubService:
             return
         size = replica.digests[max(replica.digests)].bytes if replica.digests else 0
         wait_s = max(self._config.every_s, size / self._config.bytes_per_s)
-        self._compared[group] = (self._host.world.now() + wait_s, max(result.slot, replica.applied))
+        self._compared[group] = (self._host.world.now(), wait_s, max(result.slot, replica.applied))
         if result.error is None and not result.missing:
             self.compared += 1
+            if not result.unsettled and all(it.healed_s is not None for it in result.differences):
+                self._verified[group] = self.now()
         else:
             self.incomplete += 1
             busy = any(answer.busy for answer in result.answers)

@@ -7,16 +7,37 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from math import inf
+from typing import NamedTuple
 
-from cluster.core.archive import SLOT_DIGITS, SNAPSHOT, of_generation
+from cluster.core.archive import SLOT_DIGITS, SNAPSHOT, Manifest, Tip, of_generation, tip_after
 from cluster.core.backups.records import DAY_MS, RUNNING, Job, RecoveryWindow
 
 STREAMS_MS = DAY_MS
 """Streams read so much of a table's log, even when the table is gone."""
 MARGIN_MS = 2 * 3_600_000
 """Log is kept so much longer than anybody is promised: for work under way, and for clocks."""
+SEGMENTS_MAX = 2048
+"""So many segments make a snapshot due, however small: each costs a restore two requests."""
 
 _OBJECT = re.compile(rf"/[0-9]{{{SLOT_DIGITS}}}\.[a-z]+(-[0-9]+)?$")
+
+
+class Backlog(NamedTuple):
+    """The archived log after a group's last snapshot: enough to decide whether the next one is due."""
+
+    tip: Tip
+    bytes_max: float
+    bytes: int = 0
+    segments: int = 0
+    oldest_ms: float = inf
+
+    def plus(self, segment: Manifest) -> Backlog:
+        size, oldest_ms = sum(part.bytes for part in segment.parts), min(self.oldest_ms, segment.ended_ms or inf)
+        return Backlog(tip_after(segment), self.bytes_max, self.bytes + size, self.segments + 1, oldest_ms)
+
+    def is_due(self, keep_ms: int) -> bool:
+        return self.oldest_ms <= keep_ms or self.segments >= SEGMENTS_MAX or self.bytes >= self.bytes_max
 
 
 def keep_from_ms(table_id: str, window: RecoveryWindow | None, jobs: Iterable[Job], now_ms: int) -> int:

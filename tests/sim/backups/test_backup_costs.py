@@ -10,6 +10,7 @@ import pytest
 from cluster.core.formats import SORTED_RUNS
 from cluster.node.config import Limits
 from cluster.node.storage.backups import pacing, sorting
+from cluster.node.storage.backups.archived_log import ArchivedLog
 from cluster.sim.objects import SimObjects
 from tests.helpers.backups import ArchivedScene
 
@@ -44,3 +45,15 @@ def test_a_backup_is_slow_only_while_there_are_clients(monkeypatch: pytest.Monke
         scene.sim.run_for(0.05)
     assert not scene.sim.count("backup-done")
     scene.until(lambda: scene.sim.count("backup-done"), 6)
+
+
+def test_upkeep_reads_only_new_manifests_until_a_snapshot_is_due(monkeypatch):
+    scene = ArchivedScene(limits=Limits(snapshot_look_s=3.0, snapshot_log_bytes=100_000)).make(1)
+    listed, open_ = [], ArchivedLog.open
+    monkeypatch.setattr(ArchivedLog, "open", lambda bench, place: listed.append(place) or open_(bench, place))
+    for _ in range(60):
+        scene.put("small", range(1))
+        scene.sim.run_for(0.5)
+    assert (len(listed), scene.sim.count("snapshot-archived")) == (1, 0)
+    scene.put("x" * 100_000, range(1))
+    scene.until(lambda: scene.sim.count("snapshot-archived"), 8)

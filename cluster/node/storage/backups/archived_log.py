@@ -88,6 +88,11 @@ class ArchivedLog:
         if tip.last < upto:
             raise self._lacks(tip)
 
+    async def after(self, tip: Tip) -> Manifest | None:
+        """The segment that follows ``tip``, if there is one. Needs no listing."""
+        found = await self._manifests([tip.last + 1])
+        return next((it for it in found if it.kind == LOG and not archive.check_manifest(self.place, tip, it)), None)
+
     def _lacks(self, tip: Tip) -> Damaged:
         return Damaged(f"the archive lacks the log of partition {self.place.group} behind position {tip.last}")
 

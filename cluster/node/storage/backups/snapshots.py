@@ -8,33 +8,53 @@ manifest: whoever reads a chain can begin with an image. A backup needs no log, 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from functools import reduce
+from itertools import takewhile
 
 from cluster.core import archive
 from cluster.core.archive import ChainOwner, Damaged, Manifest
 from cluster.core.backups.cut import Cut, Family
-from cluster.core.backups.retention import in_order_of_removal
+from cluster.core.backups.retention import Backlog, in_order_of_removal
 from cluster.core.backups.tasks import CopyItems, TendLog, copy_place
 from cluster.core.items import image_size
 from cluster.core.splits.lineage import Range, ancestry
 from cluster.node.storage.backups.archived_log import ArchivedLog, Page, SnapshotWriter
 from cluster.node.storage.backups.replay import Replay
-from cluster.node.storage.backups.workbench import Workbench
+from cluster.node.storage.backups.workbench import Listing, Workbench
 
 LOG_SHARE = 1.0
 """Of the last snapshot's size: so much log makes the next one due."""
-SEGMENTS_MAX = 2048
-"""So many small segments do, too: each takes a restore two requests."""
+RELIST_S = 3600.0
+"""Other nodes may write or withdraw snapshots, so a listing is trusted no longer."""
 
 
 async def tend_log(bench: Workbench, task: TendLog) -> int:
     """Snapshot an archived log if due, and delete expired log. Return the time since which the log has no gap."""
+    place, listings, now = ChainOwner(bench.cluster, task.family.table, *task.leaf), bench.listings, bench.world.now()
+    for old in list(takewhile(lambda place: now - listings[place].at > RELIST_S, listings)):
+        del listings[old]
+    if (known := listings.get(place)) is not None:
+        backlog = known.backlog
+        while not backlog.is_due(task.keep_ms) and (segment := await ArchivedLog(bench, place, []).after(backlog.tip)):
+            backlog = backlog.plus(segment)
+        # Without a new segment, the log may go on after a gap, which only a listing shows.
+        if backlog != known.backlog and not backlog.is_due(task.keep_ms):
+            listings[place] = known._replace(backlog=backlog)
+            return known.whole_ms
+    listings.pop(place, None)
+    listings[place] = listing = await _tend_all(bench, task)
+    return listing.whole_ms
+
+
+async def _tend_all(bench: Workbench, task: TendLog) -> Listing:
     log = await _open(bench, task.family, task.leaf)
     end = await log.end()
     base = await log.base(end)
     segments = [segment async for segment in log.segments(base, end)]
-    if segments and _is_due(bench, base, segments, task.keep_ms):
+    backlog = reduce(Backlog.plus, segments, _after(bench, base))
+    if backlog.is_due(task.keep_ms):
         wall_ms = max(manifest.ended_ms for manifest in (*segments, base) if manifest is not None)
-        await _snapshot(bench, task, log.place, segments[-1], wall_ms)
+        backlog = _after(bench, await _snapshot(bench, task, log.place, segments[-1], wall_ms))
         log = await _open(bench, task.family, task.leaf)
     whole_ms = max((image.ended_ms for image in await log.images()), default=0)
     async for snapshot, _ in log.bases(end):
@@ -42,7 +62,7 @@ async def tend_log(bench: Workbench, task: TendLog) -> int:
             await _trim(bench, log, snapshot)
             await _drop_ancestors(bench, task)
             break
-    return whole_ms
+    return Listing(bench.world.now(), backlog, whole_ms)
 
 
 async def _open(bench: Workbench, family: Family, group: Range) -> ArchivedLog:
@@ -53,19 +73,19 @@ def _size(manifest: Manifest | None) -> int:
     return sum(part.bytes for part in manifest.parts) if manifest is not None else 0
 
 
-def _is_due(bench: Workbench, base: Manifest | None, segments: list[Manifest], keep_ms: int) -> bool:
+def _after(bench: Workbench, base: Manifest | None) -> Backlog:
     enough = max(bench.host.config.limits.snapshot_log_bytes, LOG_SHARE * _size(base))
-    outdated = any(0 < segment.ended_ms <= keep_ms for segment in segments)
-    return outdated or len(segments) >= SEGMENTS_MAX or sum(map(_size, segments)) >= enough
+    return Backlog(archive.ORIGIN if base is None else archive.tip_after(base), enough)
 
 
-async def _snapshot(bench: Workbench, task: TendLog, place: ChainOwner, last: Manifest, wall_ms: int) -> None:
+async def _snapshot(bench: Workbench, task: TendLog, place: ChainOwner, last: Manifest, wall_ms: int) -> Manifest:
     upto = {split.parent.group: split.slot for split in task.family.splits} | {place.group: last.last}
     writer = SnapshotWriter(bench, place, archive.tip_after(last))
     async for page in Replay(bench, task.family, task.leaf, Cut(upto)).rows():
         await writer.add(page)
     made = await writer.finish(wall_ms)
     bench.world.event("snapshot-archived", group=place.group, slot=made.last, rows=made.entries, bytes=_size(made))
+    return made
 
 
 async def _trim(bench: Workbench, log: ArchivedLog, snapshot: Manifest) -> None:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
+from cluster.core.archive import ChainOwner
+from cluster.core.backups.retention import Backlog
 from cluster.core.backups.tasks import AWAY, TaskFailed
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.storage.backups.pacing import PacedStore, Pacer
@@ -21,6 +23,14 @@ def without_key(disabled: str) -> TaskFailed:
 
 def encrypted_meanwhile() -> TaskFailed:
     return TaskFailed("KeyChanged", "items cannot be decrypted; if the table was just given a key, begin again")
+
+
+class Listing(NamedTuple):
+    """What a node remembers of an archived log between two listings."""
+
+    at: float
+    backlog: Backlog
+    whole_ms: int
 
 
 class Workbench:
@@ -39,6 +49,8 @@ class Workbench:
         self._pacer = pacer
         self.scratch = scratch
         self.scratch_count = 0
+        self.listings: dict[ChainOwner, Listing] = {}
+        """Shared by the tasks of a node, oldest first."""
 
     def scratch_name(self) -> str:
         """Return a new name for a temporary object in the archive."""

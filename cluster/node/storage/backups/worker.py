@@ -24,7 +24,7 @@ from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import RpcError
 from cluster.node.storage.backups.archived_log import ArchivedLog
 from cluster.node.storage.backups.pacing import Pacer
-from cluster.node.storage.backups.workbench import Workbench
+from cluster.node.storage.backups.workbench import Listing, Workbench
 from cluster.node.storage.capacity.admission import Admission
 from cluster.node.storage.keyring import Keyring
 from cluster.world import ObjectFailed, ObjectStore
@@ -66,6 +66,7 @@ class BackupWorker:
         self._littered = True
         """Whether there may be scratch objects that no task needs, such as those of this node's last life."""
         self._running: dict[int, _Running] = {}
+        self._listings: dict[ChainOwner, Listing] = {}
         self._room = {urgent: asyncio.Semaphore(TASKS_AT_ONCE) for urgent in (False, True)}
         """Bounds the memory that tasks take. A restore never waits for a snapshot."""
         host.rpc.register_async("backup-task", self._on_task, tuple[int, bool, str, msgspec.Raw])
@@ -162,6 +163,7 @@ class BackupWorker:
 
     def _begin(self, number: int, task: tasks.Task, urgent: bool) -> _Running:
         bench = Workbench(self._host, self._keyring, None if urgent else self._pacer, f"{self._scratch}/{number}-")
+        bench.listings = self._listings
         running = _Running(bench, task)
         self._watch(running, self._world.spawn(self._run(running, urgent), "backup-task"))
         return running

@@ -23,7 +23,7 @@ PYTEST ?= -n 3 --dist loadfile --no-loadscope-reorder
 # wait for the others.
 QUICK := tests/tidy tests/core tests/unit tests/contract
 
-.PHONY: help gameday quick test test-slow test-all test-vm cluster dashboard lint docs pin-format format venv system system-test bench soak clean
+.PHONY: help gameday quick test test-slow test-all test-vm cluster dashboard lint docs pin-format format venv system system-test bench scale soak clean
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
@@ -59,6 +59,9 @@ dashboard: $(PLAY_STAMP) ## the live page over the latest run below runs/, on lo
 bench: system venv $(PEERS)/ministack ## figures, as ratios against peers
 	$(call install,etcd:etcd-server,)
 	PATH="$$PATH:$(CURDIR)/$(PEERS)" $(BIN)/python -m benchmarks.run $(ARGS)
+
+scale: system venv ## repair and maintenance of a table of 2 GB under load (as root; ARGS=... for other sizes)
+	$(BIN)/python -m benchmarks.subjects.scale $(ARGS)
 
 # In an environment of its own, because it insists on one release of botocore.
 $(PEERS)/ministack: | $(STAMP)

@@ -66,9 +66,9 @@ def started(runtime: str | None, megabytes: int) -> Iterator[ApiClient]:
         cluster.down()
 
 
-def restore_figures(api: ApiClient, megabytes: int) -> dict[str, str]:
+def restore_figures(api: ApiClient, megabytes: int, partitions: int = 4) -> dict[str, str]:
     """The items are written straight into the backup of an empty table: filling one takes as long as the restore."""
-    make_table(api, "empty", "CreateTable", **define("empty", ["pk"]))
+    make_table(api, "empty", "CreateTable", **definition("empty", partitions))
     arn, store = back_up(api, "empty"), reader_of(api.cluster)
     assert isinstance(store, Objects)
     prefix, count = copy_prefix(api.cluster.id, arn.rpartition("/")[2]), megabytes * 10**6 // ITEM_BYTES
@@ -84,6 +84,10 @@ def restore_figures(api: ApiClient, megabytes: int) -> dict[str, str]:
         f"restore of {megabytes} MB in items of 4 KB, to three replicas and the archive": f"{restore_s:.1f} s",
         "reading the same objects from the archive, one at a time": f"{read_s:.2f} s",
     }
+
+
+def definition(name: str, partitions: int) -> dict[str, Any]:
+    return define(name, ["pk"]) | {"Tags": [{"Key": "blackstart:partitions", "Value": str(partitions)}]}
 
 
 def item_of(number: int) -> dict[str, Any]:

@@ -329,3 +329,23 @@ def test_the_control_planes_group_is_archived_although_it_rests() -> None:
         before = leader.applied
         db.sim.run_for(25)
         assert leader.applied == before  # and one entry is enough to say so
+
+
+def test_the_image_of_a_split_group_is_at_its_split():
+    """Its B-tree may be further, by a new leader's empty entry."""
+    db = archived(5)
+    parent = db.leaders()[0]
+    db.sim.run_for(3)
+    db.sim.crash("archive")
+    admin = next(name for name in db.nodes if name.startswith("autoadmin") and db.sim.call(name, "status")["acting"])
+    db.sim.call(admin, "split", {"group": parent.spec.group}, 10)
+    db.sim.run_until(lambda: parent.split is not None, 10)
+    parent.relinquish()
+    replicas = db.by_group()[parent.spec.group]
+    db.sim.run_until(lambda: all(replica.applied > parent.split.slot for replica in replicas), 10)
+    for replica in replicas:
+        db.sim.call(replica.host.name, "snapshot-open", parent.spec.group)
+        replica.group.trim(parent.split.slot)
+    db.sim.restart("archive")
+    db.sim.run_until(lambda: db.sim.count("archive-restarted"), 40)
+    assert db.sim.count("archive-restarted", hole=[1, parent.split.slot]) == 1

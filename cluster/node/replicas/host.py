@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -288,19 +288,19 @@ class ReplicaHost:
     async def create(self, spec: ReplicaSpec) -> None:
         """Create a replica, durably; idempotent. Raises :class:`RpcError` where another one of that group is here, or
         this one was, and its votes are lost."""
-        await self._alone(spec.group, self._create(spec))
+        await self._alone(spec.group, lambda: self._create(spec))
 
     async def destroy(self, group: str, replica_id: int) -> None:
         """Remove a replica and its rows; idempotent."""
-        await self._alone(group, self._destroy(group, replica_id))
+        await self._alone(group, lambda: self._destroy(group, replica_id))
 
-    async def _alone(self, group: str, work: Coroutine[Any, Any, None]) -> None:
+    async def _alone(self, group: str, work: Callable[[], Awaitable[None]]) -> None:
         """Run a replica creation or removal under its group's lock, since a retry may overlap the first request."""
         placing = self._placing.setdefault(group, _Placing())
         placing.plans += 1
         try:
             async with placing.lock:
-                await work
+                await work()
         finally:
             placing.plans -= 1
             if not placing.plans:

@@ -99,6 +99,8 @@ class Holes:
     async def restart(self, lane: ArchiveLane, tip: Tip) -> None:
         """Resume a group's archive after lost log: upload an image of its rows, and record the missing slots."""
         world, replica, place = self._world, lane.replica, lane.place
+        if replica.split and tip.last >= replica.split.slot:
+            return
         replica.seal()
         sealed_ms = replica.time.now_ms()
         await self._host.flush(replica)
@@ -106,6 +108,8 @@ class Holes:
             view = await self._host.trees.view(replica)
         if view is None:
             return  # it is being rebuilt
+        # Children refer to the position of the split. Later entries, such as a new leader's, change no row.
+        position = min(view.position, replica.split.slot) if replica.split else view.position
         parts: list[archive.ManifestPart] = []
         rows, count = b"", 0
         try:
@@ -113,19 +117,19 @@ class Holes:
                 count += len(page)
                 rows += archive.encode_rows(page)
                 if len(rows) >= archive.IMAGE_PART_BYTES:
-                    parts.append(await self._put_part(place, view.position, len(parts), rows))
+                    parts.append(await self._put_part(place, position, len(parts), rows))
                     rows = b""
             if rows:
-                parts.append(await self._put_part(place, view.position, len(parts), rows))
+                parts.append(await self._put_part(place, position, len(parts), rows))
         except (ImageDamaged, SnapshotExpired):
             return  # tried again at the next look
         finally:
             view.close()
         if await find_tip(self._store, place) != tip:
             return  # somebody had the log after all
-        manifest = archive.image_manifest(place, tip, view.position, count, parts, sealed_ms)
-        await self._store.put(archive.manifest_name(place, view.position), archive.encode_manifest(manifest))
-        world.event("archive-restarted", group=place.group, hole=[tip.last + 1, view.position], rows=count)
+        manifest = archive.image_manifest(place, tip, position, count, parts, sealed_ms)
+        await self._store.put(archive.manifest_name(place, position), archive.encode_manifest(manifest))
+        world.event("archive-restarted", group=place.group, hole=[tip.last + 1, position], rows=count)
         lane.move(archive.tip_after(manifest))
 
     async def _put_part(self, place: ChainOwner, slot: int, number: int, data: bytes) -> archive.ManifestPart:

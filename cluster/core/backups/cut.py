@@ -65,6 +65,8 @@ class Hold:
     begun: int
     ended: int = 0
     committed: bool = False
+    begun_ms: int = 0
+    """0 if it began before the log that was read."""
 
 
 class Trail:
@@ -74,6 +76,8 @@ class Trail:
         self.group = group
         self.upto = 0
         """Where the moment cuts it."""
+        self.lost_ms = 0
+        """The time of the image at which it begins, if the archive lacks the log before that."""
         self.holds: list[Hold] = []
         self._open: dict[bytes, Hold] = {}
 
@@ -81,9 +85,9 @@ class Trail:
         """Take over the transactions that were in progress in this key range when the parent group split."""
         for item, hold in parent._open.items():
             if keys.holds(item):
-                self._begin(item, hold.attempt, 0)
+                self._begin(item, hold.attempt, 0, hold.begun_ms)
 
-    def entry(self, slot: int, writes: Iterable[tuple[bytes, bytes | None]]) -> None:
+    def entry(self, slot: int, writes: Iterable[tuple[bytes, bytes | None]], wall_ms: int = 0) -> None:
         """Track transactions in a log entry or snapshot. A commit writes the item just before deleting its intent."""
         written: dict[bytes, bytes | None] = {}
         for key, value in writes:
@@ -100,10 +104,10 @@ class Trail:
                     hold.committed = image is None or image_stamp(image) == hold.attempt[1]
             if value is not None and not item.startswith(SIDE):
                 pending = unpack_pending(value)
-                self._begin(item, (pending.id, pending.stamp), slot)
+                self._begin(item, (pending.id, pending.stamp), slot, wall_ms)
 
-    def _begin(self, item: bytes, attempt: Attempt, slot: int) -> None:
-        self._open[item] = hold = Hold(attempt, slot)
+    def _begin(self, item: bytes, attempt: Attempt, slot: int, wall_ms: int) -> None:
+        self._open[item] = hold = Hold(attempt, slot, begun_ms=wall_ms)
         self.holds.append(hold)
 
 
@@ -127,3 +131,16 @@ def in_progress(trails: Sequence[Trail], upto: Mapping[str, int]) -> list[Attemp
     """The transactions that hold an item at these positions."""
     spanning = (h for t in trails for h in t.holds if h.begun <= upto[t.group] and not 0 < h.ended <= upto[t.group])
     return sorted({hold.attempt for hold in spanning})
+
+
+def hidden_commits(trails: Sequence[Trail], cut: Cut, skew_ms: int) -> list[str]:
+    """The groups whose lost log may contain the commit of a transaction that the cut leaves out elsewhere."""
+    left_out = set(in_progress(trails, cut.upto)) - set(cut.carried)
+    holds = [hold for trail in trails for hold in trail.holds if hold.attempt in left_out]
+    left_out -= {hold.attempt for hold in holds if hold.ended and not hold.committed}
+
+    def hides(trail: Trail) -> bool:
+        unseen = left_out - {hold.attempt for hold in trail.holds}
+        return any(hold.attempt in unseen and hold.begun_ms <= trail.lost_ms + skew_ms for hold in holds)
+
+    return [trail.group for trail in trails if trail.lost_ms and hides(trail)]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.archive import ChainOwner, Damaged, Manifest
-from cluster.core.backups.cut import Cut, Trail, close, in_progress
+from cluster.core.backups.cut import Cut, Trail, close, hidden_commits, in_progress
 from cluster.core.backups.tasks import AWAY, FindCut, TaskFailed
 from cluster.core.partition import entry_kinds
 from cluster.core.side import END
@@ -27,7 +27,10 @@ async def find_cut(bench: Workbench, task: FindCut) -> Cut:
     undecided = [stamp for id_, stamp in in_progress(trails, cut.upto) if (id_, stamp) not in cut.carried]
     if undecided and survey.skipped_ms > (since_ms := min(undecided) // 1000 - STAMP_SKEW_MS):
         # A group that was away holds its items for long. The other groups' commits may be older than their snapshots.
-        cut = close(task.family, await Survey(bench, task, since_ms).trails())
+        trails = await Survey(bench, task, since_ms).trails()
+        cut = close(task.family, trails)
+    if groups := hidden_commits(trails, cut, SKEW_MS):
+        raise Damaged(f"a gap in the log of partition {groups[0]} may hold part of a transaction: choose a later time")
     return cut
 
 
@@ -60,7 +63,7 @@ class Survey:
             return self._trails[group.group]
         trail = self._trails[group.group] = Trail(group.group)
         log = await self._archived(group)
-        base, birth = await self._base(log), self._task.family.birth(group.group)
+        base, birth = await self._base(trail, log), self._task.family.birth(group.group)
         if base is not None:
             await self._begin_with(trail, log, base)
         elif birth is not None:
@@ -84,11 +87,12 @@ class Survey:
                 raise TaskFailed(AWAY, f"the log of partition {group.group} is not archived yet")
             await bench.world.sleep(ARCHIVED_LOOK_S)
 
-    async def _base(self, log: ArchivedLog) -> Manifest | None:
+    async def _base(self, trail: Trail, log: ArchivedLog) -> Manifest | None:
         group = log.place.group
         async for base, has_log in log.bases(self._ends[group]):
             early = base.ended_ms <= self._since_ms or not has_log or not self._task.transactions
             if early and self._counts(group, base.last, base.ended_ms):
+                trail.lost_ms = 0 if has_log else base.ended_ms
                 return base
         return None
 
@@ -114,7 +118,7 @@ class Survey:
                         passed = passed or not self._counts(group, slot, body.wall_ms)
                         trail.upto = trail.upto if passed else slot
                         if body.kind == entry_kinds.TRANSACTIONS:
-                            trail.entry(slot, body.writes)
+                            trail.entry(slot, body.writes, body.wall_ms)
                 elif segment.ended_ms:
                     trail.upto = segment.last
         except Damaged:

@@ -34,10 +34,17 @@ class Change(NamedTuple):
 
     def then(self, other: Change) -> Change:
         """Combine two changes into one that applies this, then ``other``, and reverts them in the opposite order."""
+
+        def renew() -> None:
+            try:
+                self.renew()
+            finally:
+                other.renew()
+
         return Change(
             lambda: "; ".join(text for text in (self.apply(), other.apply()) if isinstance(text, str) and text),
             [*other.undo, *self.undo],
-            lambda: (self.renew(), other.renew()),
+            renew,
         )
 
 

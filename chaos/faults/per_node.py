@@ -81,7 +81,8 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
             self._each(lambda target: target.kind.inject(target.victim))
             return f"{self.name} on {', '.join(spec.targets)} within {(time.monotonic() - began) * 1000:.0f} ms"
 
-        def renew(target: _Target) -> None:
+        def renew(node: str) -> None:
+            target = self._targets[node]
             if self._has_escaped(target.victim):
                 raise PlatformError(f"{target.victim.name} ended or restarted, and no longer has the fault")
             # After the undo, these steps could restore a fault that the host would not revert again.
@@ -91,7 +92,7 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
         undo = [step("on_nodes", steps={node: target.undo for node, target in self._targets.items()})]
         if self.ends_process and not machine.external:
             undo.append(step("revive", nodes=spec.targets))
-        return Change(inject, undo, lambda: self._each(renew))
+        return Change(inject, undo, lambda: machine.renew_each(lease, "fault", spec.targets, renew))
 
     def verify(self, machine: Machine, spec: Spec, lease: Lease) -> Effect:
         def verify(target: _Target) -> Effect:

@@ -10,7 +10,7 @@ import zlib
 from abc import abstractmethod
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 from blackstart.capabilities import CutMode, Link
@@ -165,14 +165,18 @@ class OnAgents(Remote):
             return first.then(second)
 
         change = rules(sides := self._sides(pairs))
+        loaded: dict[str, Sides] = {}
+
+        def renew_on(node: str, now: Sides) -> None:
+            own = rules({hook: {node: side[node]} if node in side else {} for hook, side in now.items()})
+            if now == loaded.get(node, sides):
+                own.renew()
+            else:  # a pod was replaced
+                own.apply()
+                loaded[node] = now
 
         def renew() -> None:
-            nonlocal change, sides
-            if (now := self._sides(pairs)) == sides:
-                change.renew()
-            else:  # a pod was replaced
-                (change := rules(now)).apply()
-                sides = now
+            self.renew_each(lease, "cut", nodes, partial(renew_on, now=self._sides(pairs)))
 
         nodes = sorted({node for pair in pairs for node in pair if node in self.nodes})
         before = {node: list(self.addresses(node)) for node in nodes}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from itertools import islice
@@ -108,6 +108,10 @@ class Linux(Kill, Power, Network, Disk):
     def extend(self, lease: Lease, node: str) -> bool:
         """Extend a fault's lease on the node's host, if it keeps one. False if the host has reverted the fault."""
         return True
+
+    def renew_each(self, lease: Lease, part: str, nodes: Collection[str], renew: Callable[[str], object]) -> None:
+        """Call ``renew`` for each node. ``part`` tells apart the things that one fault renews on a node."""
+        for_each(nodes, renew)
 
     def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
         """Describe a node as the target of a single-node fault on its links to ``peers``, or to ``everybody``."""

@@ -6,8 +6,10 @@ bridge, so each node has its own nftables rules, and a cut is not atomic.
 
 from __future__ import annotations
 
+import threading
 from abc import abstractmethod
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from concurrent.futures import Future, wait
 from contextlib import ExitStack, contextmanager
 from functools import cached_property
 from typing import Any
@@ -17,11 +19,13 @@ from blackstart.change import Change, Effect, Lease, Step, step
 from blackstart.errors import FaultRefused, PlatformError
 from blackstart.machine import sparing
 from chaos.machines import nft
-from chaos.machines.linux import PROBE_TIMEOUT_S, Linux, for_each
+from chaos.machines.linux import PROBE_TIMEOUT_S, Linux, carry_out, for_each
 from chaos.machines.session import AgentHost
 
 EXPIRED = "{} reverted the fault early: the connection was lost, or silent for longer than the lease"
 DROP = "counter name hit drop"
+PATIENCE = 0.05
+"""The share of a lease for which a renewal waits for the agents."""
 
 
 def unsynced_lost(mark_bytes: int) -> Effect:
@@ -95,14 +99,45 @@ class Remote(Linux):
         return bool(self._holder(lease, node).call("extend", tag=self.tag(lease, node), lease_s=lease.seconds))
 
     def renew(self, lease: Lease, undo: Sequence[Step]) -> None:
-        held = for_each(self._by_node(undo), lambda node: self.extend(lease, node))
-        if expired := [node for node in held if not held[node]]:
-            raise PlatformError(EXPIRED.format(", ".join(expired)))
+        def extend(node: str) -> None:
+            if not self.extend(lease, node):
+                raise PlatformError(EXPIRED.format(node))
+
+        self.renew_each(lease, "undo", self._by_node(undo), extend)
+
+    @cached_property
+    def _renewals(self) -> dict[tuple[str, str], dict[str, Future[object]]]:
+        """Those whose outcome is not reported yet: by lease and node, and then by part."""
+        return {}
+
+    def renew_each(self, lease: Lease, part: str, nodes: Collection[str], renew: Callable[[str], object]) -> None:
+        """A slow agent's renewal goes on in the background, and a later call raises its error. To wait for it would
+        let the fault lapse on all other hosts."""
+
+        def attempt(node: str, outcome: Future[object]) -> None:
+            try:
+                outcome.set_result(renew(node))
+            except Exception as error:
+                outcome.set_exception(error)
+
+        def take_finished() -> list[Future[object]]:
+            return [it.pop(part) for it in pending.values() if part in it and it[part].done()]
+
+        pending = {node: self._renewals.setdefault((lease.id, node), {}) for node in nodes}
+        late = take_finished()
+        begun = {node: Future[object]() for node in nodes if part not in pending[node]}
+        for node, outcome in begun.items():
+            pending[node][part] = outcome
+            threading.Thread(target=attempt, args=(node, outcome), name=f"lease of {node}", daemon=True).start()
+        wait(begun.values(), PATIENCE * lease.seconds)
+        for outcome in (*late, *take_finished()):
+            outcome.result()
 
     def revert(self, lease: Lease, undo: Sequence[Step], kept_down: Collection[str] = ()) -> Effect | None:
         parts = self._by_node(sparing(undo, kept_down))
 
         def revert(node: str) -> Effect | None:
+            wait(list(self._renewals.pop((lease.id, node), {}).values()))  # or one could land behind the undo
             host, steps, held = self._holder(lease, node), parts.get(node, []), self.extend(lease, node)
             results = host.call("lift", undo=steps)
             host.call("disarm", tag=self.tag(lease, node))
@@ -136,7 +171,11 @@ class Remote(Linux):
             renew[node] = [step("renew_table", network=network, table=table, lease_s=lease.seconds)]
             load[node] = [step("run_in", network=network, argv=["nft", "-f", "-"], stdin=text), *renew[node]]
             undo[node] = [step("delete_table", network=network, table=table)]
-        return Change(lambda: self.on_nodes(load), [step("on_nodes", steps=undo)], lambda: self.on_nodes(renew))
+        return Change(
+            lambda: self.on_nodes(load),
+            [step("on_nodes", steps=undo)],
+            lambda: self.renew_each(lease, f"table {suffix}", renew, lambda it: carry_out(self.host_of(it), renew[it])),
+        )
 
     def _hits(self, lease: Lease, node: str, suffix: str = "") -> int:
         table = f"inet {self.tag(lease, node)}{suffix}"

@@ -145,12 +145,21 @@ class Nemesis:
         self._closing.set()
 
     def _renew_leases(self, note: Callable[[str], object]) -> None:
+        """Each fault is renewed in a thread of its own, since it may have to wait for a host."""
+        busy: set[PreparedFault] = set()
+
+        def renew(fault: PreparedFault) -> None:
+            try:
+                fault.renew()
+            except Exception as error:
+                note(f"the lease of '{fault.spec.name}' could not be renewed: {error}")
+            finally:
+                busy.remove(fault)
+
         while not self._closing.wait(self.lease_s / 3):
-            for fault in list(self.active.values()):
-                try:
-                    fault.renew()
-                except Exception as error:
-                    note(f"the lease of '{fault.spec.name}' could not be renewed: {error}")
+            for fault in set(self.active.values()) - busy:
+                busy.add(fault)
+                threading.Thread(target=renew, args=(fault,), name="lease", daemon=True).start()
 
 
 class PreparedFault:

@@ -95,6 +95,19 @@ def test_leases_are_renewed(machine, journal):
     assert journal.entries()[0].expires_boot_s > before.expires_boot_s
 
 
+def test_a_renewal_that_hangs_does_not_delay_those_of_other_faults(machine):
+    nemesis, answered, renewed = Nemesis(machine, 0.03), threading.Event(), threading.Semaphore(0)
+    machine.renew = lambda lease, _: answered.wait() if lease.id == "a" else renewed.release()
+    for node in "ab":
+        nemesis.prepare("restart", node, replace(SPEC, targets=(node,))).inject()
+    nemesis.hold(pytest.fail)
+    try:
+        assert all(renewed.acquire(timeout=20) for _ in range(3))
+    finally:
+        nemesis.close()
+        answered.set()
+
+
 def test_a_fault_that_another_process_reverted_is_neither_renewed_nor_confirmed(machine, journal):
     fault = inject(machine, "restart", SPEC)
     heal_all(machine, journal)

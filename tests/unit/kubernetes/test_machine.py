@@ -1,19 +1,25 @@
 """Which pod a node is, and what may be done to it, against a namespace in memory."""
 
+import threading
+from dataclasses import replace
 from types import SimpleNamespace
-from unittest.mock import Mock
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
 from blackstart.errors import FaultRefused, InputError
+from blackstart.fault import Spec
 from chaos.kubernetes import discovery, permissions, site
 from chaos.kubernetes.api import Api, ApiError
 from chaos.kubernetes.machine import PodsWithAgents, with_clients
 from chaos.kubernetes.pods import ZONE, Pod, selects
 from chaos.kubernetes.settings import Kubernetes
 from chaos.machines.registry import connect
+from chaos.nemesis.nemesis import Nemesis
 from chaos.systems.external.file import TargetFile
 from chaos.systems.external.health import TargetHealth
+from cluster.runtime.host import HostError
+from tests.helpers.blackstart import wait_until
 
 SELECTOR = {"matchLabels": {"app": "web"}}
 
@@ -27,6 +33,8 @@ class Namespace:
         owners = [{"kind": "ReplicaSet", "name": owner, "controller": True}]
         meta = {"name": name, "uid": name, "namespace": "shop", "labels": {"app": "web"}, "ownerReferences": owners}
         status = {
+            "podIP": f"192.0.2.{len(self.pods) + 1}",
+            "hostIP": "192.0.2.100",
             "conditions": [{"type": "Ready", "status": "True"}],
             "containerStatuses": [{"name": "app", "containerID": f"cri://{name}", "state": {"running": {}}}],
         }
@@ -43,13 +51,16 @@ class Namespace:
         written = {"kubernetes": {"context": "c", "namespace": "shop"}, "nodes": nodes or {"web": {}}}
         return discovery.discover(TargetFile.model_validate(written), self.folder / "targets.yaml", "bs000001")
 
+    def with_agents(self):
+        return PodsWithAgents("bs000001", self.record().members, self.folder)
+
 
 @pytest.fixture
 def namespace(tmp_path, monkeypatch):
     made = Namespace(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr(site, "Api", lambda _: made)
-    monkeypatch.setattr(site, "PodWatch", lambda *_: SimpleNamespace(pods=lambda: made.pods))
+    monkeypatch.setattr(site, "PodWatch", lambda *_: SimpleNamespace(pods=lambda: made.pods, labelled=lambda _: []))
     monkeypatch.setattr(permissions, "require", lambda *_: None)
     for name, zone in {"one": "a", "two": "a", "three": "b"}.items():
         made.add(name, zone)
@@ -112,6 +123,36 @@ def test_the_undo_of_a_crash_deletes_no_volume(namespace, volume, deleted):
     machine = PodsWithAgents("bs000001", namespace.record().members, namespace.folder)
     machine.site.agent = lambda _: SimpleNamespace(call=lambda *_, **__: [1, 2])
     assert ("replace_if_dead" in str(machine.keep_down(["web-3"], remount=False).undo)) == deleted
+
+
+@pytest.mark.parametrize("fault", ["partition", "power-off", "connection-refused"])
+def test_a_silent_agent_does_not_delay_the_renewals_of_the_others(namespace, fault):
+    def silent(operation, **_):
+        given_up.wait()
+        raise HostError(operation, "no answer")
+
+    def asked(operation):
+        return [it.args for it in agents["node-a"].call.call_args_list].count((operation,))
+
+    machine, given_up, notes = namespace.with_agents(), threading.Event(), []
+    answers = {"reach": {"result": "connected"}}
+    agents = {it: MagicMock() for it in ("node-a", "node-b")}
+    for agent in agents.values():
+        agent.call.side_effect = lambda operation, **_: answers.get(operation, [1, 2])
+    machine.site.agent, nemesis = agents.get, Nemesis(machine, 0.06)
+    pairs = frozenset({("web-1", "web-3"), ("web-3", "web-1")})
+    nemesis.prepare(fault, "f0", Spec(fault, ("web-3", "web-1"), {}, pairs)).inject()
+    agents["node-b"].call.side_effect = silent
+    namespace.pods["three"] = replace(namespace.pods["three"], address="192.0.2.9")  # so a cut needs new rules
+    nemesis.hold(notes.append)
+    try:
+        wait_until(lambda: min(asked("extend"), asked("renew_table")) > 8, 20)
+        given_up.set()
+        wait_until(lambda: notes, 20)
+    finally:
+        nemesis.close()
+        given_up.set()
+    assert "no answer" in notes[0]
 
 
 def test_pods_are_not_taken_for_down_when_the_api_server_is(namespace):

@@ -22,7 +22,7 @@ GROUPS = {
     **dict.fromkeys(("statefulsets", "deployments", "daemonsets"), "apps"),
     "jobs": "batch",
     "poddisruptionbudgets": "policy",
-    "selfsubjectaccessreviews": "authorization.k8s.io",
+    **{f"{it}subjectaccessreviews": "authorization.k8s.io" for it in ("", "self", "local")},
 }
 
 

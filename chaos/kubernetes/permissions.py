@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
+from http import HTTPStatus
 from typing import NamedTuple
 
 from blackstart.errors import InputError
@@ -11,6 +13,7 @@ from chaos.kubernetes.api import GROUPS, Api, ApiError, Json, path_of
 from chaos.kubernetes.manifests import ACCOUNT, manifest
 from chaos.kubernetes.settings import Kubernetes
 from chaos.machines.linux import for_each
+from cluster.documents.problems import suggest
 
 RBAC = "rbac.authorization.k8s.io"
 Rules = dict[str, str]
@@ -22,6 +25,7 @@ TARGETS: Rules = {
     "deployments": "list", "daemonsets": "list",
 }  # fmt: skip
 WORKERS: Rules = {"jobs": "create list delete", "pods": "list watch delete create", "pods/exec": STREAM}
+AGENT: Rules = {"pods": "delete"}
 DATABASE: Rules = {"pods/log": "get"} | dict.fromkeys(
     ("services", "secrets", "persistentvolumeclaims"), "create list delete"
 )
@@ -36,17 +40,61 @@ def _uses_agent_namespace(settings: Kubernetes) -> bool:
     return settings.has_agents or settings.allow_cordon
 
 
+def _agent_rules(settings: Kubernetes, own: Rules) -> dict[str, Rules]:
+    """Those of the agents' account, by namespace. The cluster as a whole has no name."""
+    found = {settings.namespace: AGENT} if settings.has_agents and own is TARGETS else {}
+    return found | ({"": {"nodes": "patch"}} if settings.allow_cordon else {})
+
+
 def _rules(settings: Kubernetes, own: Rules) -> dict[str, Rules]:
-    """The controller's, by namespace. The cluster as a whole has no name."""
+    """The controller's, by namespace."""
     found = {"": {"nodes": "get list"}, settings.namespace: own | (WORKERS if settings.image else {})}
+    for namespace in _agent_rules(settings, own):
+        found[namespace][_reviews(namespace)] = "create"
     return found | ({settings.agent_namespace: WORKERS} if _uses_agent_namespace(settings) else {})
 
 
-def _allowed(api: Api, namespace: str, resource: str, verb: str) -> bool:
-    name, _, subresource = resource.partition("/")
-    asked = {"namespace": namespace, "verb": verb, "group": GROUPS.get(name, ""), "resource": name}
-    review = {"spec": {"resourceAttributes": asked | {"subresource": subresource}}}
-    return bool(api.request("POST", path_of("selfsubjectaccessreviews"), review)["status"]["allowed"])
+def _reviews(namespace: str) -> str:
+    """The resource that tells what another account may do."""
+    return "localsubjectaccessreviews" if namespace else "subjectaccessreviews"
+
+
+def _group(resource: str) -> str:
+    return GROUPS.get(resource.partition("/")[0], "")
+
+
+def _denied(api: Api, namespace: str, rules: Rules, subject: Json) -> str:
+    """What the subject may not do. An empty one is the caller."""
+    path = path_of(_reviews(namespace), namespace) if subject else path_of("selfsubjectaccessreviews")
+
+    def allowed(verb: str, resource: str) -> bool:
+        name, _, part = resource.partition("/")
+        asked = {"namespace": namespace, "verb": verb, "group": _group(name), "resource": name, "subresource": part}
+        return bool(api.request("POST", path, {"spec": {"resourceAttributes": asked, **subject}})["status"]["allowed"])
+
+    answers = for_each(((verb, it) for it in rules for verb in rules[it].split()), lambda it: allowed(*it))
+    return ", ".join(" ".join(it) for it in answers if not answers[it])
+
+
+def _agent_problem(api: Api, home: str, namespace: str, rules: Rules) -> str:
+    groups = ["system:authenticated", "system:serviceaccounts", f"system:serviceaccounts:{home}"]
+    try:
+        denied = _denied(api, namespace, rules, {"user": f"system:serviceaccount:{home}:{ACCOUNT}", "groups": groups})
+    except ApiError as error:
+        if error.status != HTTPStatus.FORBIDDEN:
+            raise
+        return f"they cannot be checked, since you may not create {_reviews(namespace)}"
+    return denied and f"the account {home}/{ACCOUNT} may not {denied}"
+
+
+def require_namespace(api: Api, namespace: str) -> None:
+    """Raise :class:`InputError` if it is known not to exist. Not every account may ask."""
+    with suppress(ApiError):
+        if namespace not in (known := [it["metadata"]["name"] for it in api.items("namespaces")]):
+            raise InputError(
+                f"there is no namespace '{namespace}' in the context {api.context}{suggest(namespace, known)}",
+                hint="'kubectl get namespaces' lists them.",
+            )
 
 
 def _admission(api: Api, namespace: str, spec: Json) -> str:
@@ -63,12 +111,15 @@ def _admission(api: Api, namespace: str, spec: Json) -> str:
 def requirements(api: Api, settings: Kubernetes, own: Rules) -> Iterator[Requirement]:
     try:
         yield Requirement(f"Kubernetes {api.request('GET', '/version')['gitVersion']} in context {api.context}", "")
+        if own is TARGETS:  # that of our cluster is created with the roles
+            require_namespace(api, settings.namespace)
         for namespace, rules in _rules(settings, own).items():
-            asked = [(namespace, resource, verb) for resource, verbs in rules.items() for verb in verbs.split()]
-            denied = [f"{it[2]} {it[1]}" for it, ok in for_each(asked, lambda it: _allowed(api, *it)).items() if not ok]
-            yield Requirement(
-                f"permissions in {namespace or 'the cluster'}", f"you may not {', '.join(denied)}" * bool(denied)
-            )
+            denied = _denied(api, namespace, rules, {})
+            doubt = "; is the namespace spelt correctly?" * (namespace == settings.namespace and "watch pods" in denied)
+            yield Requirement(f"permissions in {namespace or 'the cluster'}", denied and f"you may not {denied}{doubt}")
+        for namespace, rules in _agent_rules(settings, own).items():
+            problem = _agent_problem(api, settings.agent_namespace, namespace, rules)
+            yield Requirement(f"the agents' permissions in {namespace or 'the cluster'}", problem)
     except ApiError as error:
         yield Requirement("the API server", str(error))
         return
@@ -92,7 +143,7 @@ def require(api: Api, settings: Kubernetes, own: Rules, flags: str) -> None:
 
 def _granted(name: str, namespace: str, rules: Rules, subject: Json) -> Iterator[Json]:
     kind, meta = ("Role", {"name": name, "namespace": namespace}) if namespace else ("ClusterRole", {"name": name})
-    listed = [{"apiGroups": [GROUPS.get(it, "")], "resources": [it], "verbs": rules[it].split()} for it in rules]
+    listed = [{"apiGroups": [_group(it)], "resources": [it], "verbs": rules[it].split()} for it in rules]
     yield manifest(kind, meta, f"{RBAC}/v1", rules=listed)
     yield manifest(
         f"{kind}Binding", meta, f"{RBAC}/v1", subjects=[subject], roleRef={"apiGroup": RBAC, "kind": kind, "name": name}
@@ -107,12 +158,9 @@ def rbac(settings: Kubernetes, own: Rules) -> Iterator[Json]:
         level = {"pod-security.kubernetes.io/enforce": "privileged" if settings.agents else "restricted"}
         yield manifest("Namespace", {"name": settings.agent_namespace, "labels": level})
         yield manifest("ServiceAccount", account := {"name": ACCOUNT, "namespace": settings.agent_namespace})
-        if settings.agents:
-            yield from _granted(ACCOUNT, settings.namespace, {"pods": "delete"}, {"kind": "ServiceAccount", **account})
-        if settings.allow_cordon:
-            yield from _granted(
-                f"{settings.agent_namespace}-cordon", "", {"nodes": "patch"}, {"kind": "ServiceAccount", **account}
-            )
+        for namespace, rules in _agent_rules(settings, own).items():
+            role = ACCOUNT if namespace else f"{settings.agent_namespace}-cordon"
+            yield from _granted(role, namespace, rules, {"kind": "ServiceAccount", **account})
     # Not beside the targets if it can start agents: whoever can create a pod there could use its token.
     home = settings.agent_namespace if _uses_agent_namespace(settings) else settings.namespace
     name = f"blackstart-{settings.namespace}"

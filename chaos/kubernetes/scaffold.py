@@ -9,6 +9,7 @@ from contextlib import closing
 from blackstart.errors import InputError
 from chaos.kubernetes.discovery import pods_of, workloads
 from chaos.kubernetes.machine import unfit
+from chaos.kubernetes.permissions import require_namespace
 from chaos.kubernetes.settings import Kubernetes
 from chaos.kubernetes.site import Site
 
@@ -42,6 +43,7 @@ def files(settings: Kubernetes) -> Iterator[tuple[str, str]]:
     """Names and contents; the target file first."""
     lines, playbooks = [], dict[str, str]()
     with closing(Site(settings, "")) as site:
+        require_namespace(site.api, settings.namespace)
         for workload, selector in workloads(site).items():
             pods, role = [it for it in pods_of(site, selector, workload) if it.host], workload.partition("/")[2]
             if why := unfit(pods[0]) if pods else "it has no running pod":

@@ -190,3 +190,18 @@ def test_a_closed_port_is_not_healthy(namespace, web):
     assert code != 0
     assert "refused" in namespace.blackstart.said()
     assert namespace.pods().keys() == set(web.values())
+
+
+def test_doctor_and_plan_miss_no_role_of_the_agents(namespace, web):
+    def codes():
+        return [namespace.blackstart.call(*it, TARGETS, "--json")[0] for it in (["doctor"], ["plan", day])]
+
+    name_targets(namespace, "nodes: {web: {}}", "allow-cordon: true")
+    day = playbook(namespace, {"action": "crash", "for": 3}, select="az=a")
+    assert codes() == [0, 0]
+    assert not namespace.leftovers()
+    namespace.kubectl("delete", "rolebinding/blackstart-agent", "clusterrolebinding/blackstart-agents-cordon")
+    assert codes() == [4, 2]
+    said = " ".join(namespace.blackstart.said().split())
+    assert "blackstart-agent may not delete pods" in said
+    assert "blackstart-agent may not patch nodes" in said

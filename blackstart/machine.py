@@ -69,8 +69,6 @@ class Machine(ABC):
     """Whether others own the nodes, and may restart them during a fault."""
     missing_hint: ClassVar[str] = ""
     """What to do about a fault that it cannot inject."""
-    deploys_agents: ClassVar[bool] = False
-    """Whether inspecting nodes starts programs beside them. A plan then leaves that to the game day."""
 
     def __init__(self, id: str, nodes: Iterable[MachineNode], state_dir: Path | None) -> None:
         self.id = id
@@ -138,6 +136,11 @@ class Machine(ABC):
 
     def check(self, fault: str, nodes: Sequence[str], disturbs: Collection[Resource]) -> None:
         """Raise :class:`~blackstart.errors.FaultRefused` if the fault would affect anything but these nodes."""
+
+    def planning(self) -> AbstractContextManager[object]:
+        """A context manager around a plan's check of one fault. A machine that has to start programs to inspect its
+        nodes ends the check at that point, and leaves the rest to the game day."""
+        return nullcontext()
 
     def over_budget(self, down: Collection[str]) -> str:
         """Why the platform's own rules forbid these nodes to be down together; empty if they allow it."""

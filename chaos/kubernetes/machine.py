@@ -11,20 +11,21 @@ import socket
 import threading
 import time
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 
-from blackstart.capabilities import Clients, Program
+from blackstart.capabilities import Clients, Kill, Power, Program
 from blackstart.change import Change, Step, step
 from blackstart.errors import FaultRefused, Unobservable
 from blackstart.machine import HealthCheck, MachineNode, Resource
 from blackstart.nodes import Pair, zones_within
-from chaos.kubernetes import streams
+from chaos.faults.registry import faults
+from chaos.kubernetes import streams, volumes
 from chaos.kubernetes.api import ApiError, Json
 from chaos.kubernetes.on_agents import OnAgents, Sides
 from chaos.kubernetes.pods import OWNER, Pod, selects
 from chaos.kubernetes.settings import Kubernetes
-from chaos.kubernetes.site import Site
+from chaos.kubernetes.site import NoAgent, Site
 from chaos.machines.linux import for_each
 from cluster.runtime.base import Process, RuntimeFailed
 from cluster.runtime.host import HostError
@@ -33,7 +34,6 @@ from cluster.runtime.state import write_private
 LOG_LINES = 2000
 RETURN_S = 90.0
 """How long an undo waits for a pod to run. Whether it came back is for the game day to judge."""
-NO_REMOUNT = ("disk-full", "slow-disk", "bit-rot")
 WORKLOADS = ("StatefulSet", "ReplicaSet", "DaemonSet")
 SCRATCH = {"emptyDir", "ephemeral", "csi"}
 """Volumes that are deleted with their pod."""
@@ -113,11 +113,8 @@ class Pods(Clients):
         raise FaultRefused("without agents, a pod cannot be kept down", hint=hint)
 
     def check(self, fault: str, nodes: Sequence[str], disturbs: Collection[Resource]) -> None:
-        if fault == "restart" and not self.deploys_agents:
-            self.stop(nodes)
-        if fault == "node-cordon" and not self.site.settings.allow_cordon:
-            hint = "To allow it, add 'allow-cordon: true' under 'kubernetes' in the target file."
-            raise FaultRefused("a cordon affects the pods of other people too", hint=hint)
+        if "process" in disturbs and not faults()[fault].replaces and not isinstance(self, Kill):
+            self.stop(nodes)  # which refuses
         zones = {name: it.az for name, it in self.nodes.items()}
         hit = zones_within(zones, nodes) if len(nodes) > 1 and len({zones[it] for it in nodes}) == 1 else ()
         for node, it in self.nodes.items() if hit else ():
@@ -259,9 +256,22 @@ class PodsWithAgents(Pods, OnAgents):
             return False
         return super()._is_back(node)
 
+    def planning(self) -> AbstractContextManager[object]:
+        return self.site.without_agents()
+
+    def shared_disk(self, node: str) -> str:
+        pod, it = self._existing(node), self.nodes[node]
+        if it.device and (why := volumes.unsuitable(self.site, pod, self.container(node), it.data)):
+            return why
+        try:
+            return super().shared_disk(node)
+        except NoAgent:  # a plan goes on to the other nodes
+            return ""
+
     def require_own_disks(self, fault: str, nodes: Sequence[str], otherwise: str = "") -> None:
         super().require_own_disks(fault, nodes, otherwise)
-        for node in nodes if fault not in NO_REMOUNT else ():
+        kind = faults()[fault]
+        for node in nodes if Power in kind.requires or (kind.breaks_disk and kind.ends_process) else ():
             if self._existing(node).controller != "StatefulSet":
                 why = "only a StatefulSet waits for the old pod to release it"
                 raise FaultRefused(f"the volume of {node} would stay broken: {why}", hint=otherwise or None)

@@ -40,7 +40,6 @@ class OnAgents(Remote):
     """A machine whose nodes are containers in pods. ``client-a`` stands for the load and canaries of zone a."""
 
     site: Site
-    deploys_agents = True
 
     @abstractmethod
     def pod(self, node: str) -> Pod | None: ...

@@ -49,6 +49,8 @@ def _agent_rules(settings: Kubernetes, own: Rules) -> dict[str, Rules]:
 def _rules(settings: Kubernetes, own: Rules) -> dict[str, Rules]:
     """The controller's, by namespace."""
     found = {"": {"nodes": "get list"}, settings.namespace: own | (WORKERS if settings.image else {})}
+    if settings.has_agents and own is TARGETS:
+        found[""]["persistentvolumes"] = found[settings.namespace]["persistentvolumeclaims"] = "get"
     for namespace in _agent_rules(settings, own):
         found[namespace][_reviews(namespace)] = "create"
     return found | ({settings.agent_namespace: WORKERS} if _uses_agent_namespace(settings) else {})

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
@@ -23,6 +23,10 @@ REMOVED = "has been removed from the cluster"
 JOB = "job-name"
 
 
+class NoAgent(Exception):
+    """An agent was needed within :meth:`Site.without_agents`."""
+
+
 class Site:
     def __init__(self, settings: Kubernetes, owner: str) -> None:
         self.settings, self.owner, self.api = settings, owner, Api(settings)
@@ -31,6 +35,7 @@ class Site:
         self._workers: dict[str, Worker] = {}
         self._processes: dict[str, list[int] | None] = {}
         self._places: dict[str, dict[str, str]] = {}
+        self._without_agents = False
 
     def watch(self, namespace: str = "") -> PodWatch:
         """By default, of the targets' namespace."""
@@ -57,7 +62,19 @@ class Site:
 
     # Workers.
 
+    @contextmanager
+    def without_agents(self) -> Iterator[None]:
+        """Leave the block where it first needs an agent."""
+        self._without_agents = True
+        try:
+            with suppress(NoAgent):
+                yield
+        finally:
+            self._without_agents = False
+
     def agent(self, host: str) -> Worker:
+        if self._without_agents:
+            raise NoAgent
         return self._worker("agent", host, manifests.agent(self.settings, host))
 
     def uncordoner(self) -> Worker:

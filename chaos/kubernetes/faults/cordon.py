@@ -29,6 +29,9 @@ class NodeCordon(Fault[NoOptions, Pods]):
         ]
 
     def check(self, machine: Pods, spec: Spec) -> None:
+        if not machine.site.settings.allow_cordon:
+            hint = "To allow it, add 'allow-cordon: true' under 'kubernetes' in the target file."
+            raise FaultRefused("a cordon affects the pods of other people too", hint=hint)
         self._paths = {host: path_of("nodes", "", host) for host in map(machine.host_name, spec.targets)}
         if already := self._cordoned(machine):
             raise FaultRefused(f"{already[0]} is cordoned already, and the undo would end that")

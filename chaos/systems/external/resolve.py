@@ -112,8 +112,7 @@ def prepare_external(
     machine = connect(resolved.record)
     try:
         groups = groups_of(machine, resolved.targets.roles)
-        running = resolved.system is None and not machine.deploys_agents
-        refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=running)
+        refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None)
     finally:
         release(machine)
     promises = promises_of(resolved.targets, nodes)
@@ -176,7 +175,8 @@ def refuse_impossible(
                 down.update([it for it in targets if it not in down][:1])
             if not safety.unsafe and (why := machine.over_budget(down)):
                 raise BeyondBudget(f"'{action.name}' is refused: {why}", hint=FEWER)
-            check(action.kind, Spec(action.name, targets, action.options))
+            with machine.planning():
+                check(action.kind, Spec(action.name, targets, action.options))
 
 
 def _possible_leaders(

@@ -26,7 +26,7 @@ SELECTOR = {"matchLabels": {"app": "web"}}
 
 class Namespace:
     def __init__(self, folder):
-        self.folder, self.pods = folder, {}
+        self.folder, self.pods, self.volume = folder, {}, {"csi": {"fsType": "ext4"}}
         self.objects = {"deployments": [{"metadata": {"name": "web"}, "spec": {"selector": SELECTOR}}]}
 
     def add(self, name, zone, owner="web-5d8f", **spec):
@@ -45,7 +45,12 @@ class Namespace:
         return self.objects.get(resource, [])
 
     def request(self, method, path):
-        return {"metadata": {"labels": {ZONE: path[-1]}}}
+        assert method == "GET"
+        return {"metadata": {"labels": {ZONE: path[-1]}}, "spec": {"volumeName": "disk", **self.volume}}
+
+    def add_with_claim(self, name, zone, claim="data", **mount):
+        self.add(name, zone, volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": claim}}])
+        self.pods[name].container()["volumeMounts"] = [{"name": "v", "mountPath": "/data", **mount}]
 
     def record(self, **nodes):
         written = {"kubernetes": {"context": "c", "namespace": "shop"}, "nodes": nodes or {"web": {}}}
@@ -97,10 +102,47 @@ def test_disruption_budgets_count(namespace):
     assert "most allows 1" in machine.over_budget(["web-1", "web-3"])
 
 
-@pytest.mark.parametrize("fault", ["node-cordon", "restart"])
-def test_what_the_target_file_does_not_allow_is_refused(namespace, fault):
-    with pytest.raises(FaultRefused):
-        connect(namespace.record()).check(fault, ["web-1"], ())
+def plan(machine, fault, *nodes):
+    with machine.planning():
+        Nemesis(machine).preflight(fault, Spec(fault, nodes, {}))
+
+
+@pytest.mark.parametrize(("fault", "why"), [("node-cordon", "other people"), ("restart", "without agents")])
+def test_what_the_target_file_does_not_allow_is_refused(namespace, fault, why):
+    plan(machine := connect(namespace.record()), "pod-evict", "web-1")
+    with pytest.raises(FaultRefused, match=why):
+        plan(machine, fault, "web-1")
+
+
+def test_a_plan_with_agents_checks_the_flag_for_cordons(namespace):
+    plan(machine := namespace.with_agents(), "restart", "web-1")
+    with pytest.raises(FaultRefused, match="other people"):
+        plan(machine, "node-cordon", "web-1")
+
+
+@pytest.mark.parametrize("fault", ["disk-full", "disk-error", "power-off"])
+def test_a_plan_finds_the_pod_without_a_claim(namespace, fault):
+    namespace.add_with_claim("one", "a")
+    namespace.add("three", "b", volumes=[{"name": "v", "emptyDir": {}}])
+    with pytest.raises(FaultRefused, match="alone\n  web-3: its 'data' is not"):
+        plan(namespace.with_agents(), fault, "web-1", "web-3")
+
+
+@pytest.mark.parametrize(
+    ("mount", "volume", "why"),
+    [
+        ({"subPath": "db"}, {}, "only a subPath"),
+        ({"claim": "other"}, {}, "two has the claim other too"),
+        ({}, {"hostPath": {}}, "not a block device"),
+        ({}, {"csi": {"fsType": "xfs"}}, "xfs, not ext4"),
+    ],
+)
+def test_a_plan_refuses_a_claim_that_is_no_ext4_of_its_own(namespace, mount, volume, why):
+    namespace.add_with_claim("one", "a", **mount)
+    namespace.add_with_claim("two", "a", "other")
+    namespace.volume = volume
+    with pytest.raises(FaultRefused, match=why):
+        plan(namespace.with_agents(), "disk-full", "web-1")
 
 
 def test_a_pod_on_the_network_of_its_node_is_no_target(namespace):

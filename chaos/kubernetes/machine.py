@@ -21,7 +21,7 @@ from blackstart.machine import HealthCheck, MachineNode, Resource
 from blackstart.nodes import Pair, zones_within
 from chaos.faults.registry import faults
 from chaos.kubernetes import streams, volumes
-from chaos.kubernetes.api import ApiError, Json
+from chaos.kubernetes.api import ApiError, Json, path_of
 from chaos.kubernetes.on_agents import OnAgents, Sides
 from chaos.kubernetes.pods import OWNER, Pod, selects
 from chaos.kubernetes.settings import Kubernetes
@@ -198,6 +198,11 @@ def unfit(pod: Pod) -> str:
     return f"it has {shared[0]}, so its faults would hit its whole node" if shared else ""
 
 
+def _deletion(pod: Pod) -> Json:
+    # With no grace at all, the replacement could start before the volume is unmounted.
+    return {"path": pod.path(), "body": {"preconditions": {"uid": pod.uid}, "gracePeriodSeconds": 1}}
+
+
 class PodsWithAgents(Pods, OnAgents):
     """A container that a fault has ended comes back in a new pod, since the kubelet would delay its restart by up to
     five minutes. The kubelet does restart it if that would lose a volume, or if nobody would replace the pod."""
@@ -227,21 +232,36 @@ class PodsWithAgents(Pods, OnAgents):
             )
             hold[node] = [step("hold_down", process=process, file=file)]
             release[node] = [
-                *(self._remount(node) if remount or replaceable else ()),
+                *(self._remount(node) if remount else [self._replacement(node)] if replaceable else ()),
                 step("release_pod", file=file, limit=limit),
             ]
         return Change(lambda: self.on_nodes(hold), [step("revive", nodes=list(nodes), steps=release)])
 
     def _remount(self, node: str) -> list[Step]:
-        pod = self._existing(node)
-        # With no grace at all, the replacement could start before the volume is unmounted.
-        body = {"preconditions": {"uid": pod.uid}, "gracePeriodSeconds": 1}
+        pod, replacement = self._existing(node), self._replacement(node)
+        if not (deployment := self._deployment_of(pod)):
+            return [replacement]
+        scale = path_of("deployments", pod.namespace, deployment, "scale")
+        self._rehearse(node, "PATCH", f"{scale}?dryRun=All", {"spec": {"replicas": 0}})
+        return [step("remount_by_scaling", volume=self._volume(node), scale=scale, **_deletion(pod)), replacement]
+
+    def _deployment_of(self, pod: Pod) -> str:
+        """The name of its Deployment, if that has no other replica."""
+        names = (it["metadata"]["name"] for it in self.site.items("deployments") if it["spec"]["replicas"] == 1)
+        return next((it for it in names if pod.workload == f"deployment/{it}"), "")
+
+    def _replacement(self, node: str) -> Step:
+        deletion = _deletion(self._existing(node))
+        self._rehearse(node, "DELETE", deletion["path"], deletion["body"] | {"dryRun": ["All"]})
+        return step("replace_if_dead", process=self.identity(node), **deletion)
+
+    def _rehearse(self, node: str, method: str, path: str, body: Json) -> None:
+        """Refuse a fault unless the agent may make this dry run of its undo."""
         try:
-            self.host_of(node).call("api_request", method="DELETE", path=pod.path(), body=body | {"dryRun": ["All"]})
+            self.host_of(node).call("api_request", method=method, path=path, body=body)
         except HostError as error:
             hint = "'blackstart doctor --print-rbac' has the agent's role for this namespace."
             raise FaultRefused(f"the agent could not bring {node} back: {error.reason}", hint=hint) from None
-        return [step("replace_if_dead", process=self.identity(node), path=pod.path(), body=body)]
 
     def _is_back(self, node: str) -> bool:
         pod = self.pod(node)
@@ -272,8 +292,8 @@ class PodsWithAgents(Pods, OnAgents):
         super().require_own_disks(fault, nodes, otherwise)
         kind = faults()[fault]
         for node in nodes if Power in kind.requires or (kind.breaks_disk and kind.ends_process) else ():
-            if self._existing(node).controller != "StatefulSet":
-                why = "only a StatefulSet waits for the old pod to release it"
+            if (pod := self._existing(node)).controller != "StatefulSet" and not self._deployment_of(pod):
+                why = "to mount it again takes a StatefulSet, or a Deployment with one replica"
                 raise FaultRefused(f"the volume of {node} would stay broken: {why}", hint=otherwise or None)
 
     def _sides(self, pairs: Collection[Pair]) -> Sides:

@@ -252,8 +252,12 @@ class OnAgents(Remote):
             )
         )
 
+    def _volume(self, node: str) -> str:
+        """The end of its data's path, which is the same for the pod that replaces it."""
+        return self.data_path(node).partition("/volumes/")[2]
+
     def remove_filler(self, nodes: Sequence[str], file: str) -> list[Step]:
-        claims = {node: self.data_path(node).partition("/volumes/")[2] for node in nodes}
+        claims = {node: self._volume(node) for node in nodes}
         return [*super().remove_filler(nodes, file), step("remove_from_volumes", volumes=claims, file=file)]
 
     def remove_from_volumes(self, volumes: Mapping[str, str], file: str) -> None:

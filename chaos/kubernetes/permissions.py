@@ -25,7 +25,7 @@ TARGETS: Rules = {
     "deployments": "list", "daemonsets": "list",
 }  # fmt: skip
 WORKERS: Rules = {"jobs": "create list delete", "pods": "list watch delete create", "pods/exec": STREAM}
-AGENT: Rules = {"pods": "delete"}
+AGENT: Rules = {"pods": "delete", "deployments/scale": "patch"}
 DATABASE: Rules = {"pods/log": "get"} | dict.fromkeys(
     ("services", "secrets", "persistentvolumeclaims"), "create list delete"
 )

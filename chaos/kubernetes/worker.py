@@ -10,6 +10,7 @@ import http.client
 import importlib.metadata
 import json
 import os
+import re
 import signal
 import socket
 import ssl
@@ -17,14 +18,14 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
-from cluster.runtime.hostops import CGROUPS, OpFailed, answer, boot_clock, op, start_time
+from cluster.runtime.hostops import CGROUPS, OPS, OpFailed, answer, boot_clock, op, start_time
 from cluster.runtime.swarm import outpost  # noqa: F401 (its operations mirror files and read the clock)
 from cluster.runtime.victimops import agent
 from cluster.runtime.victimops.disks import mounts, own_disk, write_and_sync
@@ -34,6 +35,7 @@ from cluster.runtime.victimops.services import take_file
 
 SOCKET = "/run/worker.sock"
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+SCALING_S, UNMOUNT_S = 5.0, 30.0
 IDLE_S = 45.0
 """It exits after so long without a request, once its faults are reverted."""
 
@@ -109,17 +111,45 @@ def remove_from_volume(volume: str, file: str) -> None:
     take_file(f"/proc/1/root{points[-1]}/{file}")
 
 
+def _dead(matches: Callable[[str], bool]) -> list[str]:
+    """The device numbers of the broken file systems at matching paths. One that is mounted read-only is not broken."""
+    own = (it for it in mounts(1) if matches(it["path"]) and it["type"] == "ext4" and it["flags"].startswith("rw"))
+    return [it["number"] for it in own if write_and_sync(f"/proc/1/root{it['path']}") in ("EIO", "EROFS")]
+
+
 @op
 def dead_disks(uid: str) -> list[str]:
-    """The device numbers of a pod's volumes that have been shut down."""
-    own = (it for it in mounts(1) if f"/pods/{uid}/volumes/" in it["path"] and it["type"] == "ext4")
-    return [it["number"] for it in own if write_and_sync(f"/proc/1/root{it['path']}") == "EIO"]
+    """The device numbers of a pod's volumes that have been shut down or aborted."""
+    return _dead(lambda path: f"/pods/{uid}/volumes/" in path)
 
 
 @op
 def await_unmount(numbers: Sequence[str], timeout_s: float) -> None:
     if not wait_until(lambda: all(it["number"] not in numbers for it in mounts(1)), timeout_s):
         raise OpFailed("the kubelet has not unmounted its volume")
+
+
+@op
+def remount_by_scaling(volume: str, scale: str, path: str, body: Any) -> None:
+    """If the volume is broken, keep its Deployment without a pod until it is unmounted.
+
+    A Deployment replaces a deleted pod at once, and the kubelet would give the new one the broken mount.
+    """
+    try:
+        if dead := _dead(lambda it: it.endswith(f"/volumes/{volume}")):
+            api_request("PATCH", scale, {"spec": {"replicas": 0}})
+            with suppress(OpFailed):
+                await_unmount(dead, SCALING_S)
+            api_request("DELETE", path, body)  # shortens the grace period of its sidecars
+            await_unmount(dead, UNMOUNT_S)
+    finally:  # also if nothing is broken: an earlier attempt may have ended half-way
+        api_request("PATCH", scale, {"spec": {"replicas": 1}})
+
+
+def abort_error(release: str) -> str:
+    """The error of writes to an aborted ext4, by the kernel's release."""
+    major, minor = map(int, re.findall(r"\d+", release)[:2])
+    return "EIO" if (6, 6) <= (major, minor) < (6, 15) else "EROFS"
 
 
 @op
@@ -184,6 +214,8 @@ class Server:
 
 
 def main() -> None:
+    # The trial needs a loop device, which only a privileged pod may open. The fault is read back all the same.
+    OPS["try_abort"] = lambda: abort_error(os.uname().release)
     if os.geteuid() == 0:  # from its own namespace, other pods' control groups have no path
         enter([1, start_time(1) or 0], "cgroup")
     server, terminated = Server(), threading.Event()

@@ -2,6 +2,8 @@
 
 import pytest
 
+from cluster.runtime.victimops.disks import try_abort
+
 pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
 TOPOLOGY = """name: least
 zones:
@@ -55,4 +57,4 @@ def test_up_grow_status_and_down(namespace, flags):
 def test_every_fault_is_reverted_when_its_controller_is_killed(namespace, flags):
     _, result = namespace.blackstart.call("fault", "selftest", "--json", *flags, timeout_s=1100)
     others = {it["kind"]: it["result"] for it in result["outcomes"] if it["result"] != "passed"}
-    assert others == {"disk-read-only": "unavailable"}
+    assert others == ({} if try_abort() == "EROFS" else {"disk-read-only": "unavailable"})

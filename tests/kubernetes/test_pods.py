@@ -6,6 +6,7 @@ import signal
 
 import pytest
 
+from cluster.runtime.victimops.disks import try_abort
 from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT
 
@@ -95,13 +96,24 @@ def test_etcd_survives_the_partition_and_the_power_off_of_its_leader(namespace):
     assert len(list(namespace.folder.glob("runs/2*/history/load-?.log"))) == 3
 
 
-def test_the_loss_of_redis_is_found(namespace, monkeypatch):
+@pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])
+def test_the_loss_of_redis_is_found(namespace, monkeypatch, kind):
     monkeypatch.setenv("BLACKSTART_CLIENT_PASSWORD", "sesame")
-    namespace.deploy(REDIS, "statefulset/redis")
+    namespace.deploy(REDIS.replace("StatefulSet", kind), f"{kind}/redis")
     name_targets(namespace, "nodes: {redis: {health: {tcp: 6379}}}\nload: {client: redis}")
     day = playbook(namespace, {"action": "power-off", "for": 3}, load={"rate": 50, "users": 4})
     code, failed = namespace.play(day, TARGETS)
     assert (code, "durability" in failed, "recovered" in failed) == (1, True, False)
+    assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
+
+
+@pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])
+def test_a_disk_that_turned_read_only_can_be_written_afterwards(namespace, kind):
+    if try_abort() != "EROFS":
+        pytest.skip("this kernel's ext4 does not turn read-only")
+    namespace.deploy(REDIS.replace("StatefulSet", kind), f"{kind}/redis")
+    name_targets(namespace, "nodes: {redis: {health: {command: \"sh -c 'date > /data/probe'\", timeout: 10s}}}")
+    assert namespace.play(playbook(namespace, {"action": "disk-read-only", "for": 3}), TARGETS) == (0, set())
     assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
 
 

@@ -27,7 +27,7 @@ SELECTOR = {"matchLabels": {"app": "web"}}
 class Namespace:
     def __init__(self, folder):
         self.folder, self.pods, self.volume = folder, {}, {"csi": {"fsType": "ext4"}}
-        self.objects = {"deployments": [{"metadata": {"name": "web"}, "spec": {"selector": SELECTOR}}]}
+        self.objects = {"deployments": [{"metadata": {"name": "web"}, "spec": {"selector": SELECTOR, "replicas": 3}}]}
 
     def add(self, name, zone, owner="web-5d8f", **spec):
         owners = [{"kind": "ReplicaSet", "name": owner, "controller": True}]
@@ -151,12 +151,14 @@ def test_a_pod_on_the_network_of_its_node_is_no_target(namespace):
         namespace.record()
 
 
-def test_the_disk_of_a_deployment_may_be_filled_but_not_shut_down(namespace, monkeypatch):
+def test_the_disk_of_a_deployment_is_shut_down_only_if_it_has_one_replica(namespace, monkeypatch):
     monkeypatch.setattr(PodsWithAgents, "shared_disk", lambda *_: "")
     machine = PodsWithAgents("bs000001", namespace.record().members, namespace.folder)
     machine.require_own_disks("disk-full", ["web-1"])
     with pytest.raises(FaultRefused, match="would stay broken"):
         machine.require_own_disks("power-off", ["web-1"])
+    namespace.objects["deployments"][0]["spec"]["replicas"] = 1
+    machine.require_own_disks("power-off", ["web-1"])
 
 
 @pytest.mark.parametrize(("volume", "deleted"), [("configMap", True), ("emptyDir", False), ("ephemeral", False)])

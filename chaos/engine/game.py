@@ -41,6 +41,7 @@ from reports.rundir.history import file_sizes
 
 QUIESCE_S = 90.0
 SWEEP_S = 60.0
+FIRST_SUCCESS_S = 10.0
 CLEAR_LOOK_S = 0.25
 LISTENER_ERRORS_MAX = 10
 
@@ -245,6 +246,16 @@ class GameDay:
         self.clock.sleep(self.plan.before_s)
         if problems := self.monitor.edge("before", self.plan.before_s):
             raise Deviation(f"there was no steady state to begin with: {'; '.join(problems)}")
+        if any(action.kind != "human" for action in self.plan.actions):
+            self._await_load(self.parts)
+
+    def _await_load(self, parts: Parts) -> None:
+        """A run whose load never works is invalid, so its faults would do harm for nothing."""
+        limit_s = self.clock.now() + FIRST_SUCCESS_S
+        while why := parts.in_vain():
+            if self.clock.now() > limit_s:
+                raise Deviation(f"there was no steady state to begin with: {why}")
+            self.clock.sleep(CLEAR_LOOK_S)
 
     def _look(self) -> None:
         self.monitor.look()

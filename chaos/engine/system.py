@@ -269,6 +269,8 @@ class Parts(NamedTuple):
     readings: Sequence[EvidenceReader] = ()
     probe_target: Callable[[str], ProbeTarget] | None = None
     """How a probe reaches the node that it names."""
+    in_vain: Callable[[], str | None] = lambda: None
+    """A message while no operation of the user's own load has succeeded, else None."""
 
 
 class InstrumentedSystem(System):

@@ -128,7 +128,9 @@ class ExternalSystem(InstrumentedSystem):
         load = self._load = CustomLoad(self.targets.load, machine, self.prepared, self.records, self.about.promises)
         self._closing.callback(load.close)
         targets = Targets(self.prepared.plan.nodes, health, faults)
-        return Parts(targets, load, self._canaries(load), probe_target=partial(probe_target, machine))
+        return Parts(
+            targets, load, self._canaries(load), probe_target=partial(probe_target, machine), in_vain=load.in_vain
+        )
 
     def _await_health(self, health: TargetHealth) -> None:
         def well_within(limit_s: float, *, patient: bool) -> bool:

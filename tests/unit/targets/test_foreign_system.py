@@ -145,6 +145,19 @@ def test_any_locustfile_is_load_and_must_have_had_an_answer(
 
 
 @pytest.mark.long
+def test_no_fault_is_injected_if_the_load_has_never_worked(
+    play: Any, site: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(game, "FIRST_SUCCESS_S", 0.5)
+    monkeypatch.setattr(game.GameDay, "_method", lambda _: pytest.fail("the method began"))
+    site.body = "no"
+    Path("visit.py").write_text(LOCUSTFILE)
+    load = f"load: {{locustfile: visit.py, host: 'http://{{address}}:{site.server_port}'}}"
+    code, said = play(load, "{action: restart, targets: a, for: 1s}", "targets: {a: {select: az=a}}")
+    assert (code, "to begin with: no operation of the load" in " ".join(said.split())) == (3, True), said
+
+
+@pytest.mark.long
 def test_a_node_that_does_not_come_back_fails_the_run(play: Any, site: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(game.GameDay, "_method", lambda _: setattr(site, "status", 503))
     code, said = play()

@@ -86,7 +86,7 @@ def meanwhile(recovery: Recovery, verdict: Verdict, plan: Plan) -> str:
     fault = next((fault for fault in verdict.faults if fault.name == recovery.fault), None)
     if fault is None or fault.kind != "power-off":
         return "with the fault still active"
-    return f"with {place(fault.targets, plan.nodes)} still down"
+    return f"with {place_in(plan, fault.targets)} still down"
 
 
 def _passed(verdict: Verdict) -> dict[str, CheckResult]:
@@ -218,7 +218,7 @@ def _story(verdict: Verdict, plan: Plan) -> str:
 
 
 def _fault(fault: FaultRecord, plan: Plan) -> str:
-    verbs, where = _VERBS | plan.extra.get("verbs", {}), place(fault.targets, plan.nodes)
+    verbs, where = _VERBS | plan.extra.get("verbs", {}), place_in(plan, fault.targets)
     options = next((planned.options for planned in plan.faults if planned.name == fault.name), {})
     if fault.kind == "deploy":
         told = f"a new release was being deployed to {where}"
@@ -239,6 +239,11 @@ def declared_zones(nodes: Sequence[NodeInfo]) -> set[str]:
 def has_routes(verdict: Verdict) -> bool:
     """Whether the load was a locustfile. Its keys are routes, and every failure is recorded as an unknown outcome."""
     return REQUEST in verdict.availability.by_operation
+
+
+def place_in(plan: Plan, targets: Sequence[str]) -> str:
+    """As :func:`place`, but one external node goes by its name: its zone holds more than the target file names."""
+    return targets[0] if plan.foreign and len(targets) == 1 else place(targets, plan.nodes)
 
 
 def place(targets: Sequence[str], nodes: Sequence[NodeInfo]) -> str:

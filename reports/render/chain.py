@@ -93,7 +93,7 @@ def _picture(recovery: Recovery, worst: Chain, fault: FaultRecord, plan: Plan, l
         columns[1:1] = [Column("suspected", "Leader suspected", suspected), Column("elected", "New leader", elected)]
         told += f". Leader suspected: {suspected[0].figure}; new leader: {elected[0].figure}"
     rows = tuple((which, chain.partition or "of each step") for which, chain in shown)
-    place = f"{fault.kind} on {wording.place(fault.targets, plan.nodes)}"
+    place = f"{fault.kind} on {wording.place_in(plan, fault.targets)}"
     note = f"{counted(recovery.struck or 0, 'partition was', 'partitions were')} affected."
     if recovery.struck is None:
         note = "This run recorded the cluster as a whole."

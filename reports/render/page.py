@@ -185,7 +185,7 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             words=WORDS,
             scrub=scrubbed(evidence.run),
             places=_places(plan, verdict.faults),
-            fault_place={fault.name: wording.place(fault.targets, plan.nodes) for fault in verdict.faults},
+            fault_place={fault.name: wording.place_in(plan, fault.targets) for fault in verdict.faults},
             sections=[(it["title"], it["lines"]) for it in evidence.events if it["event"] == "section"],
             shared=plan.shared,
             not_tested=plan.not_tested,
@@ -286,7 +286,7 @@ def _drawing(
 def _fault_windows(faults: Sequence[FaultRecord], plan: Plan, end_s: float) -> list[LabelledSpan]:
     return [
         LabelledSpan(
-            f"{fault.name} ({fault.kind}, {wording.place(fault.targets, plan.nodes)})",
+            f"{fault.name} ({fault.kind}, {wording.place_in(plan, fault.targets)})",
             fault.injected_s,
             end_s if fault.healed_s is None else fault.healed_s,
             fault.kind,

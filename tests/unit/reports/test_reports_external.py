@@ -10,7 +10,7 @@ from markupsafe import Markup
 from chaos import cli
 from reports.conclude import conclude
 from reports.rundir import CHECKS, CheckResult, NodeInfo, Plan, RunDir
-from reports.wording import place
+from reports.wording import place, place_in
 from tests.helpers.report_synth import operation, write_history
 
 SERVICES = [NodeInfo(name=name, role=name, az=name) for name in ("db", "web")]
@@ -67,3 +67,9 @@ def test_database_checks_appear_only_in_the_stored_verdict(tmp_path, capsys):
 @pytest.mark.parametrize(("targets", "text"), [(["db"], "db"), (["etcd"], "zone a"), (["db", "etcd"], "db and etcd")])
 def test_only_declared_zones_are_called_zones(targets, text):
     assert place(targets, [*SERVICES, NodeInfo(name="etcd", role="etcd", az="a")]) == text
+
+
+def test_one_external_node_is_not_called_a_zone():
+    nodes = [NodeInfo(name=f"web-{n}", role="web", az=az) for n, az in enumerate("abb")]
+    plan = Plan(playbook="shop", runtime="targets", nodes=nodes, checks=[], extra={"targets": "t.yaml"})
+    assert [place_in(plan, it) for it in (["web-0"], ["web-1", "web-2"])] == ["web-0", "zone b"]

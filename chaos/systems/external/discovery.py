@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pkgutil
 import re
 from collections import Counter
 from collections.abc import Iterator
@@ -21,6 +22,11 @@ from cluster.runtime import engine
 
 ONE_OFF = "com.docker.compose.oneoff"
 PLACES = ("az", "rack", "role")
+FINDERS = {
+    "kubernetes": "chaos.kubernetes.discovery:discover",
+    "on_hosts": "chaos.systems.external.hosts:discover_hosts",
+}
+"""By the attribute of a target file that asks for them. Without any, its nodes are containers."""
 
 
 def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
@@ -29,14 +35,10 @@ def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
         nodes = tuple(targets.node(name, spec, spec.role or name) for name, spec in sorted(targets.nodes.items()))
         targets.refuse_unused_roles(nodes)
         return TargetRecord(id=record_id, source=str(path.resolve()), members=nodes, machine=targets.machine)
-    if targets.kubernetes:
-        from chaos.kubernetes import discovery
-
-        return discovery.discover(targets, path, record_id)
-    if targets.on_hosts:
-        from chaos.systems.external.hosts import discover_hosts
-
-        return discover_hosts(targets, path, record_id)
+    for attribute, finder in FINDERS.items():
+        if getattr(targets, attribute):
+            found: TargetRecord = pkgutil.resolve_name(finder)(targets, path, record_id)
+            return found
     if (why := engine.missing()) is not None:
         raise InputError(f"the containers of {path} cannot be reached: {why}")
     url = engine.place().url

@@ -66,3 +66,6 @@ def test_canaries(namespace):
     url = next(word for word in kubectl(*inside, "cat", "/tmp/dashboard").split() if word.startswith("http"))
     assert "<html" in kubectl(*inside, "python", "-c", GET, url)
     assert "sesame" not in kubectl("logs", "watch-a-0", "--all-containers")
+    run(*helm, "uninstall", "watch", "--wait")
+    kubectl("delete", "pvc", "-l", "app.kubernetes.io/name=blackstart-canaries,app.kubernetes.io/instance=watch")
+    assert "watch" not in kubectl("get", "all,pvc,configmaps,secrets", "-o", "name")

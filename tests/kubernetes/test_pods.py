@@ -184,6 +184,18 @@ def test_the_cluster_reverts_all_by_itself_when_the_controller_and_its_reaper_di
     wait_until(lambda: "SchedulingDisabled" not in namespace.kubectl("get", "nodes"), 30, every_s=2)
 
 
+def test_the_agent_alone_brings_a_deployment_back_from_a_power_off(namespace):
+    namespace.deploy(REDIS.replace("StatefulSet", "Deployment"), "deployment/redis")
+    name_targets(namespace, "nodes: {redis: {}}")
+    (old,), day = namespace.pods(), playbook(namespace, {"action": "power-off", "for": 300})
+    controller = namespace.blackstart.start("run", day, TARGETS, "--no-human")
+    wait_until(lambda: " confirmed" in namespace.blackstart.said(), 120)
+    os.kill(int(next(namespace.folder.glob("state/**/reaper.ready")).read_text()), signal.SIGKILL)
+    controller.kill()
+    wait_until(lambda: namespace.pods("--field-selector=status.phase=Running").keys() - {old}, 90, every_s=2)
+    assert namespace.kubectl("exec", "deployment/redis", "--", "sh", "-c", "echo a > /data/a; cat /data/a") == "a\n"
+
+
 def test_a_reboot_in_the_middle_of_a_fault_is_no_pass_and_leaves_nothing(namespace, web):
     name_targets(namespace, "nodes: {web: {}}")
     day = playbook(namespace, {"action": "partition", "for": 45}, select="az=b")

@@ -250,6 +250,8 @@ class Method:
         zones = named("zone", impact.zones) if impact.zones else "no zone"
         if impact.zones and set(impact.zones) <= by_name.keys():  # a node without a declared zone is its own
             zones = ", ".join(impact.zones)
+        elif len(action.targets) == 1 and (only := by_name.get(action.targets[0])) and impact.zones == (only.az,):
+            zones = f"{only.name} in {zones}"
         self.emit("note", text=f"'{action.name}' disturbs {zones}{lost}")
         for reason in overridden:
             self.emit("note", text=f"'{action.name}': budget overridden by safety.unsafe: {reason}")

@@ -224,3 +224,9 @@ def test_the_steady_state_is_awaited_as_long_as_needed_and_allowed(tmp_path, mon
     monkeypatch.setattr("tests.helpers.platform.smallest_system.Eye.redundancy", down)
     result = game.play()
     assert (result.verdict, result.seconds) == (verdict, pytest.approx(ends_s, abs=1))
+
+
+def test_a_fault_of_one_node_is_not_announced_as_that_of_its_zone(tmp_path: Path) -> None:
+    game, _, told = game_day(tmp_path, PLAYBOOK.replace("az=b", "'az=b,role=router'"))
+    game.play()
+    assert "'first' disturbs router-b in zone b" in [it.get("text") for it in told]

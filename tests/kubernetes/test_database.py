@@ -33,6 +33,13 @@ def test_a_zone_loses_power(namespace, flags):
     assert namespace.play("az-power-off", *flags) == (0, set())
 
 
+def test_a_zone_that_does_not_sync_does_not_recover(namespace, flags):
+    """The other zones still have every write, so it takes the next test to lose one."""
+    code, failed = namespace.play("az-power-off", "--plant=no-fsync", *flags)
+    assert (code, "durability" in failed) == (1, False)
+    assert [it["whole_s"] for it in namespace.verdict["recovery"]] == [None]
+
+
 def test_a_database_that_does_not_sync_fails(namespace, flags):
     code, failed = namespace.play("region-power-off", "--plant=no-fsync", *flags)
     assert (code, "durability" in failed) == (1, True)

@@ -127,7 +127,7 @@ class Transfer:
         if len(self._sessions) >= SESSIONS_MAX:
             raise RpcError("busy", f"{SESSIONS_MAX} snapshots are being read here")
         # Entries without rows count too: the receiver refuses a snapshot that is behind its own B-tree.
-        replica.rows.seal(even_empty=True)
+        replica.rows.seal(even_empty=replica.tree_position < replica.applied)
         await self._trees.flush(replica)
         async with replica.tree_lock:
             view = await self._trees.view(replica)

@@ -18,8 +18,8 @@ def install(node: Node) -> None:
 
     async def hasty(compare: Step, replica: Replica) -> None:
         await compare(replica)
-        _, slot = scrubber._compared.get(replica.spec.group, (0, 0))
+        ended, _, slot = scrubber._compared.get(replica.spec.group, (0, 0, 0))
         if slot and slot not in replica.digests:
-            scrubber._compared[replica.spec.group] = (node.world.now() + scrubber._config.every_s, slot)
+            scrubber._compared[replica.spec.group] = (ended, scrubber._config.every_s, slot)
 
     intercept(scrubber, "replicas-compare", hasty)

@@ -291,7 +291,7 @@ def _narrow(seed: int, plant: str | None) -> Scenario:
         sync_s=[0.0005, draw.seconds(0.001, 0.03)],
         stall=rng.choice([0.0, 0.002, 0.05]),
         small_limits=rng.random() < 0.5,
-        knobs=knobs.draw(rng),
+        knobs=knobs.draw(rng, seed),
         buggify=rng.choice([0.0, 0.1, 0.25]),
         scrub_bytes_per_s=rng.choice([500, 1 << 20]) if rng.random() < 0.2 else 0,
         steady_load=rng.random() < 0.7,

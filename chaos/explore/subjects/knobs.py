@@ -36,8 +36,11 @@ KNOBS: Final[dict[str, tuple[float, ...]]] = {
     "memory_bytes": (400_000,),
 }
 """Small values for each field of :class:`cluster.node.config.Limits`."""
+SHARED_STREAM: Final = 25
+"""Later knobs each have their own random stream, so that adding one leaves the rest of every scenario as it is."""
 
 
-def draw(rng: Random) -> dict[str, float]:
+def draw(rng: Random, seed: int) -> dict[str, float]:
     share = rng.choice([0.0, 0.3, 0.5, 0.8])
-    return {name: rng.choice(values) for name, values in KNOBS.items() if rng.random() < share}
+    streams = {name: rng if at < SHARED_STREAM else Random(f"{seed}/{name}") for at, name in enumerate(KNOBS)}
+    return {name: stream.choice(KNOBS[name]) for name, stream in streams.items() if stream.random() < share}

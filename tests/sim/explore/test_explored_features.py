@@ -330,7 +330,7 @@ def test_a_plant_that_needs_a_feature_is_found_and_its_seed_is_clean_without(pla
 
 @pytest.mark.slow
 def test_shrinking_takes_away_a_feature_that_is_not_needed_and_keeps_the_one_that_is() -> None:
-    found = shrink(scenario_of(6, "commit-half"), planted("commit-half"), lambda text: None, tries_max=25)
+    found = shrink(scenario_of(11, "commit-half"), planted("commit-half"), lambda text: None, tries_max=25)
     assert found is not None
     assert (found.scenario.transactions, found.scenario.ops) == ("list-append", {"twrite": 1.0})
     wide = generate(0, "ack-before-fsync", FEATURES)

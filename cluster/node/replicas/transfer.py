@@ -48,10 +48,11 @@ _chunk = msgspec.msgpack.Decoder(list[tuple[bytes, bytes]])
 class _Session:
     """The sender's state of one snapshot transfer: an open B-tree view and the last chunk read."""
 
-    __slots__ = ("chunk", "number", "receiver", "replica", "tree", "used_at", "view")
+    __slots__ = ("begun", "chunk", "number", "receiver", "replica", "tree", "used_at", "view")
 
     def __init__(self, replica: Replica, view: TreeView, receiver: str, now: float) -> None:
         self.receiver = receiver
+        self.begun = False
         self.replica = replica
         self.tree = replica.tree
         self.view = view
@@ -122,8 +123,8 @@ class Transfer:
         if replica is None or not replica.readable:
             raise RpcError("not-serving", group)
         for number, session in list(self._sessions.items()):
-            if session.replica is replica and session.receiver == sender:
-                self._close(number)  # a node takes one snapshot of a group at a time
+            if session.replica is replica and session.receiver == sender and not session.begun:
+                self._close(number)  # the receiver has declined it
         if len(self._sessions) >= SESSIONS_MAX:
             raise RpcError("busy", f"{SESSIONS_MAX} snapshots are being read here")
         # Entries without rows count too: the receiver refuses a snapshot that is behind its own B-tree.
@@ -151,7 +152,7 @@ class Transfer:
         session = self._sessions.get(number)
         if session is None:
             raise RpcError("no-session", number)
-        session.used_at = self._world.now()
+        session.begun, session.used_at = True, self._world.now()
         self._hold_log(session)
         try:
             rows = await self._world.offload(session.read, chunk, self._rows_per_chunk)
@@ -164,6 +165,8 @@ class Transfer:
             if self._here(replica) and replica.tree is session.tree:
                 self._trees.give_up(replica, error, "transfer")
             raise RpcError("damaged", str(error)) from error
+        if number not in self._sessions:  # a closed view has no rows, which would pass for the end
+            raise RpcError("no-session", number)
         if not rows:
             self._close(number)
         return rows

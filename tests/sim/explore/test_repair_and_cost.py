@@ -51,7 +51,7 @@ def test_an_abandoned_snapshot_is_released(monkeypatch):
     ]
     scenario = replace(WRITING, splits=True, leak_check=True, retries=20, safety_s=8.0, method=method)
     assert play(scenario).finding is None
-    monkeypatch.setattr(Transfer, "_close", lambda self, number: None)
+    monkeypatch.setattr(Transfer, "_close_when_idle", lambda self, number: None)
     assert play(scenario).finding.prop == "leaks"
 
 

@@ -291,3 +291,23 @@ def test_a_session_that_nobody_reads_is_closed():
     assert leader.host.transfer._sessions
     db.sim.run_for(transfer.SESSION_IDLE_S + 1)
     assert not leader.host.transfer._sessions
+
+
+def test_a_session_that_is_closed_during_a_read_does_not_look_complete(monkeypatch):
+    db = SimDatabase(1, partitions=1)
+    db.preload(10)
+    leader, read = db.leaders()[0], transfer._Session.read
+    number, _ = db.sim.call(leader.host.name, "snapshot-open", leader.spec.group)
+    monkeypatch.setattr(transfer._Session, "read", lambda *given: leader.host.transfer._close(number) or read(*given))
+    with pytest.raises(RpcError, match="no-session"):
+        db.sim.call(leader.host.name, "snapshot-read", (number, 1))
+
+
+def test_a_late_request_for_a_snapshot_does_not_end_the_one_being_read():
+    db = SimDatabase(1, partitions=1, limits=SMALL)
+    db.preload(10)
+    giver, group = db.leaders()[0].host.transfer, db.leaders()[0].spec.group
+    number, _ = db.sim.run(giver._on_open("receiver", group))
+    for chunk in (1, 2):
+        assert db.sim.run(giver._on_read("receiver", (number, chunk)))
+        db.sim.run(giver._on_open("receiver", group))

@@ -389,9 +389,9 @@ class Proposer:
         """Discard a write batch that could not be proposed, and fail its requests: none of them can take effect."""
         batch, self._batch = self._batch, WriteBatch(self._batch.number + 1)
         # The batch may have replaced writes that are still in flight.
-        keys = {key for key, _ in batch.writes if key in self._proposed}
+        keys = [key for key, _ in batch.writes if key in self._proposed]
         for earlier in self._in_flight.values():
-            self._proposed.update((key, (row, earlier)) for key, row in earlier.writes if key in keys)
+            self._proposed.update((key, (row, earlier)) for key, row in earlier.writes_to(keys))
         self._forget(batch)
         batch.finish(NOT_LEADER)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from cluster.core.access.directory import Envelope
 from cluster.core.partition import entry_kinds
@@ -17,9 +17,10 @@ ROW_OVERHEAD_BYTES = 64
 class WriteBatch:
     """Writes that share a log entry, and the answers that wait for it."""
 
-    __slots__ = ("ballot", "bytes", "kind", "noted", "number", "stamped", "waiters", "writes")
+    __slots__ = ("_by_key", "ballot", "bytes", "kind", "noted", "number", "stamped", "waiters", "writes")
 
     def __init__(self, number: int = 0) -> None:
+        self._by_key: dict[bytes, bytes | None] | None = None
         self.ballot = NO_BALLOT
         self.bytes = 0
         self.kind = entry_kinds.WRITES
@@ -42,6 +43,12 @@ class WriteBatch:
         old = shown(before, stream.view in WITH_OLD)
         self.noted.notes.append(Note(len(self.writes) - 1, old, origin))
         self.bytes += len(old or b"")
+
+    def writes_to(self, keys: Iterable[bytes]) -> list[Write]:
+        """The last write to each of these keys. Only for a batch that has been proposed, and so no longer grows."""
+        if self._by_key is None:
+            self._by_key = dict(self.writes)
+        return [(key, self._by_key[key]) for key in keys if key in self._by_key]
 
     def entry(self, wall_ms: int) -> tuple[object, ...]:
         """The fields of the batch's log entry."""

@@ -1,10 +1,8 @@
 """Index changes on their way from a table's groups to the groups of its global indexes.
 
-A leader drains the queues of its group's outbox in order, a
-*window* of changes at a time, each change to the group of the index that holds its row. A window is sent again until
-all of it is acknowledged, and only then the next one: with the marks that the receivers keep
-(:mod:`cluster.core.marks`) each change takes effect exactly once and in order, whatever the network and the leaders on
-either side do.
+A leader drains each queue of its outbox in order, one *window* of changes at a time. A window is resent until all of it
+is acknowledged. With the receivers' high-water marks (:mod:`cluster.core.marks`), each change then takes effect exactly
+once and in order.
 """
 
 from __future__ import annotations
@@ -17,13 +15,12 @@ from cluster.core.ranges import Row
 from cluster.core.routing import Route
 from cluster.core.shape import IndexShape, index_table
 from cluster.core.side import OUTBOX, bounds
-from cluster.node.replicas.term import Term, TermLocal, Terms
+from cluster.node.replicas.term import RETRY_S, Term, TermLocal, Terms
 from cluster.node.routes import CachedTable, MapUnavailable, Routes
 from cluster.node.rpc import RpcError
 
 WINDOW_BYTES = 256 * 1024
 SEND_TIMEOUT_S = 1.0
-RETRY_S = 0.1
 DELETE_AFTER_S = 0.03
 """Rows that are done with are deleted together after this time: one log entry serves many."""
 

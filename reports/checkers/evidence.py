@@ -144,6 +144,9 @@ def facts(operation: Operation, start_ns: int) -> Finding:
     return entry
 
 
+NOTHING_TO_CHECK = "there was nothing to check"
+
+
 def conclude(
     name: str,
     history: History,
@@ -160,7 +163,7 @@ def conclude(
     that cannot be read. The findings stay, for a person to judge.
     """
     damage = history.damage()
-    doubt = unsure or ("" if looked_at else "there was nothing to check")
+    doubt = unsure or ("" if looked_at else NOTHING_TO_CHECK)
     if damage:
         result, why = "unknown", damage + (f"; without that part: {bad(len(findings))}" if findings else "")
     elif findings:

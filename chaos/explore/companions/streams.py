@@ -9,7 +9,7 @@ from chaos.explore.companions.router_calls import RouterCalls
 from chaos.explore.database import TABLE, SimulatedDatabase
 from loadgen.streams.recording import Recording
 from reports.checkers.dynamo import stream
-from reports.checkers.evidence import History
+from reports.checkers.evidence import NOTHING_TO_CHECK, History
 from reports.rundir import CheckResult
 from reports.rundir.streams import StreamReadings
 
@@ -36,6 +36,6 @@ class Streaming:
         read = self.read = sim.run(self._task, 2 * FINISH_S)
         result = stream.check(history, read)
         told = all(LOST in each.error for each in read.readings if each.error) and sim.count("archive-restarted")
-        # Under a light load no write may have changed an item.
-        empty = not result.looked_at and not any(each.error for each in read.readings)
+        # Under a light load the only acknowledged writes may be deletes of missing items.
+        empty = result.why == NOTHING_TO_CHECK and self._database.acknowledged() == self._database.succeeded["delete"]
         return [] if result.result == "unknown" and (told or empty) else [result]

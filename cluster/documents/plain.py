@@ -77,9 +77,21 @@ def held_to(rule: Callable[..., Any]) -> Annotation:
     return Annotation(lambda pydantic: (pydantic.AfterValidator(rule),))
 
 
-def _written(parse: Callable[[Any], object], schema: dict[str, Any]) -> Annotation:
-    return Annotation(lambda pydantic: (pydantic.BeforeValidator(parse), pydantic.WithJsonSchema(schema)))
+class _WithUnit:
+    """Parses a quantity. It wraps the field's own schema, whose limits an :class:`Annotation` would discard."""
+
+    def __init__(self, parse: Callable[[Any], object], schema: dict[str, Any]) -> None:
+        self._parse = parse
+        self._schema = schema
+
+    def __get_pydantic_core_schema__(self, source: Any, handler: Any) -> Any:
+        from pydantic import BeforeValidator
+
+        return BeforeValidator(self._parse).__get_pydantic_core_schema__(source, handler)
+
+    def __get_pydantic_json_schema__(self, schema: Any, handler: Any) -> dict[str, Any]:
+        return dict(self._schema)
 
 
-Seconds = Annotated[float, _written(parse_duration, as_schema(DURATION_PATTERN, DURATION_TEXT))]
-Bytes = Annotated[int, _written(parse_size, as_schema(SIZE_PATTERN, SIZE_TEXT))]
+Seconds = Annotated[float, _WithUnit(parse_duration, as_schema(DURATION_PATTERN, DURATION_TEXT))]
+Bytes = Annotated[int, _WithUnit(parse_size, as_schema(SIZE_PATTERN, SIZE_TEXT))]

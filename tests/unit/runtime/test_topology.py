@@ -125,3 +125,10 @@ def test_a_topology_that_does_not_exist_names_those_that_do(tmp_path: Path) -> N
 def test_addresses_are_valid_in_a_slash_24() -> None:
     network = ipaddress.ip_network("198.18.7.0/24")
     assert all(network.network_address + n.host in network for n in topology.load("small").nodes())
+
+
+@pytest.mark.parametrize("line", ["memory: 10M", "describe_wait: 9s", "archive: {hold: 1G}", "scrub: {every: 0s}"])
+def test_sizes_and_durations_beyond_their_limits_are_refused(tmp_path, line):
+    (path := tmp_path / "t.yaml").write_text("name: x\nzones: {a: {a1: {storage: 1}}}\n" + line)
+    with pytest.raises(topology.TopologyError, match=r"line 3: .* than or equal to"):
+        topology.load(str(path))

@@ -15,7 +15,7 @@ from struct import Struct
 from typing import NamedTuple
 
 from cluster.store.batch import ALIGN_BYTES, HEADER, MAGIC, Batch, parse
-from cluster.store.page_vfs import FRAME_HEADER_BYTES, PAGE_BYTES, WAL_HEADER_BYTES, WAL_SUFFIX
+from cluster.store.page_vfs import FRAME_HEADER_BYTES, LOCK_PAGE, PAGE_BYTES, WAL_HEADER_BYTES, WAL_SUFFIX
 from cluster.store.recovery import segment_number
 
 FRAME = Struct(">IIII")
@@ -60,6 +60,8 @@ def tree_extents(group: str, main_name: str, main: bytes, wal: bytes) -> list[Ex
     free = free_pages(page)
     found = []
     for number in range(1, len(main) // PAGE_BYTES + 1):
+        if number == LOCK_PAGE:
+            continue
         at = (number - 1) * PAGE_BYTES
         if number in newest:
             what, live = "replaced by a newer version in the -wal", False

@@ -17,6 +17,7 @@ import google_crc32c
 from cluster.store.files import Uncached
 from cluster.store.label import LabelFile, Phase
 from cluster.store.page_vfs import (
+    LOCK_PAGE,
     PAGE_BYTES,
     RESERVED_BYTES,
     WAL_SUFFIX,
@@ -280,6 +281,8 @@ class Image:
         if start < pages:
             drop_cache(main.file, start * PAGE_BYTES, (min(stop, pages) - start) * PAGE_BYTES)
         for page in range(start + 1, min(stop, pages) + 1):
+            if page == LOCK_PAGE:
+                continue
             try:
                 check_page(page, main.read_page(page), main.name)
             except PageCorrupt as error:

@@ -30,6 +30,8 @@ from cluster.world import DiskFailed, PageFile, PageFiles
 T = TypeVar("T")
 
 PAGE_BYTES = 4096
+LOCK_PAGE = (1 << 30) // PAGE_BYTES + 1
+"""SQLite reserves the page at 1 GiB for file locks and never writes it, so it has no checksum."""
 RESERVED_BYTES = 8
 CONTENT_BYTES = PAGE_BYTES - RESERVED_BYTES
 TRAILER = Struct("<I4s")

@@ -13,6 +13,7 @@ from random import Random
 import pytest
 
 from cluster.store.btree import Pool, Tree
+from cluster.store.files import RealPageFiles
 from cluster.store.image import Image
 from cluster.store.label import SLOT_BYTES
 from cluster.store.memory import Content, MemoryDisk
@@ -284,3 +285,16 @@ def test_a_cut_short_checkpoint_with_a_damaged_wal_is_refused_and_would_be_serve
         assert (mixed, refused) == (0, len(original) // (PAGE_BYTES + 24))
     else:
         assert mixed
+
+
+@pytest.mark.slow
+def test_a_tree_of_more_than_a_gibibyte_is_sound(tmp_path):
+    tree = Tree.open(Pool(RealPageFiles(tmp_path)), "g")
+    try:
+        for position in range(1, 66):
+            tree.apply(position, [(bytes([position, row]), bytes(1 << 20)) for row in range(16)])
+            tree.checkpoint()
+        assert (tmp_path / "g.db").stat().st_size > 1 << 30
+        assert tree.scrub() == []
+    finally:
+        tree.destroy()

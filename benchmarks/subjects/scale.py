@@ -44,6 +44,10 @@ class Scale:
         self._storage = [name for name in api.cluster.nodes if name.startswith("storage")]
         self._samples: list[Sample] = []
 
+    def after_restore(self) -> None:
+        """Checkpoints and archiving go on after the table serves, and would distort the baseline."""
+        time.sleep(2 * QUIET_S)
+
     def quiet(self) -> None:
         time.sleep(QUIET_S)
 
@@ -53,17 +57,22 @@ class Scale:
         until(lambda: not any(replica["damaged"] for _, replica in self._replicas()))
 
     def drain(self) -> None:
-        self._command("cluster", "drain", self._follower()[0])
+        node, _ = self._follower()
+        self._ask_control_plane("drain", {"nodes": [node]})  # the command does not wait for so long a copy
+        until(lambda: not self._control.call(node, "status")["replicas"])
 
     def scrub(self) -> None:
         self._command("scrub")
 
     def split(self) -> None:
         _, group = self._follower()
+        self._ask_control_plane("split", {"group": group})
+        until(lambda: all(replica["group"] != group for _, replica in self._replicas()))
+
+    def _ask_control_plane(self, method: str, params: object) -> None:
         admins = (name for name in self._cluster.nodes if name.startswith("autoadmin"))
         acting = next(name for name in admins if self._control.call(name, "status")["acting"])
-        self._control.call(acting, "split", {"group": group}, LIMIT_S)
-        until(lambda: all(replica["group"] != group for _, replica in self._replicas()))
+        self._control.call(acting, method, params, LIMIT_S)
 
     def tables(self) -> None:
         for name in map("further-{}".format, range(self._options.tables)):
@@ -129,7 +138,7 @@ def until(condition: Callable[[], bool]) -> None:
 
 
 def main() -> None:
-    phases = ["quiet", "rebuild", "drain", "scrub", "split", "tables", "memds_paused"]
+    phases = ["after_restore", "quiet", "rebuild", "drain", "scrub", "split", "tables", "memds_paused"]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--megabytes", type=int, default=2000, help="of the table")
     parser.add_argument("--partitions", type=int, default=2)

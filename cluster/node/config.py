@@ -102,7 +102,9 @@ class Limits(msgspec.Struct, frozen=True):
     tail_steps: int = 8
     """A replica keeps about so many steps of log for followers that were away; one further behind gets a snapshot."""
     snapshot_rows: int = 150
-    """Rows in a message of a snapshot. Items are at most 400 KB, so that even the largest fit into one of 64 MiB."""
+    """Rows in a message of a snapshot."""
+    copy_bytes_per_s: int = 16 << 20
+    """For all snapshots, splits and digests of a node together, while it serves clients."""
     snapshot_look_s: float = 60.0
     snapshot_log_bytes: int = 16 << 20
     """How often the archive is searched for partitions with at least so much log behind their last snapshot."""

@@ -14,7 +14,6 @@ import time
 from pathlib import Path
 from typing import Any
 
-from cluster.core.partition.budget import PAGE_SHARE
 from cluster.node.config import NodeConfig, load
 from cluster.node.metrics import NodeMetrics
 from cluster.node.process import Node
@@ -71,10 +70,9 @@ async def serve(config: NodeConfig) -> None:
     node = Node(world, config, usage)
     install_plant(config, node)
     if config.role == "storage":
-        import apsw
+        from cluster.real.memory import limit_memory
 
-        # For the whole process, and so not for simulated nodes, which share one.
-        apsw.soft_heap_limit(int(config.limits.memory_bytes * PAGE_SHARE))
+        limit_memory(config.limits.memory_bytes)
     stopped = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
     # A signal that is ignored by default: it may come while the node starts.

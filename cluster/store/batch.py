@@ -16,6 +16,7 @@ all batches up to that sequence were known to be synced when this one was writte
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import reduce
 from struct import Struct
 from typing import NamedTuple
 
@@ -77,8 +78,8 @@ def seal(
     """Encode a write-ahead log batch. Return its bytes, the number of zeros that pad it to a multiple of 4096, and its
     header CRC (the next batch's ``previous``)."""
     directory = b"".join(entries)
-    body = b"".join(bodies)
-    zeros = -(HEADER.size + len(directory) + len(body)) % ALIGN_BYTES
+    size = sum(map(len, bodies))
+    zeros = -(HEADER.size + len(directory) + size) % ALIGN_BYTES
     rest = HEADER.pack(
         MAGIC,
         0,
@@ -88,14 +89,14 @@ def seal(
         sequence,
         durable,
         previous,
-        _extend(_crc(body), bytes(zeros)),
+        _extend(reduce(_extend, bodies, 0), bytes(zeros)),
         len(directory),
-        len(body),
+        size,
         len(entries),
     )[CHECKED_FROM:]
     front = rest + directory
     check: int = _crc(front)
-    return b"".join((MAGIC, check.to_bytes(4, "little"), front, body)), zeros, check
+    return b"".join((MAGIC, check.to_bytes(4, "little"), front, *bodies)), zeros, check
 
 
 class _Front(NamedTuple):

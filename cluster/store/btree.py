@@ -22,18 +22,21 @@ import functools
 import re
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 import apsw
 
+from cluster.core.partition.memtable import size_of
 from cluster.store.digest import Digest, Digester
 from cluster.store.image import BESIDE, POSITION, Image, drop_caches, image_names, remove_image, replace_image, settle
 from cluster.store.page_vfs import ImageDamaged, PageCorrupt, PageVFS, Prove
-from cluster.store.snapshot import TreeView
+from cluster.store.snapshot import BYTES_PER_READ, TreeView
 from cluster.world import DiskFailed, PageFiles
 
 CONNECTIONS_MAX = 128
 SCAN_ITEMS_MAX = 10_000
+FILLED_BYTES_MAX = 4 << 20
+"""A B-tree that is being filled is checkpointed after so much: the log's syncs wait behind a large one."""
 NAME = re.compile(r"[A-Za-z0-9._-]{1,128}")
 
 GET = "SELECT value FROM items WHERE key = ?"
@@ -43,6 +46,7 @@ SCAN_FROM = "SELECT key, value FROM items WHERE key >= ? ORDER BY key LIMIT ?"
 SCAN_AFTER = "SELECT key, value FROM items WHERE key > ? ORDER BY key LIMIT ?"
 SCAN_FROM_TO = "SELECT key, value FROM items WHERE key >= ? AND key < ? ORDER BY key LIMIT ?"
 SCAN_AFTER_TO = "SELECT key, value FROM items WHERE key > ? AND key < ? ORDER BY key LIMIT ?"
+SAMPLE = "SELECT key, length(value) FROM items WHERE key > ? ORDER BY key LIMIT 1 OFFSET ?"
 BELOW = " AND key < ?"
 RANGE = f"SELECT key, value FROM items WHERE key >= ?{BELOW} ORDER BY key"
 RANGE_BACK = f"{RANGE} DESC"
@@ -219,9 +223,6 @@ class Tree:
         self, start: bytes = b"", end: bytes | None = None, after: bytes | None = None, limit: int = SCAN_ITEMS_MAX
     ) -> list[tuple[bytes, bytes]]:
         """Up to ``limit`` items in key order with start <= key < end, and key > ``after`` where that is given."""
-        return self._scan(start, end, after, limit)
-
-    def _scan(self, start: bytes, end: bytes | None, after: bytes | None, limit: int) -> list[tuple[bytes, bytes]]:
         if not 0 < limit <= SCAN_ITEMS_MAX:
             raise ValueError(f"a scan returns 1 to {SCAN_ITEMS_MAX} items, not {limit}")
         execute = self._session().cursor.execute
@@ -252,6 +253,19 @@ class Tree:
         finally:
             cursor.close(True)
 
+    def page(self, after: bytes | None, rows_max: int = SCAN_ITEMS_MAX) -> tuple[list[tuple[bytes, bytes]], bool]:
+        """The next rows after a key, of bounded size; and whether they are the last."""
+        return self.read_range(b"" if after is None else after + b"\0", b"", False, rows_max, BYTES_PER_READ)
+
+    @_locked
+    def sample(self, after: bytes, stride: int, count: int) -> list[tuple[bytes, int]]:
+        """The key and size of every ``stride``-th row after a key, up to ``count``. Skipped rows are not read."""
+        execute, found = self._session().cursor.execute, list[tuple[bytes, int]]()
+        while len(found) < count and (rows := execute(SAMPLE, (after, stride - 1)).fetchall()):
+            found.append(cast(tuple[bytes, int], rows[0]))
+            after = found[-1][0]
+        return found
+
     def digest(self, watch: int | None = None) -> Digest:
         """Count, bytes and checksums of all items in key order, at the position when it was called.
 
@@ -273,7 +287,7 @@ class Tree:
 
     @_locked
     def _snapshot_rows(self, snapshot: TreeView, limit: int) -> list[tuple[bytes, bytes]]:
-        return snapshot.advance(self._scan(b"", None, snapshot.cursor, limit), limit)
+        return snapshot.advance(*self.page(snapshot.cursor, limit))
 
     def _snapshot_closed(self, snapshot: TreeView) -> None:
         with self._lock:
@@ -312,8 +326,17 @@ class Tree:
             cursor.execute(PUT_META, (POSITION, position))
         self._position = image.position = position
 
+    def fill(self, position: int, writes: Iterable[Write]) -> None:
+        """Apply one of many batches to a B-tree that nobody else checkpoints."""
+        self.apply(position, writes)
+        if self.wal_bytes > FILLED_BYTES_MAX:
+            self.checkpoint()
+
     def _preserve(self, writes: Mapping[bytes, bytes | None], cursor: apsw.Cursor) -> None:
         """Copy the values that are about to be overwritten into the open snapshots that still need them."""
+        size = size_of(writes.items())
+        for snapshot in self._snapshots:
+            snapshot.written_bytes += size
         for key in writes:
             wanting = [snapshot for snapshot in self._snapshots if snapshot.wants(key)]
             if wanting:
@@ -324,8 +347,8 @@ class Tree:
     @_locked
     def checkpoint(self) -> int:
         """Make the B-tree durable, verify it by reading it back, and return the position the log may be trimmed to."""
-        image = self._session()
-        self._checkpointed = image.checkpoint()
+        if self._image is not None:  # a closed one has had its checkpoint, and opening it would close another
+            self._checkpointed = self._image.checkpoint()
         return self._checkpointed
 
     @_locked

@@ -119,7 +119,11 @@ class RealLogFile(_RealFile):
         length = len(data) + zeros
         more = AHEAD_BYTES if length > self._ahead else 0
         try:
-            write_all(self._fd, data + bytes(zeros + more), self._size)
+            if len(data) < AHEAD_BYTES:
+                write_all(self._fd, data + bytes(zeros + more), self._size)
+            else:  # the first batch of a segment has tens of megabytes, too many to copy
+                write_all(self._fd, data, self._size)
+                write_all(self._fd, bytes(zeros + more), self._size + len(data))
         except OSError as error:
             raise self._fail("write", error) from error
         self._size += length

@@ -35,6 +35,7 @@ BESIDE = "~"
 """Behind an image's name: the one that is being made to replace it. No image's own name may contain this."""
 CACHE_KIB = 2048
 """Page cache of one open connection."""
+READ_BYTES = 1 << 20
 POSITION = "position"
 REBUILD = "rebuild this replica from the log or from its peers"
 
@@ -112,6 +113,14 @@ def drop_caches(files: PageFiles, name: str) -> None:
                 drop_cache(file)
 
 
+def _checksum(file: PageFile, size: int) -> tuple[int, int]:
+    """The length and the CRC of a file's first ``size`` bytes, or of as many as it has."""
+    length = check = 0
+    while length < size and (data := file.read(length, min(READ_BYTES, size - length))):
+        length, check = length + len(data), google_crc32c.extend(check, data)
+    return length, check
+
+
 class Image:
     """A replica's open SQLite database: applied up to ``position``, durable in the main file up to ``checkpointed``."""
 
@@ -187,11 +196,11 @@ class Image:
     def _verify_wal(self, size: int, check: int) -> None:
         """Verify the -wal's size and CRC after an interrupted checkpoint: only that -wal can repair the main file."""
         name = self._main_name + WAL_SUFFIX
-        data = b""
+        found = (0, 0)
         if self._files.exists(name):
             with closing(self._files.open(name, create=False)) as file:
-                data = self._vfs.read_outside(lambda: file.read(0, size), name)
-        if len(data) != size or google_crc32c.value(data) != check:
+                found = self._vfs.read_outside(lambda: _checksum(file, size), name)
+        if found != (size, check):
             raise ImageDamaged(f"{name} is damaged and a checkpoint from it was cut short: {REBUILD}")
 
     def _connect(self, phase: Phase) -> apsw.Connection:
@@ -244,7 +253,7 @@ class Image:
         self._wal.xSync(0)
         assert self._label.label is not None
         if self._label.label.phase is not Phase.CREATING:
-            check: int = google_crc32c.value(self._wal.file.read(0, size))
+            _, check = _checksum(self._wal.file, size)
             self._label.write(Phase.CHECKPOINTING, position, wal_bytes=size, wal_check=check)
         frames, copied = self.connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_FULL)
         if frames != copied:

@@ -8,10 +8,12 @@ What that costs is bounded: a reader too slow for the writes expires and is begu
 from __future__ import annotations
 
 from collections.abc import Callable
+from heapq import heappop, heappush
 from types import TracebackType
 
 PRESERVED_BYTES_MAX = 64 * 1024 * 1024
 ROWS_PER_READ = 512
+BYTES_PER_READ = 256 * 1024
 ENTRY_OVERHEAD_BYTES = 200
 
 
@@ -34,7 +36,11 @@ class TreeView:
         self._fetch = fetch
         self._closed = closed
         self._preserved: dict[bytes, bytes | None] = {}
+        self._preserved_keys: list[bytes] = []
+        """A heap, so that a read costs no more as more is preserved."""
         self._preserved_bytes = 0
+        self.written_bytes = 0
+        """Written to the B-tree since the snapshot's position."""
         self._expired = False
         self._finished = False
 
@@ -48,6 +54,11 @@ class TreeView:
             if rows:
                 return rows
         return []
+
+    @property
+    def backlog_bytes(self) -> int:
+        """What the snapshot costs in memory so far: old rows, or else the log that its receiver will need."""
+        return max(self._preserved_bytes, self.written_bytes)
 
     def close(self) -> None:
         """Close the snapshot, so that writers stop preserving old values for it. May be called twice."""
@@ -74,21 +85,23 @@ class TreeView:
     def preserve(self, key: bytes, old: bytes | None) -> None:
         """Keep the value (None: absent) that ``key`` had at the snapshot's position."""
         self._preserved[key] = old
+        heappush(self._preserved_keys, key)
         self._preserved_bytes += len(key) + len(old or b"") + ENTRY_OVERHEAD_BYTES
         if self._preserved_bytes > PRESERVED_BYTES_MAX:
             self._expired = True
             self._preserved.clear()
 
-    def advance(self, rows: list[tuple[bytes, bytes]], limit: int) -> list[tuple[bytes, bytes]]:
-        """Return the snapshot's next rows: the current ``rows`` (at most ``limit``) merged with preserved values."""
+    def advance(self, rows: list[tuple[bytes, bytes]], last: bool) -> list[tuple[bytes, bytes]]:
+        """Return the snapshot's next rows: the current ``rows`` merged with preserved values."""
         if self._expired:
             raise SnapshotExpired(f"over {PRESERVED_BYTES_MAX} bytes were overwritten meanwhile: take a new snapshot")
-        high = rows[-1][0] if len(rows) == limit else None
-        passed = [key for key in self._preserved if high is None or key <= high]
+        high, keys, passed = None if last else rows[-1][0], self._preserved_keys, []
+        while keys and (high is None or keys[0] <= high):
+            passed.append(heappop(keys))
         if passed:
             merged: dict[bytes, bytes | None] = dict(rows)
             for key in passed:
-                old = self._preserved.pop(key)
+                old = self._preserved.pop(key, None)  # another thread may have closed the snapshot
                 merged[key] = old
                 self._preserved_bytes -= len(key) + len(old or b"") + ENTRY_OVERHEAD_BYTES
             rows = [(key, value) for key, value in sorted(merged.items()) if value is not None]

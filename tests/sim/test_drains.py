@@ -64,7 +64,7 @@ def test_a_drained_node_is_empty_and_can_be_stopped() -> None:
     db.until(lambda: can_stop(db), 5)
     told = ask(db)["drained"]["storage-b1"]
     assert 0 < told.pop("pause_s") < PAUSE_S
-    assert told == {"leads": [], "leaving": [], "staying": []}
+    assert told == {"leads": [], "leaving": [], "staying": [], "targets": []}
     assert writers.longest_s() < PAUSE_S
     assert writers.failed == []
     db.sim.crash("storage-b1")

@@ -40,7 +40,8 @@ def drain(
 
         def tell(now: DrainProgress) -> None:
             left = f"{counted(now.count('leads'), 'leader')} and {counted(now.count('leaving'), 'replica')}"
-            status.update(f"{left} still to leave {what} (Ctrl-C: they go on leaving)")
+            copied = f", {now.copied_bytes >> 20:,} MiB copied" if now.copied_bytes else ""
+            status.update(f"{left} still to leave {what}{copied} (Ctrl-C: they go on leaving)")
 
         said = draining.drain(nodes, tell)
         now = draining.ask(of=nodes)

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import OrderedDict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import islice, starmap
 from math import inf
 
 from cluster.core.partition.budget import fair_limit
@@ -208,3 +208,8 @@ class Rows:
 
 def _weight(key: bytes, image: bytes | None) -> int:
     return len(key) + (len(image) if image else 0) + ROW_OVERHEAD_BYTES
+
+
+def size_of(rows: Iterable[Write]) -> int:
+    """The approximate size of rows in memory."""
+    return sum(starmap(_weight, rows))

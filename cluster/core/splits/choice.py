@@ -85,18 +85,28 @@ def for_consumption(group: Range, asked: Sequence[bytes], *, collections: bool) 
 
 
 class Weights:
-    """The bytes of a partition's rows along its keys, in bounded memory. Feed it the rows in key order."""
+    """The bytes of a partition's rows along its keys, in bounded memory. Exact for the first few thousand rows, then
+    estimated from a sample that grows with the logarithm of their number."""
 
     def __init__(self) -> None:
         self.total = 0
         self.marks: list[tuple[bytes, int]] = []
         """Keys, each with the bytes from it up to the next one."""
         self._step = 1
+        self._rows = 0
 
-    def add(self, rows: Iterable[tuple[bytes, bytes]]) -> None:
-        for key, image in rows:
-            self.total += len(image)
-            self._mark(key, len(image))
+    @property
+    def stride(self) -> int:
+        """One in so many of the next rows is wanted."""
+        return max(1, self._rows // MARKS_MAX)
+
+    def add(self, sample: Iterable[tuple[bytes, int]]) -> None:
+        """Take the next keys and sizes, in key order, sampled at the current stride."""
+        stride = self.stride
+        for key, size in sample:
+            self._rows += stride
+            self.total += stride * size
+            self._mark(key, stride * size)
         if len(self.marks) > MARKS_MAX:
             marks, self.marks, self._step = self.marks, [], 2 * self.total // MARKS_MAX
             for key, size in marks:

@@ -67,6 +67,7 @@ class Drains:
         return {
             "leads": sorted(group.group for group, _ in mine if self._state.fleet.leader_of(group.group) == node),
             "leaving": sorted(leaving + coming),
+            "targets": sorted({g.swap.add.node for g, _ in mine if g.swap is not None}),
             "pause_s": self._leaders.pauses_s.get(node, 0.0),
             "staying": sorted(group.group for group, _ in mine if group.group not in leaving),
         }

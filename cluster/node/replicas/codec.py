@@ -71,8 +71,7 @@ def encode_record(record: Record) -> bytes:
 
 def encode_statement(spec: ReplicaSpec, records: list[Record]) -> bytes:
     """Encode a replica's spec and full Paxos state as one record of the write-ahead log."""
-    packed = [(_record_tags[type(record)], msgspec.Raw(encode(record))) for record in records]
-    return encode((STATEMENT, Statement(spec, packed), 0))
+    return encode((STATEMENT, (spec, [(_record_tags[type(record)], record) for record in records]), 0))
 
 
 def decode_history(bodies: list[bytes]) -> tuple[ReplicaSpec, list[Record]] | None:

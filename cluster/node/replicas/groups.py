@@ -99,6 +99,7 @@ class GroupServices:
                  "learners": [m.node for m in config.learners if not m.log_only],
                  "joint": config.joint, "table": self._host.replicas[report.group].spec.table,
                  "acked": self._acked(group), "first": group.first_slot,
+                 "copied_bytes": self._host.replicas[report.group].copied_bytes,
                  "damaged": self._host.replicas[report.group].damaged, **_kin(self._host.replicas[report.group])}
             )  # fmt: skip
         return found
@@ -258,7 +259,10 @@ class GroupServices:
         """The digest of this replica's items at a barrier, once it has applied it."""
         replica, slot = replica_of(self._host, params["group"]), int(params["slot"])
         wait_s = min(float(params.get("timeout_s", DIGEST_WAIT_S)), DIGEST_WAIT_S)
+        before = replica.digesting[slot]
         if not await replica.wait_for(lambda: slot in replica.digests, wait_s):
+            if replica.digesting[slot] > before:
+                raise RpcError("in-progress", f"{replica.digesting[slot]:,} rows digested")
             why = f"applied {replica.applied} of {slot}" + (f"; {replica.damaged}" if replica.damaged else "")
             raise RpcError("not-yet", why)
         digest = replica.digests[slot]

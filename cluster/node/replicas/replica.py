@@ -9,6 +9,7 @@ held back), committed entries are applied, and whoever waited for them is answer
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Protocol
 
@@ -117,6 +118,10 @@ class Replica(GroupDriver):
         """Why the B-tree cannot be read, while it is being rebuilt; nothing is served from it."""
         self.digests: dict[int, Digest] = {}
         """What it held at the last barriers."""
+        self.digesting: Counter[int] = Counter()
+        """By barrier whose digest is being computed: the rows so far."""
+        self.copied_bytes = 0
+        """Of the snapshot that it is receiving."""
         self.counted: Counted | None = None
         """What was last counted here, while it led."""
         self.changes = 0

@@ -16,6 +16,7 @@ from typing import Any
 
 import msgspec
 
+from cluster.core.partition.memtable import size_of
 from cluster.core.paxos import causes
 from cluster.core.paxos.configuration import Member
 from cluster.core.paxos.group import Role
@@ -36,8 +37,6 @@ OFFER_INTERVAL_S = 1.0
 CALL_TIMEOUT_S = 5.0
 RETRY_S = 0.5
 ATTEMPTS_PER_CHUNK = 3
-FILLED_BYTES_MAX = 16 * 1024 * 1024
-"""A B-tree that is being filled is checkpointed after so much."""
 REPLAY_ENTRIES = 256
 """Log entries put into a B-tree in one transaction when it is filled from the log."""
 
@@ -169,6 +168,8 @@ class Transfer:
             raise RpcError("no-session", number)
         if not rows:
             self._close(number)
+        else:
+            await self._trees.pacer.copied(rows, session.view.backlog_bytes)
         return rows
 
     def _close_when_idle(self, number: int) -> None:
@@ -310,7 +311,7 @@ class Transfer:
         if not self._wanted(replica, slot):
             return
         async with self._beside(group) as tree:
-            count = await self._fill(tree, source, session)
+            count = await self._fill(replica, tree, source, session)
             self._world.probe("snapshot-copied")
             # What the state was replaced with stands beside it: a restart may come before the log has recorded that.
             await self._world.offload(tree.apply, slot, [], {SNAPSHOT: codec.encode(snapshot)})
@@ -349,20 +350,21 @@ class Transfer:
         behind = slot > replica.applied and replica.group.role is not Role.LEADER
         return self._here(replica) and (behind or bool(replica.damaged))
 
-    async def _fill(self, tree: Tree, source: str, session: int) -> int:
+    async def _fill(self, replica: Replica, tree: Tree, source: str, session: int) -> int:
         """Fill an empty B-tree from a source; the number of rows."""
         number, count = 1, 0
-        while rows := await self._chunk(source, session, number):
-            await self._put(tree, 0, rows)
-            number += 1
-            count += len(rows)
+        try:
+            while rows := await self._chunk(source, session, number):
+                await self._put(tree, 0, rows)
+                number += 1
+                count += len(rows)
+                replica.copied_bytes += size_of(rows)
+        finally:
+            replica.copied_bytes = 0
         return count
 
     async def _put(self, tree: Tree, position: int, writes: Iterable[Write]) -> None:
-        """Write to a B-tree being filled; checkpoint when its -wal file grows, as a checkpoint reads all of it."""
-        await self._world.offload(tree.apply, position, writes)
-        if tree.wal_bytes > FILLED_BYTES_MAX:
-            await self._world.offload(tree.checkpoint)
+        await self._world.offload(tree.fill, position, writes)
 
     async def _chunk(self, source: str, session: int, number: int) -> list[tuple[bytes, bytes]]:
         for attempt in range(ATTEMPTS_PER_CHUNK):

@@ -7,19 +7,19 @@ synchronous and runs in ``offload``, one piece at a time per replica.
 from __future__ import annotations
 
 import asyncio
-import functools
 from collections.abc import Callable, Mapping
 from typing import Any
 
 import msgspec
 
-from cluster.core.partition.budget import TAIL_SHARE, fair_limit
-from cluster.core.partition.memtable import Memtable
+from cluster.core.partition.budget import TAIL_SHARE, UNCHECKPOINTED_SHARE, fair_limit
+from cluster.core.partition.memtable import Memtable, size_of
 from cluster.core.paxos.messages import Snapshot
 from cluster.core.ranges import Row, overlay
 from cluster.core.side import META, TXN, bounds
 from cluster.node.config import Limits
-from cluster.node.pace import until_next_turn
+from cluster.node.pace import next_turn
+from cluster.node.replicas.pacing import ClientLoad, Pacer
 from cluster.node.replicas.replica import Replica
 from cluster.store.btree import Pool, Tree
 from cluster.store.digest import Digester
@@ -69,6 +69,11 @@ class Trees:
         self._wanted: dict[str, Replica] = {}
         self._wake = asyncio.Event()
         self._checkpointed_at = 0
+        self._checkpoint_due = asyncio.Event()
+        self._flushed_bytes = 0
+        """Since the last round of checkpoints began."""
+        self.load = ClientLoad(world, replicas)
+        self.pacer = Pacer(world, self.load, limits)
         self.pool = Pool(world.pages, world.log.prove, connections_max=limits.open_trees)
         self.digester: Callable[[int | None], Digester] = Digester
         """Makes what sums up the rows at a barrier."""
@@ -125,6 +130,9 @@ class Trees:
         world, tree = self._world, replica.tree
         await world.offload(tree.apply, memtable.upto, list(memtable.rows.items()))
         replica.wrote(memtable)
+        self._flushed_bytes += size_of(memtable.rows.items())
+        if self._flushed_bytes > self._limits.memory_bytes * UNCHECKPOINTED_SHARE:
+            self._checkpoint_due.set()
         self.on_written(replica)
         if memtable.barrier:
             view = await world.offload(tree.snapshot)
@@ -135,15 +143,17 @@ class Trees:
         world, tree = self._world, replica.tree
         digester, census = self.digester(replica.watched_leaf), replica.census()
 
-        def piece() -> bool:
+        def piece() -> list[Row]:
             rows = view.read()
             digester.add(rows)
             if census is not None:
                 census.add(rows)
-            return bool(rows)
+            return rows
 
         try:
-            while await world.offload(piece):
+            while rows := await world.offload(piece):
+                replica.digesting[view.position] += len(rows)
+                await self.pacer.copied(rows, view.backlog_bytes)
                 await world.sleep(DIGEST_PAUSE_S)
         except SnapshotExpired as error:
             world.event("digest-expired", group=replica.spec.group, slot=view.position, detail=str(error))
@@ -153,6 +163,7 @@ class Trees:
         else:
             replica.digested(view.position, digester.digest(view.position), census)
         finally:
+            del replica.digesting[view.position]
             view.close()
 
     async def read_tree(self, replica: Replica, keys: list[bytes]) -> list[bytes | None] | None:
@@ -213,9 +224,17 @@ class Trees:
         cannot be read: the replica is then ``damaged``."""
         if replica.damaged:
             return []
-        work = self._world.offload(functools.partial(replica.tree.scan, after=after))
-        rows: list[tuple[bytes, bytes]] | None = await self._guard(replica, work)
-        return rows or []
+        page: tuple[list[Row], bool] | None = await self._guard(replica, self._world.offload(replica.tree.page, after))
+        return page[0] if page else []
+
+    async def sample(self, replica: Replica, after: bytes, stride: int, count: int) -> list[tuple[bytes, int]] | None:
+        """See :meth:`Tree.sample`. None where the B-tree cannot be read."""
+        async with replica.tree_lock:
+            if replica.damaged:
+                return None
+            work = self._world.offload(replica.tree.sample, after, stride, count)
+            found: list[tuple[bytes, int]] | None = await self._guard(replica, work)
+            return found
 
     async def view(self, replica: Replica) -> TreeView | None:
         """A view of the B-tree as it is; the caller holds its lock. None where it cannot be read."""
@@ -252,14 +271,17 @@ class Trees:
     async def _checkpoint_forever(self) -> None:
         limits, segment = self._limits, self._wal.segments()[-1].number
         while True:
-            await until_next_turn(self._world, limits.checkpoint_s)
+            timer = self._world.call_at(next_turn(self._world.now(), limits.checkpoint_s), self._checkpoint_due.set)
+            await self._checkpoint_due.wait()
+            timer.cancel()
+            self._checkpoint_due.clear()
             written = sum(replica.log_bytes for replica in self._replicas.values())
             self._checkpointed_at = min(self._checkpointed_at, written)  # some of it by replicas that are gone
             # Small batches, and replicas that come and go, fill the log with what nobody counts.
             newest = self._wal.segments()[-1].number
             if written - self._checkpointed_at < limits.checkpoint_log_bytes and newest == segment:
                 continue
-            segment = newest
+            segment, self._flushed_bytes = newest, 0
             self._checkpointed_at = written
             tail = fair_limit((it.retention.bytes for it in self._replicas.values()), limits.memory_bytes * TAIL_SHARE)
             for replica in list(self._replicas.values()):

@@ -163,16 +163,19 @@ async def _barrier(calls: ScrubCalls, group: str, leader: str, members: Sequence
 
 
 async def _digest(calls: ScrubCalls, group: str, node: str, slot: int, within_s: float) -> BarrierAnswer:
-    """Fetch a replica's digest, asking again while it is still working: nodes limit how long one call may wait."""
-    wait_s = min(within_s, DIGEST_S)
-    params = {"group": group, "slot": slot, "timeout_s": wait_s}
-    try:
-        said: Mapping[str, Any] = await calls.call(node, "digest", params, wait_s + 1.0)
-    except RpcError as error:
-        busy = error.code == "not-yet"
-        if busy and within_s > wait_s:
-            return await _digest(calls, group, node, slot, within_s - wait_s)
-        return BarrierAnswer(node, error=str(error) or type(error).__name__, busy=busy)
+    """Fetch a replica's digest. Time in which it reports progress does not count towards ``within_s``."""
+    while True:
+        wait_s = min(within_s, DIGEST_S)  # nodes limit how long one call may wait
+        params = {"group": group, "slot": slot, "timeout_s": wait_s}
+        try:
+            said: Mapping[str, Any] = await calls.call(node, "digest", params, wait_s + 1.0)
+            break
+        except RpcError as error:
+            busy = error.code == "not-yet"
+            if busy and within_s > wait_s:
+                within_s -= wait_s
+            elif error.code != "in-progress":
+                return BarrierAnswer(node, error=str(error) or type(error).__name__, busy=busy)
     if int(said.get("slot", slot)) != slot:
         return BarrierAnswer(node, error=f"it answered for slot {said['slot']}, not {slot}")
     return BarrierAnswer(node, str(said["digest"]), int(said.get("items", 0)), int(said.get("bytes", 0)))

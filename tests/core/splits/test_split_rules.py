@@ -50,9 +50,13 @@ def test_an_item_collection_is_parted_where_no_local_index_forbids_it() -> None:
 
 def test_bytes_are_halved_in_bounded_memory() -> None:
     weights, keys = Weights(), sorted(encode_hash("S", str(n)) for n in range(20_000))
-    for at in range(0, len(keys), 500):
-        weights.add((key, bytes(90 if at < 2000 else 10)) for key in keys[at : at + 500])
+    at = sampled = 0
+    while chosen := range(at, len(keys), weights.stride)[:32]:
+        weights.add((keys[n], 90 if n < 2000 else 10) for n in chosen)
+        at, sampled = chosen.stop, sampled + len(chosen)
         assert len(weights.marks) <= choice.MARKS_MAX
+    assert sampled < 5000
+    assert weights.total == pytest.approx(360_000, rel=0.01)
     assert keys[1950] < choice.halve(ALL, weights.marks, collections=False)[0] < keys[2050]
 
 

@@ -9,7 +9,8 @@ import pytest
 
 from cluster.core.formats import SORTED_RUNS
 from cluster.node.config import Limits
-from cluster.node.storage.backups import pacing, sorting
+from cluster.node.replicas import pacing
+from cluster.node.storage.backups import sorting
 from cluster.node.storage.backups.archived_log import ArchivedLog
 from cluster.sim.objects import SimObjects
 from tests.helpers.backups import ArchivedScene

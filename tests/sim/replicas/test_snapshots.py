@@ -15,6 +15,7 @@ from cluster.node.replicas import transfer
 from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.transfer import CALL_TIMEOUT_S, Transfer
 from cluster.node.rpc import RpcError
+from cluster.store import btree
 from cluster.store.btree import Tree
 from tests.helpers.database import SimDatabase
 from tests.helpers.programs import slow_except
@@ -79,9 +80,9 @@ class Play:
         assert len(digests) <= 1
 
 
-@pytest.mark.parametrize("filled_bytes", [transfer.FILLED_BYTES_MAX, 1])
+@pytest.mark.parametrize("filled_bytes", [btree.FILLED_BYTES_MAX, 1])
 def test_a_follower_that_is_behind_takes_the_rows_whole(monkeypatch: pytest.MonkeyPatch, filled_bytes: int) -> None:
-    monkeypatch.setattr(transfer, "FILLED_BYTES_MAX", filled_bytes)
+    monkeypatch.setattr(btree, "FILLED_BYTES_MAX", filled_bytes)
     largest = 0
     put = Transfer._put
 

@@ -329,3 +329,24 @@ def test_what_a_failed_sync_left_in_the_cache_is_not_trusted_after_a_restart(dis
         tree = Tree.open(Pool(disk.pages), "g")
     assert (tree.scrub_some(0, 1000), tree.scan()) == (([], None), rows)
     close_all(disk.pages)
+
+
+def test_a_read_of_a_snapshot_is_bounded_in_bytes(pool):
+    tree, rows = Tree.open(pool, "g"), [(bytes([n]), bytes(200_000)) for n in range(6)]
+    tree.apply(1, rows)
+    with tree.snapshot() as snapshot:
+        assert list(iter(snapshot.read, [])) == [rows[:2], rows[2:4], rows[4:]]
+
+
+def test_a_sample_has_every_nth_row(pool):
+    tree = Tree.open(pool, "g")
+    tree.apply(1, [(bytes([n]), bytes(n)) for n in range(12)])
+    assert tree.sample(b"\1", 3, 2) == [(b"\4", 4), (b"\7", 7)]
+    assert tree.sample(b"\7", 3, 2) == [(b"\12", 10)]
+
+
+def test_a_checkpoint_does_not_open_a_closed_tree(pool):
+    tree = Tree.open(pool, "g")
+    tree.apply(7, items(3))
+    tree.close()
+    assert (tree.checkpoint(), pool.connections) == (7, 0)

@@ -8,7 +8,7 @@ drain`` does the same ad hoc.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from math import ceil
 from typing import Any, NamedTuple
 
@@ -32,6 +32,8 @@ class DrainProgress(NamedTuple):
     nodes: Mapping[str, Mapping[str, Any]]
     needed_by: Sequence[str]
     """Groups that could not write without all of these nodes."""
+    copied_bytes: int = 0
+    """Of the replicas that are being copied."""
 
     def count(self, *what: str) -> int:
         """Count the drained nodes' groups in the given categories: ``leads``, ``leaving`` or ``staying``."""
@@ -79,8 +81,17 @@ class Draining:
             tell(now)
             self._pause(POLL_S)
             last, now = now, self.ask(of=list(nodes))
+            if now.nodes == last.nodes:
+                now = now._replace(copied_bytes=self._copied_bytes(now))
             still_s = still_s + POLL_S if now == last else 0.0
         return what_left(before, now)
+
+    def _copied_bytes(self, progress: DrainProgress) -> int:
+        copied = 0
+        for target in sorted({target for node in progress.nodes.values() for target in node.get("targets", ())}):
+            with suppress(Exception):  # each kind of cluster has its own; a silent node makes no progress
+                copied += sum(it.get("copied_bytes", 0) for it in self._call(target, "status", {}, POLL_S)["replicas"])
+        return copied
 
 
 def refuse(code: str) -> None:

@@ -10,7 +10,7 @@ from cluster.core.archive import ChainOwner
 from cluster.core.backups.retention import Backlog
 from cluster.core.backups.tasks import AWAY, TaskFailed
 from cluster.node.replicas.host import ReplicaHost
-from cluster.node.storage.backups.pacing import PacedStore, Pacer
+from cluster.node.replicas.pacing import PacedStore, Pacer
 from cluster.node.storage.keyring import Keyring
 
 T = TypeVar("T")

@@ -20,12 +20,11 @@ from cluster.core.backups.tasks import AWAY, DAMAGED, FORGOTTEN_AFTER_S, TaskFai
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.node.replicas.answers import not_leader, replica_of
 from cluster.node.replicas.host import ReplicaHost
+from cluster.node.replicas.pacing import Pacer
 from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import RpcError
 from cluster.node.storage.backups.archived_log import ArchivedLog
-from cluster.node.storage.backups.pacing import Pacer
 from cluster.node.storage.backups.workbench import Listing, Workbench
-from cluster.node.storage.capacity.admission import Admission
 from cluster.node.storage.keyring import Keyring
 from cluster.world import ObjectFailed, ObjectStore
 
@@ -57,11 +56,11 @@ class _Running:
 class BackupWorker:
     """Runs backup, restore, export and import tasks on a storage node for the control plane."""
 
-    def __init__(self, host: ReplicaHost, keyring: Keyring, admission: Admission) -> None:
+    def __init__(self, host: ReplicaHost, keyring: Keyring) -> None:
         self._host = host
         self._keyring = keyring
         self._world = host.world
-        self._pacer = Pacer(host, admission)
+        self._pacer = Pacer(host.world, host.trees.load, host.config.limits)
         self._scratch = tasks.scratch_prefix(host.config.cluster, host.config.name)
         self._littered = True
         """Whether there may be scratch objects that no task needs, such as those of this node's last life."""

@@ -33,6 +33,7 @@ HOT_INTERVALS = 3
 WEIGHINGS = 16
 """A partition is weighed again after writes of this fraction of the limit."""
 REPEAT_S = 2.0
+SAMPLE_ROWS = 32
 
 
 @dataclass(slots=True)
@@ -127,15 +128,15 @@ class SplitAdvisor:
             del self._weighing[group]
 
     async def _weigh(self, replica: Replica) -> Weights:
-        weights = Weights()
-        at: bytes | None = END
-        while at is not None:
-            page = None if replica.closed else await self._host.trees.read_rows(replica, at, b"")
-            if page is None:
-                raise RpcError("not-serving", replica.spec.group)
-            weights.add(page[0])
-            at = page[1]
+        weights, after = Weights(), END
+        replica.seal()
+        await self._host.flush(replica)
+        while sample := await self._host.trees.sample(replica, after, weights.stride, SAMPLE_ROWS):
+            weights.add(sample)
+            after = sample[-1][0]
             await self._host.world.sleep(PAGE_PAUSE_S)
+        if sample is None:
+            raise RpcError("not-serving", replica.spec.group)
         return weights
 
     async def _key(self, sender: str, group: str) -> bytes:

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 from cluster.core.partition.memtable import Write
 from cluster.core.side import META, TXN
 from cluster.core.splits.lineage import Split, inherited
-from cluster.node.replicas.transfer import FILLED_BYTES_MAX
 from cluster.store.btree import Tree
 from cluster.store.page_vfs import ImageDamaged
 
@@ -71,6 +70,7 @@ class SplitCopy:
                     break
                 await self._write([*page[0]])
                 self.rows, at = self.rows + len(page[0]), page[1]
+                await self._host.trees.pacer.copied(page[0])
             if self._changed:
                 self._writing = list(self._changed.items())
                 self._changed.clear()
@@ -115,18 +115,12 @@ class SplitCopy:
                     elif rows is None:
                         await offload(_empty, tree, self._host.config.limits.scan_rows)
                     elif share := self.share(child, rows):
-                        await offload(_put, tree, share)
+                        await offload(tree.fill, tree.position, share)
                 except ImageDamaged as error:
                     self._trees.pop(child, None)
                     self._host.trees.give_up(child, error, "write")
 
 
-def _put(tree: Tree, rows: list[Write]) -> None:
-    tree.apply(tree.position, rows)
-    if tree.wal_bytes > FILLED_BYTES_MAX:
-        tree.checkpoint()
-
-
 def _empty(tree: Tree, rows_max: int) -> None:
-    while rows := tree.scan(limit=rows_max):
-        _put(tree, [(key, None) for key, _ in rows])
+    while rows := tree.page(None, rows_max)[0]:
+        tree.fill(tree.position, [(key, None) for key, _ in rows])

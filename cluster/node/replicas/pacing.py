@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
-from cluster.node.replicas.host import ReplicaHost
-from cluster.node.storage.capacity.admission import Admission
-from cluster.world import ObjectStore
+from collections.abc import Callable, Iterable, Mapping
+
+from cluster.core.partition.budget import SNAPSHOT_SHARE
+from cluster.core.partition.memtable import Write, size_of
+from cluster.node.config import Limits
+from cluster.node.replicas.replica import Replica
+from cluster.store.snapshot import PRESERVED_BYTES_MAX
+from cluster.world import ObjectStore, World
 
 BYTES_PER_S = 2 << 20
 """To and from the archive, for all background tasks of a node together."""
@@ -13,6 +18,8 @@ REQUEST_BYTES = 8 << 10
 REST_FACTOR = 9.0
 """A task also rests so many times as long as it computed, since some bytes take far more work than others."""
 REST_MAX_S = 0.5
+REST_MIN_S = 0.002
+"""Timers are no finer. Shorter rests of a copy add up."""
 HURRY_S = 600.0
 """Work without a break goes twice as fast after so long, and so on, or snapshots might never catch up with the log."""
 BREAK_S = 5.0
@@ -21,24 +28,40 @@ IDLE_ENTRIES_PER_S = 10.0
 SAMPLE_S = 0.25
 
 
-class Pacer:
-    """Throttles a node's backup work while it serves clients, as seen from requests or, on followers, log growth."""
+class ClientLoad:
+    """Whether a node serves clients, as seen from requests or, on followers, from the growth of logs."""
 
-    def __init__(self, host: ReplicaHost, admission: Admission) -> None:
-        self._host = host
-        self._world = host.world
-        self._admission = admission
-        self._sample = host.world.now(), 0
+    def __init__(self, world: World, replicas: Mapping[str, Replica]) -> None:
+        self._world = world
+        self._replicas = replicas
+        self._sample = world.now(), 0
         self._logs_grow = False
-        self._begun_at = self._free_at = host.world.now()
+        self.has_requests: Callable[[], bool] = lambda: False
 
-    def _is_busy(self) -> bool:
+    def is_busy(self) -> bool:
         now, (since, before) = self._world.now(), self._sample
         if now - since >= SAMPLE_S:
-            applied = sum(replica.applied for replica in self._host.replicas.values())
+            applied = sum(replica.applied for replica in self._replicas.values())
             self._logs_grow = abs(applied - before) > IDLE_ENTRIES_PER_S * min(now - since, 1.0)
             self._sample = now, applied
-        return self._logs_grow or bool(self._admission.heats)
+        return self._logs_grow or self.has_requests()
+
+
+class Pacer:
+    """Throttles the tasks that share it while the node serves clients. Repairs and backups have one each."""
+
+    def __init__(self, world: World, load: ClientLoad, limits: Limits) -> None:
+        self._world = world
+        self._load = load
+        self._limits = limits
+        self._begun_at = self._free_at = world.now()
+
+    async def copied(self, rows: Iterable[Write], backlog_bytes: int = 0) -> None:
+        """Throttle a pass over a B-tree. It must end before the writes that pile up meanwhile exceed their memory, so
+        it rests less as that backlog grows, and not at all from half of the limit on."""
+        slack = 1 - 2 * backlog_bytes / min(self._limits.memory_bytes * SNAPSHOT_SHARE, PRESERVED_BYTES_MAX)
+        if slack > 0:
+            await self._rest(slack * size_of(rows) / self._limits.copy_bytes_per_s, REST_MIN_S)
 
     async def moved(self, size: int) -> None:
         """Throttle background work after an archive request of ``size`` bytes, if the node is busy."""
@@ -47,13 +70,14 @@ class Pacer:
     async def computed(self, seconds: float) -> None:
         await self._rest(min(REST_FACTOR * seconds, REST_MAX_S))
 
-    async def _rest(self, seconds: float) -> None:
-        if self._is_busy():
+    async def _rest(self, seconds: float, at_least_s: float = 0.0) -> None:
+        if self._load.is_busy():
             now = self._world.now()
             if now - self._free_at > BREAK_S:
                 self._begun_at = now
             self._free_at = max(self._free_at, now) + seconds / (1 + (now - self._begun_at) / HURRY_S)
-            await self._world.sleep(self._free_at - now)
+            if self._free_at - now >= at_least_s:
+                await self._world.sleep(self._free_at - now)
 
 
 class PacedStore:

@@ -1,0 +1,61 @@
+"""Copies and digests give way to clients, and those who wait for them wait for as long as they make progress."""
+
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+
+from chaos.systems.dynamo.faults.drain import STUCK_S, Draining
+from chaos.systems.dynamo.simulated.scrub import SimCalls
+from cluster.node.config import Limits
+from cluster.node.replicas.pacing import Pacer
+from cluster.node.storage.scrub_group import scrub_group
+from cluster.store import btree
+from tests.helpers.database import SimDatabase
+
+MIB = 1 << 20
+
+
+@pytest.mark.parametrize(
+    ("busy", "backlog", "rests"), [(True, 0, [1, 2]), (True, 16 * MIB, [0.5, 1]), (True, 32 * MIB, []), (False, 0, [])]
+)
+def test_copies_share_one_rate_and_hurry_as_writes_pile_up(busy, backlog, rests):
+    slept = []
+
+    async def sleep(seconds):
+        slept.append(seconds)
+
+    world, load = SimpleNamespace(now=lambda: 0.0, sleep=sleep), SimpleNamespace(is_busy=lambda: busy)
+    pacer = Pacer(world, load, Limits(copy_bytes_per_s=MIB))
+    for _ in range(2):
+        asyncio.run(pacer.copied([(b"k", bytes(MIB))], backlog))
+    assert slept == pytest.approx(rests, rel=0.01)
+
+
+def test_a_scrub_waits_for_digests_that_make_progress(monkeypatch):
+    monkeypatch.setattr(btree, "BYTES_PER_READ", 1)
+    db = SimDatabase(1, partitions=1, limits=Limits(copy_bytes_per_s=2000))
+    with db.sim:
+        db.rate = 60
+        db.sim.run_for(4)
+        leader, calls = db.leaders()[0], SimCalls(db.sim)
+        members, began = [member.node for member in leader.group.config.voters], calls.now()
+        result = db.sim.run(scrub_group(calls, leader.spec.group, leader.host.name, members, digest_s=0.4))
+        assert (result.missing, result.differences) == ({}, [])
+        assert calls.now() - began > 3 * 0.4
+
+
+@pytest.mark.parametrize(("bytes_per_s", "said"), [(1000, "1 replica moved away"), (0, "could not be moved yet")])
+def test_a_drain_waits_for_a_copy_that_makes_progress(bytes_per_s, said):
+    pauses = []
+
+    def call(node, method, params, timeout_s):
+        if node == "new":
+            return {"replicas": [{"copied_bytes": int(sum(pauses) * bytes_per_s)}]}
+        leaving = ["g"] if sum(pauses) < 3 * STUCK_S else []
+        return {
+            "drained": {"old": {"leads": [], "leaving": leaving, "staying": [], "targets": ["new"]}},
+            "needed_by": [],
+        }
+
+    assert Draining(call, ["admin"], pauses.append).drain(["old"]).endswith(said)

@@ -23,8 +23,8 @@ from cluster.core import archive
 from cluster.core.archive import ORIGIN, ChainOwner
 from cluster.core.paxos.ballot import Ballot
 from cluster.core.paxos.messages import DATA, Entry
+from cluster.node.archive.reference import Reference
 from cluster.node.replicas import payload
-from cluster.node.replicas.reference import Reference
 from cluster.store.btree import Pool, Tree
 from cluster.store.files import RealPageFiles
 from cluster.store.objects import Objects

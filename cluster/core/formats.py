@@ -26,7 +26,7 @@ would be shown to the cluster's own."""
 
 ARCHIVE_READERS = 3
 """The format from which on every candidate can read log from the archive that nobody else has
-(:mod:`cluster.node.replicas.missing_log`). Before, log replicas keep it."""
+(:mod:`cluster.node.archive.missing_log`). Before, log replicas keep it."""
 
 CAPACITY = 4
 """The format from which on storage nodes throttle and report their load (:mod:`cluster.core.capacity`), and a running
@@ -34,7 +34,7 @@ cluster can be given more of them."""
 
 LACKING_LOG = 5
 """The format from which on replicas are asked whether they lack the log that the archive needs next
-(:mod:`cluster.node.replicas.archiving.holes`). Before, they are waited for."""
+(:mod:`cluster.node.archive.holes`). Before, they are waited for."""
 
 LATE_ENCRYPTION = 5
 """The format from which on the items that a table had before its key are encrypted, too
@@ -71,4 +71,4 @@ STREAMS = 4
 """The format from which on tables may have streams, and their entries notes (:mod:`cluster.core.streams.records`)."""
 
 SPOOL = 4
-"""The format from which on unarchived log may wait in files of its own (:mod:`cluster.node.spool`)."""
+"""The format from which on unarchived log may wait in files of its own (:mod:`cluster.node.archive.spool`)."""

@@ -29,10 +29,11 @@ from cluster.core.routing import RESTORING
 from cluster.core.side import is_side
 from cluster.core.splits.lineage import SPLIT, Split, ancestry, place_of
 from cluster.core.transactions import LEDGER, LedgerEntry
+from cluster.node.archive.reader import read_manifests
+from cluster.node.archive.reference import Reference
 from cluster.node.control.catalog import CREATING, FILLING, SYSTEM_GROUP, Catalog
 from cluster.node.control.splits.work import caught_up
 from cluster.node.replicas import payload
-from cluster.node.replicas.reference import Reference, read_manifests
 from cluster.node.storage.restore import is_done, rows_of
 from cluster.wire.json import decode
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from cluster.core.archive import Cutter
 from cluster.core.paxos.messages import Entry
 from cluster.core.probes import Step, intercept
+from cluster.node.archive.archiver import Archiver
+from cluster.node.archive.lane import ArchiveLane, Segment
 from cluster.node.process import Node
-from cluster.node.replicas.archiving.archiver import Archiver
-from cluster.node.replicas.archiving.lane import ArchiveLane, Segment
 from cluster.node.replicas.replica import Replica
 
 STUCK_S = 0.4

@@ -8,10 +8,10 @@ from cluster.core.archive import Manifest
 from cluster.core.partition import entry_kinds
 from cluster.core.paxos.messages import DATA
 from cluster.core.probes import Step, intercept
+from cluster.node.archive.archiver import Archiver
+from cluster.node.archive.lane import ArchiveLane
 from cluster.node.process import Node
 from cluster.node.replicas import payload
-from cluster.node.replicas.archiving.archiver import Archiver
-from cluster.node.replicas.archiving.lane import ArchiveLane
 
 
 def install(node: Node) -> None:

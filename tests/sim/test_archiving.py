@@ -10,8 +10,9 @@ import pytest
 
 from cluster.core import archive
 from cluster.core.archive import ChainOwner, Manifest
+from cluster.node.archive.reader import read_manifests
+from cluster.node.archive.reference import Reference
 from cluster.node.config import Limits, ScrubConfig
-from cluster.node.replicas.reference import Reference, read_manifests
 from cluster.sim.deploy import ARCHIVE, peers
 from tests.helpers.database import SimDatabase
 

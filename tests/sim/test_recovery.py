@@ -27,9 +27,9 @@ from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.remains import Lost
 from cluster.core.side import TXN
 from cluster.core.transactions import unpack_pending
+from cluster.node.archive import holes
 from cluster.node.inventory import FoundGroup
 from cluster.node.replicas import payload
-from cluster.node.replicas.archiving import holes
 from cluster.node.rpc import RpcError
 from cluster.node.storage.restore import Restorer
 from cluster.sim.deploy import peers

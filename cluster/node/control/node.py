@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from cluster.core.paxos import causes
+from cluster.node.archive.archiver import Archiver
 from cluster.node.config import NodeConfig
 from cluster.node.control.autoadmin import AutoAdmin
-from cluster.node.replicas.archiving.archiver import Archiver
 from cluster.node.replicas.groups import GroupServices
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.rpc import Rpc

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.core.commands import Command
 from cluster.core.paxos import causes
+from cluster.node.archive.archiver import Archiver
 from cluster.node.config import NodeConfig
 from cluster.node.replicas.answers import pass_on, replying
-from cluster.node.replicas.archiving.archiver import Archiver
 from cluster.node.replicas.groups import GroupServices
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica

@@ -24,8 +24,8 @@ from cluster.core.remains import RestoreSource, steps_of
 from cluster.core.side import CLOCK, META, SIDE, TXN, is_side
 from cluster.core.splits.lineage import Range, inherited, place_of
 from cluster.core.transactions import Finish, unpack_pending
+from cluster.node.archive.reader import ChainReader, read_rows
 from cluster.node.replicas import payload
-from cluster.node.replicas.reference import read_manifests
 from cluster.node.replicas.term import Term, TermLocal, Terms
 from cluster.world import ObjectFailed, ObjectStore
 
@@ -106,16 +106,12 @@ class Restorer:
         return steps_of(place, await self._manifests(place), source)
 
     async def _manifests(self, place: ChainOwner) -> list[Manifest]:
-        names = [name for name in await self._store.list(place.prefix) if name.endswith(".manifest")]
-        return read_manifests([(name, await self._store.get(name)) for name in names])[0]
+        reader = ChainReader(self._store, place, self._world.offload)
+        return await reader.manifests(await reader.firsts())
 
     async def _read(self, place: ChainOwner, step: Manifest, part: archive.ManifestPart) -> tuple[Rows, int]:
         """The rows that a segment or a part of an image leaves behind, and the group's clock if it is among them."""
-        name = archive.object_name(place, step.first, part.suffix)
-        data = await self._store.get(name)
-        if data is None:
-            raise Damaged(f"{name} is gone")
-        rows = await self._world.offload(rows_of, step, part, data)
+        rows = await ChainReader(self._store, place, self._world.offload).read(step, part.suffix, rows_of, step, part)
         clock = int.from_bytes(rows.get(CLOCK) or b"", "big")
         return {key: image for key, image in rows.items() if not is_side(key) or key.startswith(TXN)}, clock
 
@@ -169,8 +165,6 @@ def is_done(rows: Rows) -> bool:
 def rows_of(step: Manifest, part: archive.ManifestPart, data: bytes) -> Rows:
     """Decode an archived log segment, or part of an image, into the final value of each row."""
     if step.kind == IMAGE:
-        if archive.sha256_of(data) != part.sha256:
-            raise Damaged(f"the image at position {step.first} is not what its manifest sums up")
-        return dict(archive.decode_rows(data))
+        return dict(read_rows(part, data))
     entries = [entry for entry in archive.read_segment(step, data) if entry.kind == DATA]
     return {key: image for entry in entries for key, image in payload.decode(entry.payload).writes}

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from cluster.core import scrub
-from cluster.node.replicas.reference import Reference
+from cluster.node.archive.reference import Reference
 from cluster.node.rpc import RpcError
 from cluster.store.digest import Digest, leaf_range
 

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from cluster.core.archive import Tip
 from cluster.core.probes import Step, intercept
+from cluster.node.archive.lane import ArchiveLane
 from cluster.node.process import Node
-from cluster.node.replicas.archiving.lane import ArchiveLane
 from cluster.node.replicas.replica import Replica
 
 

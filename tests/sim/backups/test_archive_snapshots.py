@@ -10,7 +10,7 @@ from chaos.explore.recovering import CONTROL, STORAGE
 from chaos.systems.dynamo.evidence.scrub import ScrubTarget, partitions, rebuild_at, scrub_one
 from chaos.systems.dynamo.simulated.scrub import SimCalls, SimReader
 from chaos.systems.dynamo.watch import placement
-from cluster.node.replicas.reference import Reference, place_of
+from cluster.node.archive.reference import Reference, place_of
 from cluster.node.storage.backups import archived_log, sorting
 from tests.helpers.accounts import index
 from tests.helpers.backups import EAGER, ArchivedScene

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from typing import Any
 
 import pytest
@@ -226,7 +227,7 @@ def test_a_restore_from_a_damaged_log_leaves_no_table_and_says_why() -> None:
     scene.store.write_small(scene.objects("/orders/", ".log")[0], b"rot")
     scene.restore("back")
     scene.until(lambda: "back" not in scene.call("ListTables")["TableNames"])
-    assert "its restore failed: segment 1 of partition" in scene.refused("DescribeTable", TableName="back")
+    assert re.search(r"its restore failed: \S+/0+1.log is damaged", scene.refused("DescribeTable", TableName="back"))
 
 
 def test_no_operation_tells_of_another_account() -> None:

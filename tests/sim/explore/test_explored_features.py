@@ -22,8 +22,8 @@ from chaos.explore.scenario import ARCHIVE, LEADER, Action, Scenario, from_yaml,
 from chaos.explore.shrink import shrink
 from chaos.explore.survey import survey
 from chaos.explore.tables import DELETED, MADE, TableRequest, broken, others
+from cluster.node.archive.archiver import Archiver
 from cluster.node.control.activation import Activation
-from cluster.node.replicas.archiving.archiver import Archiver
 from loadgen.transactions import Bank
 from reports.rundir import IndexRows, Scrub
 from reports.rundir.history import CANCELLED, CONDITION_FAILED, Operation

@@ -9,8 +9,8 @@ from chaos.explore.recovering import CONTROL, STORAGE, begin, finish, inventory,
 from chaos.systems.dynamo.evidence.scrub import ScrubTarget, partitions, scrub_one
 from chaos.systems.dynamo.simulated.scrub import SimCalls, SimReader
 from chaos.systems.dynamo.watch import placement
+from cluster.node.archive.holes import LACKING_MAX_S, Holes
 from cluster.node.config import ScrubConfig
-from cluster.node.replicas.archiving.holes import LACKING_MAX_S, Holes
 from cluster.node.replicas.replica import Replica
 from cluster.sim.deploy import peers
 from reports.rundir import ScrubGroup

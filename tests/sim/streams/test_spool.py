@@ -7,7 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from cluster.node.replicas.archiving.lane import ArchiveLane
+from cluster.node.archive.lane import ArchiveLane
+from cluster.node.archive.reader import ChainReader
 from cluster.store.memory import DISK_BYTES
 from loadgen.streams.consumer import CallRefused
 from tests.sim.streams.test_streams import QUICK, Streamed
@@ -67,7 +68,7 @@ def test_log_that_is_spooled_while_the_spool_is_read_is_not_missing(monkeypatch:
     db = outage(0.5)
     (leader,) = db.leaders()
     archiver, group = db.nodes[leader.host.name].role.archiver, leader.group
-    lane = ArchiveLane(leader, place_of(db, group.name), span_ms=60_000)
+    lane = ArchiveLane(leader, ChainReader(None, place_of(db, group.name), None), span_ms=60_000)
     lane.move(archiver._lanes[group.name].tip)
     lane.cutter.next = leader.applied  # the segment reaches into the log
     read, in_log = archiver.spool.read, group.decided(archiver.spool.last(group.name) + 1, leader.applied - 1)

@@ -15,8 +15,9 @@ from canaries.series import Series, read_days
 from chaos.cli import run as blackstart
 from cluster.core import archive
 from cluster.core.side import is_side
+from cluster.node.archive.reader import read_manifests
+from cluster.node.archive.reference import Reference
 from cluster.node.process import Node
-from cluster.node.replicas.reference import Reference, read_manifests
 from cluster.sim.client import SimClient
 from cluster.sim.deploy import deploy, peers
 from cluster.sim.simulation import Simulation

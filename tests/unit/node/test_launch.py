@@ -42,7 +42,7 @@ def loaded_by(module: str) -> list[str]:
         ("identity", ("cluster.api", "cluster.core.paxos.group", "cluster.core.commands")),
         (
             "object_store",
-            ("cluster.api", "cluster.core.paxos.group", "cluster.store.objects", "cluster.node.replicas.archiving"),
+            ("cluster.api", "cluster.core.paxos.group", "cluster.store.objects", "cluster.node.archive"),
         ),
     ],
 )

@@ -22,7 +22,8 @@ from chaos.systems.dynamo.watch import NodeCalls, placement
 from cluster.core import archive
 from cluster.core.archive import ChainOwner
 from cluster.core.splits import lineage
-from cluster.node.replicas.reference import Reference, read_manifests
+from cluster.node.archive.reader import read_manifests
+from cluster.node.archive.reference import Reference
 from cluster.node.rpc import RpcError
 from cluster.node.storage.scrub_group import ReplicaDifference, Scrubbed, ScrubCalls, scrub_group
 from cluster.node.storage.scrub_service import as_event

@@ -8,18 +8,17 @@ the chain's sum at that position: the next segment follows it as it follows the 
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator
 
 from cluster.core import archive
 from cluster.core.archive import IMAGE, LOG, SNAPSHOT, ChainOwner, Damaged, Manifest, ManifestPart, Tip
 from cluster.core.backups.retention import is_of_a_chain
 from cluster.core.paxos.messages import DATA
+from cluster.node.archive.reader import AT_ONCE, ChainReader, positions, read_rows
 from cluster.node.replicas import payload
 from cluster.node.replicas.payload import Payload
-from cluster.node.replicas.reference import read_manifests
 from cluster.node.storage.backups.workbench import Workbench
 
-AT_ONCE = 8
 PART_BYTES = 1 << 20
 
 Page = list[tuple[bytes, bytes]]
@@ -30,43 +29,36 @@ class ArchivedLog:
 
     def __init__(self, bench: Workbench, place: ChainOwner, names: list[str]) -> None:
         self._bench = bench
+        self._reader = ChainReader(bench.store, place, bench.compute)
         self.place = place
         self.names = [name for name in names if is_of_a_chain(name)]
-        self.firsts = self._positions("manifest")
+        self.firsts = positions(self.names)
         """Where segments and images begin."""
 
     @classmethod
     async def open(cls, bench: Workbench, place: ChainOwner) -> ArchivedLog:
         return cls(bench, place, await bench.store.list(place.prefix))
 
-    def _positions(self, suffix: str) -> list[int]:
-        return [archive.first_of(name) for name in self.names if name.endswith(f".{suffix}")]
-
-    async def _manifests(self, positions: Iterable[int], suffix: str = "manifest") -> list[Manifest]:
-        """Fetch the manifests at the given log positions, skipping missing or damaged ones."""
-        names = [archive.object_name(self.place, position, suffix) for position in positions]
-        return read_manifests(list(zip(names, await self._bench.get_all(names), strict=True)))[0]
-
     async def end(self) -> int:
         """The last archived position."""
-        return max((manifest.last for manifest in await self._manifests(self.firsts[-1:])), default=0)
+        return max((manifest.last for manifest in await self._reader.manifests(self.firsts[-1:])), default=0)
 
     async def images(self) -> list[Manifest]:
         """The manifests of the full images at which the archived log restarts, after a gap or after trimming."""
         trimmed = [first for first in self.firsts[:1] if first > 1]
-        found = await self._manifests(sorted({*trimmed, *self._positions("image-0")}))
+        found = await self._reader.manifests(sorted({*trimmed, *positions(self.names, "image-0")}))
         return [manifest for manifest in found if manifest.kind == IMAGE]
 
     async def bases(self, upto: int) -> AsyncIterator[tuple[Manifest, bool]]:
         """Snapshots and images up to a position, the newest first; and whether the log before each is there."""
         images = {image.first: image for image in await self.images()}
-        for position in sorted({*images, *self._positions(SNAPSHOT)}, reverse=True):
+        for position in sorted({*images, *positions(self.names, SNAPSHOT)}, reverse=True):
             if position > upto:
                 continue
             if position in images:
                 yield images[position], False
             else:
-                for snapshot in await self._manifests([position], SNAPSHOT):
+                for snapshot in await self._reader.manifests([position], SNAPSHOT):
                     yield snapshot, True
 
     async def base(self, upto: int) -> Manifest | None:
@@ -80,7 +72,7 @@ class ArchivedLog:
         tip = archive.tip_after(base) if base is not None else archive.ORIGIN
         firsts = self.firsts[bisect_right(self.firsts, tip.last) : bisect_right(self.firsts, upto)]
         for at in range(0, len(firsts), AT_ONCE):
-            for manifest in await self._manifests(firsts[at : at + AT_ONCE]):
+            for manifest in await self._reader.manifests(firsts[at : at + AT_ONCE]):
                 if manifest.kind != LOG or archive.check_manifest(self.place, tip, manifest):
                     raise self._lacks(tip)
                 yield manifest
@@ -90,7 +82,7 @@ class ArchivedLog:
 
     async def after(self, tip: Tip) -> Manifest | None:
         """The segment that follows ``tip``, if there is one. Needs no listing."""
-        found = await self._manifests([tip.last + 1])
+        found = await self._reader.manifests([tip.last + 1])
         return next((it for it in found if it.kind == LOG and not archive.check_manifest(self.place, tip, it)), None)
 
     def _lacks(self, tip: Tip) -> Damaged:
@@ -98,23 +90,19 @@ class ArchivedLog:
 
     async def entries(self, segment: Manifest) -> list[tuple[int, Payload]]:
         """A segment's data entries, with their positions."""
-        data = await self._bench.store.get(archive.object_name(self.place, segment.first, LOG))
-        try:
-            return await self._bench.compute(_entries, segment, data)
-        except Damaged as error:
-            raise Damaged(f"segment {segment.first} of partition {self.place.group}: {error}") from error
+        entries: list[tuple[int, Payload]] = await self._reader.read(segment, LOG, _entries, segment)
+        return entries
 
     async def pages(self, base: Manifest) -> AsyncIterator[Page]:
         """The rows of a snapshot or an image. A damaged snapshot that the log can replace is withdrawn, so that the
         next attempt does without it."""
-        bench = self._bench
         for part in base.parts:
-            name = archive.object_name(self.place, base.first, part.suffix)
-            page = await bench.compute(_rows, part, await bench.store.get(name))
-            if page is None:
+            try:
+                page = await self._reader.read(base, part.suffix, read_rows, part)
+            except Damaged:
                 if base.is_snapshot:
                     await self.withdraw(base.first)
-                raise Damaged(f"{name} is damaged or gone")
+                raise
             yield page
 
     async def withdraw(self, position: int) -> bool:
@@ -126,14 +114,8 @@ class ArchivedLog:
         return True
 
 
-def _entries(segment: Manifest, data: bytes | None) -> list[tuple[int, Payload]]:
-    if data is None:
-        raise Damaged("it is gone")
+def _entries(segment: Manifest, data: bytes) -> list[tuple[int, Payload]]:
     return [(e.slot, payload.decode(e.payload)) for e in archive.read_segment(segment, data) if e.kind == DATA]
-
-
-def _rows(part: ManifestPart, data: bytes | None) -> Page | None:
-    return archive.decode_rows(data) if data is not None and archive.sha256_of(data) == part.sha256 else None
 
 
 class SnapshotWriter:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any, NamedTuple, TypeVar
 
 from cluster.core.archive import ChainOwner
@@ -64,7 +63,3 @@ class Workbench:
         if self._pacer is not None:
             await self._pacer.computed(self.world.now() - began)
         return result
-
-    async def get_all(self, names: Sequence[str]) -> list[bytes | None]:
-        """Fetch several objects from the archive concurrently."""
-        return await asyncio.gather(*map(self.store.get, names))

@@ -6,8 +6,9 @@ from bisect import bisect_right
 from typing import NamedTuple
 
 from cluster.core import archive
-from cluster.core.archive import ChainOwner, Damaged, Manifest
+from cluster.core.archive import ChainOwner, Manifest
 from cluster.core.paxos.messages import Entry
+from cluster.node.archive.reader import ChainReader
 from cluster.world import ObjectStore, World
 
 SEGMENTS_KEPT = 4
@@ -35,10 +36,11 @@ class SegmentReader:
         """The entries from ``slot`` to the end of its segment."""
         entries = self._kept.get(place.prefix)
         if entries is None or not entries[0].slot <= slot <= entries[-1].slot:
-            found = await self._holding(place, slot)
+            reader = ChainReader(self._store, place, self._world.offload)
+            found = await self._holding(reader, slot)
             if isinstance(found, MissingPosition):
                 return found
-            entries = await self._fetch(place, found)
+            entries = await reader.entries(found)
         self._kept.pop(place.prefix, None)
         self._kept[place.prefix] = entries
         if len(self._kept) > SEGMENTS_KEPT:
@@ -47,46 +49,32 @@ class SegmentReader:
 
     async def reaching(self, place: ChainOwner, wall_ms: int) -> int:
         """A slot before which all entries are older than ``wall_ms``, as late as the manifests can tell."""
-        firsts = await self._firsts(place)
+        reader = ChainReader(self._store, place, self._world.offload)
+        firsts = await reader.firsts()
         low, high, slot = 0, len(firsts), 1
         while low < high:
             middle = (low + high) // 2
-            manifest = await self._manifest(place, firsts[middle])
+            manifest = await reader.manifest(firsts[middle])
             if manifest is not None and 0 < manifest.ended_ms < wall_ms:
                 low, slot = middle + 1, manifest.last + 1
             else:
                 high = middle
         return slot
 
-    async def _holding(self, place: ChainOwner, slot: int) -> Manifest | MissingPosition:
+    async def _holding(self, reader: ChainReader, slot: int) -> Manifest | MissingPosition:
         # Whoever reads in order arrives at the beginning of a segment, which needs no listing.
-        manifest = await self._manifest(place, slot)
+        manifest = await reader.manifest(slot)
         if manifest is not None:
             return manifest if manifest.kind == archive.LOG else _before(manifest)
-        firsts = await self._firsts(place)
+        firsts = await reader.firsts()
         at = bisect_right(firsts, slot)
-        before = await self._manifest(place, firsts[at - 1]) if at else None
+        before = await reader.manifest(firsts[at - 1]) if at else None
         if before is not None and before.kind == archive.LOG and slot <= before.last:
             return before
-        after = await self._manifest(place, firsts[at]) if at < len(firsts) else None
+        after = await reader.manifest(firsts[at]) if at < len(firsts) else None
         if after is None:
             return MissingPosition(None)
         return _before(after)
-
-    async def _firsts(self, place: ChainOwner) -> list[int]:
-        names = await self._store.list(place.prefix)
-        return sorted(archive.first_of(name) for name in names if name.endswith(".manifest"))
-
-    async def _manifest(self, place: ChainOwner, first: int) -> Manifest | None:
-        data = await self._store.get(archive.manifest_name(place, first))
-        return archive.decode_manifest(data) if data is not None else None
-
-    async def _fetch(self, place: ChainOwner, manifest: Manifest) -> list[Entry]:
-        name = archive.object_name(place, manifest.first, "log")
-        data = await self._store.get(name)
-        if data is None:
-            raise Damaged(f"{name} is gone")
-        return await self._world.offload(archive.read_segment, manifest, data)
 
 
 def _before(manifest: Manifest) -> MissingPosition:

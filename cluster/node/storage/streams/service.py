@@ -16,12 +16,12 @@ from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.side import META
 from cluster.core.streams.records import ELSEWHERE, LOST, TRIMMED, Notes, Page, Paging, Position, Read
+from cluster.node.archive.spool import Spool
 from cluster.node.replicas import payload
 from cluster.node.replicas.answers import not_leader, replica_of
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import Responder, RpcError
-from cluster.node.spool import Spool
 from cluster.node.storage.keyring import Keyring
 from cluster.node.storage.streams.archived_log import MissingPosition, SegmentReader
 from cluster.world import ObjectFailed

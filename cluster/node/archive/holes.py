@@ -16,7 +16,7 @@ from cluster.core.archive import ChainOwner, Tip
 from cluster.core.formats import BACKUPS, LACKING_LOG
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.probes import probe
-from cluster.node.replicas.archiving.lane import ArchiveLane, find_tip
+from cluster.node.archive.lane import ArchiveLane
 from cluster.node.rpc import Responder, RpcError
 from cluster.store.page_vfs import ImageDamaged
 from cluster.store.snapshot import SnapshotExpired
@@ -56,7 +56,7 @@ class Holes:
         if now - lane.looked_at < LACKING_LOOK_S:
             return
         lane.looked_at = now
-        tip, since = await find_tip(self._store, lane.place), lane.lacking_since
+        tip, since = await lane.reader.tip(), lane.lacking_since
         if tip != lane.tip:
             lane.move(tip)
             return
@@ -125,7 +125,7 @@ class Holes:
             return  # tried again at the next look
         finally:
             view.close()
-        if await find_tip(self._store, place) != tip:
+        if await lane.reader.tip() != tip:
             return  # somebody had the log after all
         manifest = archive.image_manifest(place, tip, position, count, parts, sealed_ms)
         await self._store.put(archive.manifest_name(place, position), archive.encode_manifest(manifest))

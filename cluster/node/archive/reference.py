@@ -111,19 +111,3 @@ def place_of(config: NodeConfig, spec: ReplicaSpec) -> ChainOwner:
     # The control plane's group has the same name in every generation; its chains may not.
     group = spec.group if spec.table else archive.of_generation(spec.group, config.generation)
     return ChainOwner(config.cluster, spec.table, group, spec.start, spec.end)
-
-
-def read_manifests(objects: list[tuple[str, bytes | None]]) -> tuple[list[Manifest], list[str]]:
-    """The manifests among fetched objects, and the names of those that cannot be read."""
-    manifests, damaged = [], []
-    for name, data in objects:
-        try:
-            if data is None:
-                raise Damaged("it is gone")
-            manifest = archive.decode_manifest(data)
-            if manifest.first != archive.first_of(name):
-                raise Damaged("it is that of another segment")
-            manifests.append(manifest)
-        except Damaged:
-            damaged.append(name)
-    return manifests, damaged

@@ -4,9 +4,9 @@ The leader's replica uploads each segment as soon as it is whole; a follower doe
 while. Whoever finds a segment there already compares it with its own log: everybody the manifest, one of them (the
 *second agent*) the whole segment, downloaded. What is compared is what was decided: positions and payloads.
 
-While the store is away, log goes to the node's :mod:`~cluster.node.spool`. Once that is full, it is kept in memory up
+While the store is away, log goes to the node's :mod:`.spool`. Once that is full, it is kept in memory up
 to a stated limit (``hold_bytes`` of the node, shared by its replicas). All of it is archived when the store returns.
-Beyond the limit it is let go of, and the archive has a hole (:mod:`cluster.node.replicas.archiving.holes`).
+Beyond the limit it is let go of, and the archive has a hole (:mod:`cluster.node.archive.holes`).
 
 Nothing here is on the way of a write: the agent looks at the log once a second, in memory.
 """
@@ -18,7 +18,7 @@ import contextlib
 from typing import TYPE_CHECKING, Any
 
 from cluster.core import archive
-from cluster.core.archive import ChainOwner, Damaged, Manifest
+from cluster.core.archive import Damaged, Manifest
 from cluster.core.formats import SPOOL
 from cluster.core.partition import entry_kinds
 from cluster.core.partition.retention import Hold
@@ -27,14 +27,15 @@ from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.probes import probe
 from cluster.core.side import is_side
 from cluster.core.splits import lineage
+from cluster.node.archive.holes import Holes
+from cluster.node.archive.lane import ArchiveLane, Segment
+from cluster.node.archive.missing_log import MissingLogReader
+from cluster.node.archive.reader import ChainReader
+from cluster.node.archive.reference import place_of
+from cluster.node.archive.spool import Spool
 from cluster.node.pace import next_turn
 from cluster.node.replicas import payload
-from cluster.node.replicas.archiving.holes import Holes
-from cluster.node.replicas.archiving.lane import ArchiveLane, Segment, find_tip
-from cluster.node.replicas.missing_log import MissingLogReader
-from cluster.node.replicas.reference import place_of, read_manifests
 from cluster.node.rpc import RpcError
-from cluster.node.spool import Spool
 from cluster.world import ObjectFailed, ObjectStore
 
 if TYPE_CHECKING:
@@ -166,8 +167,8 @@ class Archiver:
     def _lane(self, replica: Replica) -> ArchiveLane:
         lane = self._lanes.get(replica.spec.group)
         if lane is None or lane.replica is not replica:
-            place = place_of(self._host.config, replica.spec)
-            lane = self._lanes[replica.spec.group] = ArchiveLane(replica, place, self._span_ms)
+            reader = ChainReader(self._store, place_of(self._host.config, replica.spec), self._world.offload)
+            lane = self._lanes[replica.spec.group] = ArchiveLane(replica, reader, self._span_ms)
         return lane
 
     @probe("archive-step")
@@ -177,7 +178,7 @@ class Archiver:
         if now < lane.not_before:
             return
         if lane.tip is None:
-            lane.move(await find_tip(self._store, lane.place))
+            lane.move(await lane.reader.tip())
         # A child is patient while it waits for its parent, or each generation would add its wait to the one before.
         early = await self._awaits_parent(lane)
         for _ in range(SEGMENTS_PER_STEP):
@@ -200,7 +201,8 @@ class Archiver:
         birth = lane.replica.birth
         if birth is None or lane.tip != archive.ORIGIN:
             return False
-        return (await find_tip(self._store, lineage.place_of(lane.place, birth.parent))).last < birth.slot
+        parent = ChainReader(self._store, lineage.place_of(lane.place, birth.parent), self._world.offload)
+        return (await parent.tip()).last < birth.slot
 
     async def _at_hand(self, lane: ArchiveLane) -> bool:
         """Whether the next segment begins in the replica's log, or could be fetched from the spool."""
@@ -423,12 +425,11 @@ class Archiver:
     async def _rewrite(self, lane: ArchiveLane, first: int) -> str:
         """Rebuild a segment from the local log, chained to its predecessor in the archive, and upload it."""
         replica, place = lane.replica, lane.place
-        before, _ = read_manifests(await self._manifests(place, first))
-        tip = archive.tip_after(max(before, key=lambda m: m.first)) if before else archive.ORIGIN
+        tip = await lane.reader.tip(below=first)
         if tip.last + 1 != first or first < replica.group.first_slot:
             raise RpcError("not-here", f"slot {first} is not in the log any more, which begins at "
                            f"{replica.group.first_slot}")  # fmt: skip
-        again = ArchiveLane(replica, place, self._span_ms)
+        again = ArchiveLane(replica, lane.reader, self._span_ms)
         again.move(tip)
         while (segment := self._cut(again)) is None:
             if again.cutter.next > replica.applied:
@@ -445,25 +446,13 @@ class Archiver:
         self._world.event("archive-repaired", group=place.group, object=name, how="rewritten")
         return "rewritten"
 
-    async def _manifests(self, place: ChainOwner, below: int) -> list[tuple[str, bytes | None]]:
-        """Every manifest of a chain that begins before a slot."""
-        names = [name for name in await self._store.list(place.prefix) if name.endswith(".manifest")]
-        return [(name, await self._store.get(name)) for name in names if archive.first_of(name) < below]
-
     # --- the chain's end ---
 
     async def _overtaken(self, lane: ArchiveLane) -> bool:
         """Skip to an image that restarts the archive at or after its known end; return whether one was found."""
         tip = lane.tip
         assert tip is not None
-        names = [name for name in await self._store.list(lane.place.prefix) if name.endswith(".manifest")]
-        for name in sorted(names, key=archive.first_of, reverse=True):
-            if archive.first_of(name) < tip.last:
-                return False
-            try:
-                manifest = archive.decode_manifest(await self._store.get(name) or b"")
-            except Damaged:
-                continue
+        async for manifest in lane.reader.newest_first(lambda first: first >= tip.last):
             if manifest.kind == archive.IMAGE:
                 anew = archive.tip_after(manifest)
                 if anew != tip:

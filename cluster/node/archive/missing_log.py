@@ -7,11 +7,13 @@ lead, and its election waits for what the archive holds.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from typing import TYPE_CHECKING
 
 from cluster.core import archive
-from cluster.core.archive import ChainOwner, Damaged, Manifest
-from cluster.node.replicas.reference import place_of, read_manifests
+from cluster.core.archive import Damaged, Manifest
+from cluster.node.archive.reader import ChainReader
+from cluster.node.archive.reference import place_of
 from cluster.world import ObjectFailed, ObjectStore
 
 if TYPE_CHECKING:
@@ -66,12 +68,10 @@ class MissingLogReader:
     async def _read(self, replica: Replica, upto: int) -> None:
         """Give the group its log up to ``upto``, one segment after the other. Raises :class:`ObjectFailed` and
         :class:`Damaged`."""
-        group, place = replica.group, place_of(self._host.config, replica.spec)
-        for manifest in await self._segments(place, group.commit + 1, upto):
-            data = await self._store.get(archive.object_name(place, manifest.first, "log"))
-            if data is None:
-                raise Damaged(f"the segment at slot {manifest.first} is gone")
-            entries = await self._world.offload(archive.read_segment, manifest, data)
+        group = replica.group
+        reader = ChainReader(self._store, place_of(self._host.config, replica.spec), self._world.offload)
+        for manifest in await self._segments(reader, group.commit + 1, upto):
+            entries = await reader.entries(manifest)
             if replica.closed or group.missing_log is None:
                 return
             group.fill(entries, self._world.now())
@@ -79,12 +79,10 @@ class MissingLogReader:
             applied = min(manifest.last, upto)
             await replica.wait_for(lambda: replica.applied >= applied, APPLY_S)  # noqa: B023
 
-    async def _segments(self, place: ChainOwner, first: int, upto: int) -> list[Manifest]:
+    async def _segments(self, reader: ChainReader, first: int, upto: int) -> list[Manifest]:
         """The manifests of the segments that hold slots ``first .. upto``. Raises :class:`Damaged` where any lacks."""
-        names = [name for name in await self._store.list(place.prefix) if name.endswith(".manifest")]
-        names = sorted((name for name in names if archive.first_of(name) <= upto), key=archive.first_of)
-        begin = max((at for at, name in enumerate(names) if archive.first_of(name) <= first), default=0)
-        manifests, _ = read_manifests([(name, await self._store.get(name)) for name in names[begin:]])
+        firsts = await reader.firsts()
+        manifests = await reader.manifests(firsts[max(0, bisect_right(firsts, first) - 1) : bisect_right(firsts, upto)])
         found: list[Manifest] = []
         for manifest in manifests:
             if manifest.kind == archive.LOG and manifest.first <= first <= manifest.last:

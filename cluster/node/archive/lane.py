@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cluster.core import archive
-from cluster.core.archive import ChainOwner, Cutter, Damaged, Tip
+from cluster.core.archive import Cutter, Tip
 from cluster.core.paxos.configuration import Member
 from cluster.core.paxos.messages import Entry
-from cluster.world import ObjectStore
+from cluster.node.archive.reader import ChainReader
 
 if TYPE_CHECKING:
     from cluster.node.replicas.replica import Replica
@@ -32,12 +32,13 @@ class ArchiveLane:
 
     __slots__ = (
         *("cutter", "ended_ms", "lacking_since", "leads", "limit_told", "looked_at", "not_before", "place", "replica"),
-        *("ended_for_peers", "open_since", "spooled", "stands_in_for", "tip", "whole"),
+        *("ended_for_peers", "open_since", "reader", "spooled", "stands_in_for", "tip", "whole"),
     )
 
-    def __init__(self, replica: Replica, place: ChainOwner, span_ms: int) -> None:
+    def __init__(self, replica: Replica, reader: ChainReader, span_ms: int) -> None:
         self.replica = replica
-        self.place = place
+        self.reader = reader
+        self.place = reader.place
         self.tip: Tip | None = None
         self.cutter = Cutter(1, span_ms)
         self.ended_ms = 0
@@ -74,16 +75,3 @@ class ArchiveLane:
         self.open_since = None
         self.lacking_since = None
         self.ended_for_peers = False
-
-
-async def find_tip(store: ObjectStore, place: ChainOwner) -> Tip:
-    """Where the archive of a group ends, by its last readable manifest."""
-    names = [name for name in await store.list(place.prefix) if name.endswith(".manifest")]
-    for name in sorted(names, key=archive.first_of, reverse=True):
-        data = await store.get(name)
-        if data is not None:
-            try:
-                return archive.tip_after(archive.decode_manifest(data))
-            except Damaged:
-                continue  # found again, and mended, by whoever comes to its position
-    return archive.ORIGIN

@@ -140,6 +140,8 @@ class Limits(msgspec.Struct, frozen=True):
     """Changed keys that are queued in memory for another region, and items in one message to it."""
     sort_run_bytes: int = 48 << 20
     """Rows that a restore or a snapshot sorts in memory."""
+    verify_factor: int = 60
+    """Idle replicas, the archive and other regions are compared after so many of the scrub's intervals."""
     replace_after_s: float = 300.0
     """How long a silent node's replicas are waited for. A zone without power returns with its disks; copying all of
     them to the survivors at once would be the larger outage."""

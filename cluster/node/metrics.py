@@ -31,7 +31,7 @@ FIGURES: Final[dict[str, tuple[str, str, Callable[[Any], float] | None]]] = {
     "blackstart_disk_in_trouble": ("disk_trouble", "1 while the disk fails or is full.", bool),
     "blackstart_scrub_findings_total": ("scrub", "Damage that the scrub found.", lambda scrub: scrub["found"]),
     "blackstart_scrub_incomplete_total": ("scrub_incomplete", "Comparisons that not every replica answered.", None),
-    "blackstart_scrub_age_seconds": ("scrub_age_s", "Age of the oldest check of a partition led here.", None),
+    "blackstart_scrub_overdue": ("scrub_overdue", "Checks of partitions led here that are overdue.", None),
     "blackstart_control_plane_acting": ("acting", "1 on the node that is the control plane now.", bool),
     "blackstart_memds_lookups_total": ("lookups", "Look-ups in the partition map.", None),
 }
@@ -49,10 +49,13 @@ class NodeMetrics:
     def families(self) -> Iterator[MetricFamily]:
         """Yield the node's Prometheus metric families with their current values."""
         config, status = self._node.config, self._node.status()
-        if config.role == "storage":
-            scrubber = cast("StorageNode", self._node.role).scrubber
-            status |= {"scrub_incomplete": scrubber.incomplete, "scrub_age_s": scrubber.age_s()}
         labels = {"node": config.name, "role": config.role, "az": config.az}
+        if config.role == "storage":
+            storage = cast("StorageNode", self._node.role)
+            overdue = sum(it["overdue"] for checks in status.get("verified", {}).values() for it in checks.values())
+            status |= {"scrub_incomplete": storage.scrubber.incomplete, "scrub_overdue": overdue}
+            ages = [MetricSample(labels | {"check": name}, age) for name, age in storage.verification.ages_s().items()]
+            yield MetricFamily("blackstart_scrub_age_seconds", "gauge", "Of the oldest check of a partition.", ages)
         for name, (field, about, figure) in FIGURES.items():
             if field in status:
                 samples = [MetricSample(labels, (figure or float)(status[field]))]

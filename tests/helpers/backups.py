@@ -57,13 +57,13 @@ class ArchivedScene:
     """One table, ``orders``, with point-in-time recovery."""
 
     def __init__(
-        self, *, limits: Limits | None = None, format: int = NEWEST, archive: bool = True, seed: int = 3
+        self, *, limits: Limits | None = None, format: int = NEWEST, archive: bool = True, seed: int = 3, **more: Any
     ) -> None:
         self.sim = Simulation(seed)
         self.nodes: dict[str, Node] = {}
         nodes = peers(storage_per_zone=1, clients=False, archive=archive)
         quick = msgspec.structs.replace(ARCHIVE, span_ms=1000)
-        self.configs = deploy(self.sim, self.run_node, nodes, format=format, limits=limits, archive=quick)
+        self.configs = deploy(self.sim, self.run_node, nodes, format=format, limits=limits, archive=quick, **more)
         self.sim.run_until(lambda: self.sim.count("ready") == len(nodes), limit_s=10)
         self.be(ACCESS_KEY)
         self.arn = ""

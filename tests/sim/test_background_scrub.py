@@ -67,6 +67,6 @@ def test_an_idle_group_is_compared_again_and_its_age_shows_when():
         db.sim.run_for(10)  # until the last writes are compared
         db.add_stray_row(db.follower)
         db.sim.run_for(10)
-        assert db.scrubber.age_s() >= 10
+        assert db.scrubber._verification.ages_s()["replicas"] >= 10
         assert db.await_event("healed", 60 * db.scrubber._config.every_s)["node_healed"] == db.follower
-        assert db.scrubber.age_s() < 1
+        assert db.scrubber._verification.ages_s()["replicas"] < 1

@@ -45,6 +45,7 @@ FIGURES = (
     "disk_free_bytes",
     "disk_bytes",
     "usage",
+    "verified",
 )
 """The fields of a node's status that ``cluster status --json`` includes."""
 
@@ -236,6 +237,15 @@ def heat_of(part: Mapping[str, Any]) -> str:
     return f"  {range_of(part['start'], part['end'])}{size}" + (f"\n  {'; '.join(said)}" if said else "")
 
 
+def checks_of(checks: Mapping[str, Mapping[str, Any]]) -> Iterator[str]:
+    """Describe a partition's background checks: the ages of those that passed, and a line for each in trouble."""
+    if ages := [f"{name} {it['age_s']:,} s ago" for name, it in checks.items() if it["age_s"] is not None]:
+        yield f"  verified: {', '.join(ages)}"
+    for name, it in checks.items():
+        if it["overdue"] or it["problem"]:
+            yield f"  [yellow]check of its {name}: {escape(it['problem'] or 'overdue')}; run blackstart scrub[/]"
+
+
 def who_leads(rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()) -> str:
     """Describe each replication group's leader and load, ordered by table and key range."""
     leaders = {r["group"]: row["name"] for row in rows for r in row["replicas"] if r.get("leader")}
@@ -243,6 +253,7 @@ def who_leads(rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()) 
     standing = {r["group"]: r.get("log_replicas") for row in rows for r in row["replicas"] if r.get("leader")}
     known = {part["group"]: part for part in parts}
     dormant = {r["group"] for row in rows for r in row["replicas"] if r.get("children") or r.get("unborn")}
+    verified = {group: checks for row in rows for group, checks in (row.get("verified") or {}).items()}
     lines = []
     for table, _, name in sorted((table, known.get(name, {}).get("start", ""), name) for name, table in tables.items()):
         if name in dormant and name not in known:
@@ -253,4 +264,5 @@ def who_leads(rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()) 
             lines[-1] += f"  [yellow]log replicas on {', '.join(nodes)}[/]"
         if name in known:
             lines[-1] += heat_of(known[name])
+        lines += checks_of(verified.get(name, {}))
     return "\n".join(lines)

@@ -34,6 +34,8 @@ KNOBS: Final[dict[str, tuple[float, ...]]] = {
     "keep_secrets_s": (1.0, 12.0),
     "uncommitted_bytes": (400, 4000),
     "memory_bytes": (400_000,),
+    "copy_bytes_per_s": (100_000,),
+    "verify_factor": (1, 3),
 }
 """Small values for each field of :class:`cluster.node.config.Limits`."""
 SHARED_STREAM: Final = 25

@@ -13,6 +13,7 @@ from cluster.node.replicas.groups import GroupServices
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import Responder, Rpc
+from cluster.node.storage.backups.verifying import ArchiveCheck
 from cluster.node.storage.backups.worker import BackupWorker
 from cluster.node.storage.capacity.admission import Admission
 from cluster.node.storage.capacity.requests import admit_command
@@ -23,6 +24,7 @@ from cluster.node.storage.indexes.sender import IndexSender
 from cluster.node.storage.keyring import Keyring
 from cluster.node.storage.late_encryption import LateEncryption
 from cluster.node.storage.range_reads import RangeReads
+from cluster.node.storage.regions.verifying import RegionCheck
 from cluster.node.storage.restore import Restorer
 from cluster.node.storage.scrub_service import ScrubService
 from cluster.node.storage.shapes import ShapeServices
@@ -31,6 +33,7 @@ from cluster.node.storage.splits.service import SplitService
 from cluster.node.storage.streams.service import StreamService
 from cluster.node.storage.transaction_participant import TransactionParticipant
 from cluster.node.storage.ttl import Expirer
+from cluster.node.storage.verification import Check, Verification
 from cluster.world import World
 
 if TYPE_CHECKING:
@@ -54,10 +57,12 @@ class StorageNode:
         self.propagator = IndexSender(terms)
         self.index_rows = IndexReceiver(terms, self.admission)
         self.backfills = Backfills(terms)
-        self.scrubber = ScrubService(self.host, self.services.disk_scrub)
         self.archiver = None if world.objects is None or config.archive is None else Archiver(self.host, world.objects)
         self.restorer = None if world.objects is None or config.archive is None else Restorer(terms, world.objects)
         self.backup_worker = BackupWorker(self.host, self.keyring)
+        checks: dict[str, Check] = {"archive": ArchiveCheck(self.backup_worker.workbench)} if self.archiver else {}
+        self.verification = Verification(terms, checks | {"regions": RegionCheck()})
+        self.scrubber = ScrubService(self.host, self.services.disk_scrub, self.verification)
         self.expirer = Expirer(terms)
         TransactionParticipant(self.host, self.admission)
         self.streams = StreamService(self.host, self.keyring, self.archiver.spool if self.archiver else None)
@@ -95,6 +100,7 @@ class StorageNode:
             "replicas": self.services.status(),
             "log_replicas": self.host.log_replicas.status(),
             "scrub": self.scrubber.status(),
+            "verified": self.verification.status(),
             "archived": self.archiver.status() if self.archiver is not None else None,
         }
 

@@ -2,8 +2,8 @@
 
 Two things go round for ever. The disk: every page and every batch of the log is read past the caches
 (:mod:`cluster.node.replicas.scrub_disk`). And the rows: of each group that is led here the replicas are compared at a
-barrier, and one that differs is healed from those that agree, and looked at again. Comparing with a copy built from the
-archive is for the scrub on demand, which has the time.
+barrier, and one that differs is healed from those that agree, and looked at again. The archive and other regions follow
+(:mod:`.verification`).
 
 A comparison counts only if every replica gave its digest. Any other is reported as ``scrub-incomplete`` and repeated
 after the usual interval, with twice the time if a replica was still working on its digest.
@@ -17,6 +17,7 @@ from cluster.core.probes import probe
 from cluster.node.replicas.answers import replica_of
 from cluster.node.rpc import RpcError
 from cluster.node.storage.scrub_group import DIGEST_S, ReplicaDifference, Scrubbed, scrub_group
+from cluster.node.storage.verification import Verification
 
 if TYPE_CHECKING:
     from cluster.node.replicas.host import ReplicaHost
@@ -25,8 +26,6 @@ if TYPE_CHECKING:
 
 REST_S = 1.0
 """Between two rounds over the disk."""
-IDLE_FACTOR = 60
-"""A group without writes is compared so many times more rarely: each comparison adds a segment to its archive."""
 DIGEST_MAX_S = 1200.0
 """The limit of the doubling: a node compares one group at a time, and the others wait."""
 
@@ -34,14 +33,13 @@ DIGEST_MAX_S = 1200.0
 class ScrubService:
     """Runs a node's background scrub and scrub RPCs. Implements :class:`.scrub_group.ScrubCalls`."""
 
-    def __init__(self, host: ReplicaHost, disk: DiskScrub) -> None:
+    def __init__(self, host: ReplicaHost, disk: DiskScrub, verification: Verification) -> None:
+        self._verification = verification
         self._host = host
         self._disk = disk
         self._config = host.config.scrub
         self._compared: dict[str, tuple[float, float, int]] = {}
         """By group: when its last comparison ended, the interval until the next, and the slot at that time."""
-        self._verified: dict[str, float] = {}
-        """By group: when this node last found its replicas equal, or else first led it."""
         self._retries: dict[str, float] = {}
         """By group whose last comparison was incomplete: the seconds for each digest of the next one."""
         self.rounds = 0
@@ -52,8 +50,7 @@ class ScrubService:
         """For the node's metrics. It is not in :meth:`status`, which is sent to nodes of other releases."""
         host.on_gone.append(lambda group: self._compared.pop(group, None))
         host.on_gone.append(lambda group: self._retries.pop(group, None))
-        host.on_gone.append(lambda group: self._verified.pop(group, None))
-        host.terms.on_change.append(lambda term: self._verified.setdefault(term.spec.group, term.world.now()))
+        host.on_gone.append(verification.forget)
         rpc = host.rpc
         rpc.register_async("scrub-leaves", self._on_leaves, dict[str, Any])
         rpc.register_async("scrub-watch", self._on_watch, dict[str, Any])
@@ -72,10 +69,6 @@ class ScrubService:
             "compared": self.compared,
             "found": self.found,
         }
-
-    def age_s(self) -> float:
-        """The longest that any group led here has gone without a comparison that found its replicas equal."""
-        return max((self.now() - self._verified[group] for group in self._host.terms.current), default=0.0)
 
     # --- answering ---
 
@@ -147,7 +140,7 @@ class ScrubService:
         if group in self._compared:
             ended, wait_s, slot = self._compared[group]
             idle = replica.applied <= slot and group not in self._retries
-            if self.now() < ended + wait_s * (IDLE_FACTOR if idle else 1):
+            if self.now() < ended + (self._verification.interval_s(group) if idle else wait_s):
                 return False
         return replica.serving and bool(replica.spec.table) and not replica.group.config.joint
 
@@ -168,7 +161,8 @@ class ScrubService:
         if result.error is None and not result.missing:
             self.compared += 1
             if not result.unsettled and all(it.healed_s is not None for it in result.differences):
-                self._verified[group] = self.now()
+                digest = None if result.differences else replica.digests.get(result.slot)
+                self._verification.replicas_agree(group, digest)
         else:
             self.incomplete += 1
             busy = any(answer.busy for answer in result.answers)

@@ -15,7 +15,7 @@ from cluster.core.capacity import scaling
 from cluster.core.items import pack_image
 from cluster.core.keys import encode_hash
 from cluster.core.regions.versions import DELETED, TOMBSTONE_GRACE_S, VERSION
-from cluster.node.config import Limits, Region
+from cluster.node.config import Limits, Region, ScrubConfig
 from cluster.node.process import Node
 from cluster.node.storage.regions import sweep
 from cluster.sim import deploy
@@ -35,7 +35,9 @@ ZONES = {"east": "abc", "west": "def", "south": "ghi"}
 class Regions:
     """Regions of three storage nodes and one of each other role. ``east`` has the table ``things``."""
 
-    def __init__(self, count: int = 2, limits: Limits | None = None, **table: Any) -> None:
+    def __init__(
+        self, count: int = 2, limits: Limits | None = None, scrub: ScrubConfig | None = None, **table: Any
+    ) -> None:
         self.sim, self.nodes = Simulation(1), dict[str, Node]()
         self.names = list(ZONES)[:count]
         regions = tuple(Region(name, tuple(ZONES[name]), dict.fromkeys(self.names, 0.03)) for name in self.names)
@@ -44,7 +46,7 @@ class Regions:
         deploy.start(
             self.sim,
             self._run,
-            [msgspec.structs.replace(c, regions=regions) for c in deploy.configs(1, peers, limits=limits)],
+            [msgspec.structs.replace(c, regions=regions) for c in deploy.configs(1, peers, limits=limits, scrub=scrub)],
         )
         self._clients = {
             name: SimClient(self.sim, f"client-{zones[0]}", f"router-{zones[0]}") for name, zones in ZONES.items()
@@ -291,6 +293,25 @@ def test_the_scrub_names_items_that_differ_between_regions() -> None:
         "item 'a' is not in west",
         "item 'b' differs under the same version",
     ]
+
+
+def test_regions_are_compared_in_the_background():
+    it = Regions(limits=Limits(verify_factor=2, scan_rows=2), scrub=ScrubConfig(1 << 20, 1.0)).everywhere()
+
+    def check(region):
+        (leader,) = it.leaders(region)
+        return it.nodes[leader.host.name].status()["verified"][leader.spec.group]["regions"]
+
+    async def damage():
+        await it.leaders("west")[0].write([(max(encode_hash("S", key) for key in "abcde"), None)])
+
+    it.write("east", a="1", b="2", c="3", d="4", e="5")
+    it.sim.run_for(2)
+    it.until(lambda: check("east")["age_s"] == 0)
+    it.sim.run(damage())
+    it.until(lambda: "in west" in check("east")["problem"] and "in east" in check("west")["problem"])
+    it.write("east", a="6", b="6", c="6", d="6", e="6")
+    it.until(lambda: not check("east")["problem"])
 
 
 def test_what_is_refused() -> None:

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Mapping
 from typing import NamedTuple
 
-from cluster.core.archive import ChainOwner, Manifest
+from cluster.core.archive import ChainOwner, Damaged, Manifest
 from cluster.core.backups.cut import Cut, Family
 from cluster.core.items import stamped
 from cluster.core.keys import local_number
 from cluster.core.partition.memtable import Write
 from cluster.core.side import TXN, is_side, rest
-from cluster.core.splits.lineage import Range, inherited
+from cluster.core.splits.lineage import Range, inherited, is_child
 from cluster.core.transactions import unpack_pending
 from cluster.node.storage.backups.archived_log import ArchivedLog, Page
 from cluster.node.storage.backups.sorting import Run, WriteSorter, merge
@@ -87,8 +87,10 @@ class Replay:
             base = await log.base(begin.get(group.group, 0))
             legs.insert(0, _Leg(log, base, self._cut.upto.get(group.group, 0)))
             birth = self._family.birth(group.group)
-            if base is not None or birth is None:
+            if base is not None or not is_child(group.group):
                 return legs
+            if birth is None:
+                raise Damaged(f"the archive lacks the beginning of partition {group.group}")
             group = birth.parent
 
     async def _entries(self, legs: list[_Leg]) -> AsyncIterator[tuple[int, list[Write]]]:

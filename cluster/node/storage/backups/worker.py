@@ -160,8 +160,11 @@ class BackupWorker:
         one ran twice, the slower run could still be filling a group when the table already serves."""
         return next((one for one in self._running.values() if one.ended is None and one.task == task), None)
 
+    def workbench(self, scratch: str, *, urgent: bool = False) -> Workbench:
+        return Workbench(self._host, self._keyring, None if urgent else self._pacer, scratch)
+
     def _begin(self, number: int, task: tasks.Task, urgent: bool) -> _Running:
-        bench = Workbench(self._host, self._keyring, None if urgent else self._pacer, f"{self._scratch}/{number}-")
+        bench = self.workbench(f"{self._scratch}/{number}-", urgent=urgent)
         bench.listings = self._listings
         running = _Running(bench, task)
         self._watch(running, self._world.spawn(self._run(running, urgent), "backup-task"))

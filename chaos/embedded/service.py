@@ -7,7 +7,6 @@ handled between two simulation steps, and may itself advance the simulation.
 from __future__ import annotations
 
 import contextlib
-import gc
 import os
 import secrets
 import sys
@@ -34,6 +33,7 @@ from cluster.node.config import Limits, Peer, load
 from cluster.node.metrics import NodeMetrics, scraped
 from cluster.node.process import Node
 from cluster.node.router.node import Router
+from cluster.real.memory import keep_heap_small, release_memory
 from cluster.runtime import embedded, state
 from cluster.sim.collector import rare_collections
 from cluster.sim.deploy import grow, start
@@ -57,13 +57,14 @@ RESTART_S: Final = 1.0
 IN_FLIGHT_S: Final = 0.001
 """Delay before a fault, so that even the first finds syncs in flight."""
 SEED_BITS: Final = 32
-DROPS_PER_COLLECTION: Final = 16
-"""A dropped table leaves a few hundred kilobytes of cyclic garbage, and automatic collections are rare here
+DROPS_PER_COLLECTION: Final = 200
+"""A removed replica leaves tens of kilobytes of cyclic garbage, and automatic collections are rare here
 (:mod:`cluster.sim.collector`)."""
 LIMITS: Final = Limits(
-    log_segment_bytes=2 << 20, checkpoint_log_bytes=1 << 20, tail_step_bytes=64 << 10, tail_steps=8
+    log_segment_bytes=2 << 20, checkpoint_log_bytes=1 << 20, tail_step_bytes=64 << 10, tail_steps=8,
+    checkpoint_s=1.0, flush_bytes=1 << 20, cache_bytes=2 << 20, open_trees=32,
 )  # fmt: skip
-"""A fraction of what real nodes keep of their logs, since all of this is in the memory of one process."""
+"""A fraction of what real nodes keep of their logs and rows, since all of this is in the memory of one process."""
 
 _to_json = msgspec.json.Encoder(enc_hook=str).encode
 
@@ -141,6 +142,7 @@ class Service:
     def start(self) -> None:
         """Start the cluster and wait until it is available. See :mod:`cluster.runtime.embedded` for access."""
         record, sim = self.record, self.sim
+        keep_heap_small()
         configs = [load(record.config_of(name).read_bytes()) for name in record.nodes]
         replace = msgspec.structs.replace
         self._configs = [replace(it, limits=replace(LIMITS, memory_bytes=it.limits.memory_bytes)) for it in configs]
@@ -246,6 +248,10 @@ class Service:
         lines: dict[str, list[bytes]] = {}
         for event in self.sim.take_events() if self._faults is None else self._faults.take_events():
             lines.setdefault(str(event["node"]), []).append(_to_json(event) + b"\n")
+            self._drops += event["event"] == "replica-destroyed"
+        if self._drops >= DROPS_PER_COLLECTION:
+            self._drops = 0
+            release_memory()
         for node, said in lines.items():
             with contextlib.suppress(OSError), self.record.events_of(node).open("ab") as file:
                 file.writelines(said)
@@ -261,9 +267,6 @@ class Service:
         if access_key == self.record.access_key:
             raise InputError("that is the cluster's own key", hint="Its tables are deleted one by one.")
         self.accounts.resume_ttl(access_key)
-        if self._drops >= DROPS_PER_COLLECTION:  # not right after a drop: storage nodes let go of it a moment later
-            self._drops = 0
-            gc.collect()
         return sum(self._drop_in(region, access_key) for region in self.condition.regions)
 
     def _drop_in(self, region: str, access_key: str) -> int:
@@ -274,7 +277,6 @@ class Service:
                 self._let_run(left_s + LOOK_S, answer.done)
                 error = answer.exception() if answer.done() else None
                 if answer.done() and error is None:
-                    self._drops += 1
                     return int(answer.result())
                 problem = f"{acting[0]} answered {error}" if error is not None else f"{acting[0]} did not answer"
             self._let_run(GLANCE_S, lambda: False)

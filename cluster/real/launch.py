@@ -14,9 +14,11 @@ import time
 from pathlib import Path
 from typing import Any
 
+from cluster.core.partition.budget import PAGE_SHARE
 from cluster.node.config import NodeConfig, load
 from cluster.node.metrics import NodeMetrics
 from cluster.node.process import Node
+from cluster.real.memory import keep_heap_small
 from cluster.real.open_files import raise_open_files_limit
 from cluster.real.scheduling import BatchScheduling
 from cluster.real.world import RealWorld
@@ -70,9 +72,11 @@ async def serve(config: NodeConfig) -> None:
     node = Node(world, config, usage)
     install_plant(config, node)
     if config.role == "storage":
-        from cluster.real.memory import limit_memory
+        import apsw
 
-        limit_memory(config.limits.memory_bytes)
+        # For the whole process, and so not for simulated nodes, which share one.
+        apsw.soft_heap_limit(int(config.limits.memory_bytes * PAGE_SHARE))
+        keep_heap_small()
     stopped = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
     # A signal that is ignored by default: it may come while the node starts.

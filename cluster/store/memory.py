@@ -172,6 +172,8 @@ class Content:
             if self.lost_at is None:
                 self.synced_end = max(self.synced_end, offset + size)
         del self.pending[:count]
+        if not self.pending and self.lost_at is None and self._durable == self._data:
+            self._durable, self._synced = None, self.size  # a B-tree at rest is held once, not twice
         return written
 
     def lose(self, count: int) -> None:

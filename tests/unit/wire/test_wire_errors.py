@@ -83,3 +83,13 @@ def test_an_item_of_millions_of_values_is_refused_before_it_is_decoded() -> None
     assert read_body(widest, one_item=True)
     with pytest.raises(ApiError, match="Item size has exceeded"):
         read_body(widest * 4, one_item=True)
+
+
+@pytest.mark.parametrize(
+    "request_of", [b'{"RequestItems":{"t":[%s]}}', b'{"RequestItems":{"t":{"Keys":[%s]}}}', b'{"TransactItems":[%s]}']
+)
+def test_the_limit_on_values_holds_for_each_item_of_a_batch(request_of):
+    item = b'{"v":{"S":"%s"}}'
+    assert read_body(request_of % b",".join([item % (b"," * 400_000)] * 4))
+    with pytest.raises(ApiError, match="Item size has exceeded"):
+        read_body(request_of % (item % (b"," * 1_600_000)))

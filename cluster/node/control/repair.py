@@ -15,18 +15,21 @@ from contextlib import suppress
 
 import msgspec
 
+from cluster.core.control import moves
+from cluster.core.control.moves import FleetView, GroupView, Loss, Move
 from cluster.core.paxos import causes
-from cluster.core.placement import Candidate, crowded, replacement, share, spread, weighted
+from cluster.core.placement import Candidate, crowded, replacement, share, weighted
 from cluster.core.slowness import GroupState
 from cluster.core.splits.lineage import is_child
 from cluster.node.control.catalog import FILLING, IN_TRANSITION, SYSTEM_GROUP, Catalog, GroupRecord, Placed, Swap
+from cluster.node.control.concurrency import for_each
 from cluster.node.control.state import ControlState
+from cluster.node.replicas.reports import Report
 from cluster.node.rpc import RpcError
 
 GIVEN_UP_AFTER_S = 5.0
 CHANGE_TIMEOUT_S = 5.0
 CREATE_TIMEOUT_S = 2.0
-SWAPS_PER_STEP_MAX = 4
 
 
 class Repair:
@@ -48,56 +51,69 @@ class Repair:
         as_of = self._state.as_of(placement=True)
         if as_of == self._nothing_to_do:
             return
-        self._missing = {key: since for key, since in self._missing.items() if key[0] in catalog.groups}
+        self._missing = {key: since for key, since in self._missing.items() if _is_known(catalog, *key)}
         swaps = {(name, it.swap.add.replica) for name, it in catalog.groups.items() if it.swap is not None}
         self._asked = {key: call for key, call in self._asked.items() if key in swaps}
-        moved = 0
-        for name in sorted(catalog.groups):
-            group = catalog.groups.get(name)
-            if group is None or moved >= SWAPS_PER_STEP_MAX:
-                continue
-            if group.swap is not None:
-                # Groups without a leader may wait for ever, and must not keep the others from being repaired.
-                moved += self._state.fleet.leading(name) is not None
-                await self._advance(group, group.swap)
-            else:
-                lost, why = self._lost(group)
-                if lost is not None:
-                    moved += await self._begin(group, lost, self._successor(group, lost), why)
-                else:
-                    moved += await self._spread(group) or await self._leave(group)
-        if not moved and not await self._leave_slow():
-            await self._come_back()
-        cleared = await self._clear_away()
-        if not moved and not cleared and self._is_whole(catalog):
+        busy = [(group, group.swap) for _, group in sorted(catalog.groups.items()) if group.swap is not None]
+        await for_each(busy, lambda it: self._advance(*it))
+        idle = [self._view(group) for _, group in sorted(catalog.groups.items()) if group.swap is None]
+        await for_each(moves.plan(idle, self._fleet_view()), self._carry_out)
+        if not any(group.swap for group in catalog.groups.values()) and not await self._leave_slow():
+            await self._end_filling()
+        littered = [report for report in self._state.fleet.alive() if self._unknown(report)]
+        await for_each(littered, self._clear_away)
+        if not busy and not littered and self._is_whole(catalog):
             self._nothing_to_do = as_of
+
+    def _view(self, group: GroupRecord) -> GroupView:
+        members, (lost, why) = [member.candidate for member in group.members], self._lost(group)
+        if lost is None:
+            healthy = group.group != SYSTEM_GROUP and self._all_well(group)
+            return GroupView(group.group, members, None, healthy, self.can_move(group))
+        role = "autoadmin" if group.group == SYSTEM_GROUP else "storage"
+        # A group that lacks a member takes a drained node rather than none.
+        choices = [self._state.candidates(role, drained=drained) for drained in (False, True)]
+        return GroupView(group.group, members, Loss(lost.candidate, why, choices))
+
+    def _fleet_view(self) -> FleetView:
+        catalog, fleet, candidates = self._state.acting(), self._state.fleet, self._state.candidates()
+        load, under_way = Counter(catalog.load()), 0
+        for group in catalog.groups.values():
+            if swap := group.swap:
+                load.subtract(member.node for member in group.members if member.replica == swap.remove)
+                # One without a leader or a target may wait for long, and must not keep the others from being repaired.
+                led = fleet.leading(group.group) or self._lost(group)[0] is None  # reports lag behind elections
+                under_way += bool(led and fleet.report(swap.add.node))
+        filling = [it for it in candidates if it.node in catalog.drains and catalog.drains[it.node].back]
+        return FleetView(candidates, load, self._state.config.capacity.weights, catalog.drained, filling, under_way)
+
+    async def _carry_out(self, move: Move) -> None:
+        group = self._state.acting().groups[move.group]
+        if move.why == moves.BALANCE:
+            added = any(peer.added and peer.name == move.target.node for peer in self._state.config.peers)
+            why = "a node was added" if added else "a node is drained no more"
+            await self.move(group, move.source, move.target, why)
+        else:
+            await self._begin(group, move.source, move.target, move.why)
 
     def _is_whole(self, catalog: Catalog) -> bool:
         """Whether every replica is where it should be, as far as is known, and no node is waited for."""
         there = all(self._state.fleet.report(node) is not None for node in catalog.load())
         return there and not (self._missing or catalog.drains or any(it.swap for it in catalog.groups.values()))
 
-    async def _clear_away(self) -> bool:
-        """Destroy replicas that the catalog does not know: left behind by a replacement, or by a table deleted
-        meanwhile. Whether there were any. A node that does not answer is asked for one of them: it may just have died,
-        and everything else waits."""
-        catalog, found = self._state.acting(), False
-        for report in self._state.fleet.alive():
-            for replica in report.replicas:
-                group = catalog.groups.get(replica.group)
-                known = {m.replica for m in group.members} if group is not None else set()
-                if group is not None and group.swap is not None:
-                    known.add(group.swap.add.replica)
-                if replica.replica in known or replica.group == SYSTEM_GROUP:
-                    continue
-                plan, found = (catalog.version, replica.group, replica.replica), True
-                try:
-                    await self._state.rpc.call(report.node, "destroy-replica", plan, CREATE_TIMEOUT_S)
-                except RpcError as error:
-                    if error.code == "timeout":
-                        break
-                    # Whatever was refused is reported again.
-        return found
+    def _unknown(self, report: Report) -> list[tuple[str, int]]:
+        """A node's replicas that the catalog does not know: left behind by a replacement, or by a deleted table."""
+        catalog, held = self._state.acting(), ((it.group, it.replica) for it in report.replicas)
+        return [key for key in held if key[0] != SYSTEM_GROUP and not _is_known(catalog, *key)]
+
+    async def _clear_away(self, report: Report) -> None:
+        version = self._state.acting().version
+        for group, replica in self._unknown(report):
+            try:
+                await self._state.rpc.call(report.node, "destroy-replica", (version, group, replica), CREATE_TIMEOUT_S)
+            except RpcError as error:  # whatever stays is reported again
+                if error.code == "timeout":
+                    return
 
     def _lost(self, group: GroupRecord) -> tuple[Placed | None, str]:
         """Return a group member whose disk, node or replica is gone, and the reason. A quarantined replica is returned
@@ -133,14 +149,6 @@ class Repair:
         now = self._state.world.now()
         return now - self._missing.setdefault(key, now) > GIVEN_UP_AFTER_S
 
-    def _successor(self, group: GroupRecord, lost: Placed) -> Candidate | None:
-        role = "autoadmin" if group.group == SYSTEM_GROUP else "storage"
-        keep = [m.candidate for m in group.members if m.replica != lost.replica]
-        load = self._load()
-        found = replacement(self._state.candidates(role), load, keep, lost.candidate)
-        # A group that lacks a member takes a drained node rather than none.
-        return found or replacement(self._state.candidates(role, drained=True), load, keep, lost.candidate)
-
     def refuge(self, group: GroupRecord, member: Placed) -> Candidate | None:
         """Choose a new node for a replica on a drained or slow node; None if there is no room, so that it stays."""
         if group.group == SYSTEM_GROUP:
@@ -153,32 +161,10 @@ class Repair:
         report = self._state.fleet.replica(placed.node, group.group)
         return report is not None and report.replica == placed.replica
 
-    async def _spread(self, group: GroupRecord) -> bool:
-        """Move a replica out of a zone that holds two, once every member is well: one swap at a time."""
-        members = [m.candidate for m in group.members]
-        if group.group == SYSTEM_GROUP or not crowded(members) or not self._all_well(group):
-            return False
-        move = spread(self._state.candidates(), self._load(), members)
-        if move is None:
-            return False
-        leaving = next(m for m in group.members if m.candidate == move[0])
-        return await self._begin(group, leaving, move[1], "its zone held two")
-
-    async def _leave(self, group: GroupRecord) -> bool:
-        """Move a replica away from a drained node, once every member is well."""
-        drained = self._state.acting().drained
-        for member in group.members:
-            refuge = self.refuge(group, member) if member.node in drained else None
-            if refuge is not None and self._all_well(group):
-                return await self._begin(group, member, refuge, "its node is drained")
-        return False
-
     async def _leave_slow(self) -> bool:
-        """Move one replica away from a disk or a link that has been slow for long, while no other is being replaced."""
+        """Move one replica away from a disk or a link that has been slow for long."""
         catalog = self._state.acting()
         if not self._state.slowness.lasting(self._state.world.now()):
-            return False
-        if any(group.swap is not None for group in catalog.groups.values()):
             return False
         groups = [self._seen(group) for group in catalog.groups.values() if group.group != SYSTEM_GROUP]
         for name, node, slow in self._state.slowness.replacements(groups, self._state.world.now()):
@@ -186,7 +172,8 @@ class Repair:
             member = next(m for m in group.members if m.node == node)
             refuge = self.refuge(group, member)
             if refuge is not None:
-                return await self._begin(group, member, refuge, str(slow))
+                await self._begin(group, node, refuge, str(slow))
+                return True
         return False
 
     def _seen(self, group: GroupRecord) -> GroupState:
@@ -200,49 +187,18 @@ class Repair:
         whole = all_vote and not replica.joint and not replica.learners and self._all_well(group)
         return GroupState(group.group, members, report.node, whole)
 
-    async def _come_back(self) -> None:
-        """Nodes that were added, or are drained no more, get their share of replicas. A move is mostly round trips, so
-        a few go side by side, each of another group; the next ones begin when no replica is on its way."""
-        catalog = self._state.acting()
-        back = sorted(drain.node for drain in catalog.drains.values() if drain.back)
-        if not back or any(group.swap is not None for group in catalog.groups.values()):
-            return
-        there = {candidate.node: candidate for candidate in self._state.candidates()}
-        moves: dict[str, tuple[str, Candidate]] = {}
-        for node in back:
-            waits = self._plan_share(there[node], moves) if node in there else node.startswith("storage")
-            if not waits:
-                await self._state.commit(drop_drains=(node,))
-        made = (self._give(catalog.groups[name], source, target) for name, (source, target) in moves.items())
-        # Each is waited for, whatever becomes of the others: none may outlive this step.
-        for failure in await asyncio.gather(*made, return_exceptions=True):
-            if failure is not None:
-                raise failure
-
-    def _plan_share(self, target: Candidate, moves: dict[str, tuple[str, Candidate]]) -> bool:
-        """Plan replica moves to ``target``, as group: (source, target). Return whether it is below its fair share."""
+    async def _end_filling(self) -> None:
+        """Drop the records of added and undrained nodes that have their share of replicas."""
         catalog, weights = self._state.acting(), self._state.config.capacity.weights
-        load = Counter(catalog.load())
-        load.subtract(source for source, _ in moves.values())
-        lacks = False
-        for name in sorted(
-            name for table in catalog.tables.values() for name in table.groups if name in catalog.groups
-        ):
-            group = catalog.groups[name]
-            leaving = share(load, [m.candidate for m in group.members], target, weights)
-            if leaving is None:
-                continue
-            lacks = True
-            if len(moves) >= SWAPS_PER_STEP_MAX:
-                break
-            if name not in moves and self.can_move(group):
-                moves[name] = leaving.node, target
-                load.update({leaving.node: -1, target.node: 1})
-        return lacks
+        there = {candidate.node: candidate for candidate in self._state.candidates()}
 
-    async def _give(self, group: GroupRecord, source: str, target: Candidate) -> None:
-        added = any(peer.added and peer.name == target.node for peer in self._state.config.peers)
-        await self.move(group, source, target, "a node was added" if added else "a node is drained no more")
+        def lacks(target: Candidate) -> bool:
+            groups = (catalog.groups.get(name) for table in catalog.tables.values() for name in table.groups)
+            return any(share(catalog.load(), [m.candidate for m in it.members], target, weights) for it in groups if it)
+
+        for node in sorted(drain.node for drain in catalog.drains.values() if drain.back):
+            if not (lacks(there[node]) if node in there else node.startswith("storage")):
+                await self._state.commit(drop_drains=(node,))
 
     def can_move(self, group: GroupRecord) -> bool:
         """Whether a replica of a group may move for no better reason than balance."""
@@ -260,7 +216,7 @@ class Repair:
                 await self._state.rpc.call(source, "transfer", plan, CHANGE_TIMEOUT_S)
             if self._state.acting().groups.get(group.group) != group or not self.can_move(group):
                 return
-        await self._begin(group, next(m for m in group.members if m.node == source), target, why)
+        await self._begin(group, source, target, why)
 
     def _load(self) -> Mapping[str, float]:
         return weighted(self._state.acting().load(), self._state.config.capacity.weights)
@@ -268,10 +224,9 @@ class Repair:
     def _all_well(self, group: GroupRecord) -> bool:
         return all(self._state.fleet.report(member.node) is not None for member in group.members)
 
-    async def _begin(self, group: GroupRecord, lost: Placed, chosen: Candidate | None, why: str) -> bool:
-        """Record a replica replacement, then take its first step. Return False if there is no target node."""
-        if chosen is None:
-            return False
+    async def _begin(self, group: GroupRecord, source: str, chosen: Candidate, why: str) -> None:
+        """Record the replacement of the replica on ``source``, then take its first step."""
+        lost = next(member for member in group.members if member.node == source)
         add = Placed(group.next_replica, chosen.node, chosen.az, chosen.rack, chosen.disk)
         swap = Swap(add, lost.replica)
         record = msgspec.structs.replace(group, swap=swap, next_replica=group.next_replica + 1)
@@ -279,7 +234,6 @@ class Repair:
         self._state.world.event("replacement-began", group=group.group, lost=lost.node, replica=lost.replica,
                                 successor=add.node, successor_replica=add.replica, why=why)  # fmt: skip
         await self._advance(record, swap)
-        return True
 
     async def _advance(self, group: GroupRecord, swap: Swap) -> None:
         fleet, key = self._state.fleet, (group.group, swap.add.replica)
@@ -360,3 +314,9 @@ class Repair:
                                 replica=swap.add.replica, voter=not out)  # fmt: skip
         if not out:
             await self._state.push_map()
+
+
+def _is_known(catalog: Catalog, name: str, replica: int) -> bool:
+    group = catalog.groups.get(name)
+    placed = [*group.members, *([group.swap.add] if group.swap else [])] if group is not None else []
+    return any(member.replica == replica for member in placed)

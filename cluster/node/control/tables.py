@@ -41,6 +41,7 @@ from cluster.node.control.access.resource_policies import POLICY_ANSWERS, first_
 from cluster.node.control.backups.requests import BackupRequests
 from cluster.node.control.backups.supervisor import JobSupervisor
 from cluster.node.control.catalog import CREATING, FILLING, Catalog, GroupRecord, Placed, TableRecord
+from cluster.node.control.concurrency import for_each
 from cluster.node.control.counts import described
 from cluster.node.control.fleet import SILENT_AFTER_S
 from cluster.node.control.index_lifecycle import IndexLifecycle, activated, entries, first_shape
@@ -242,11 +243,10 @@ class TableWork:
 
     async def step(self) -> None:
         """Take every table in transition one step further."""
-        for record in list(self._state.acting().tables.values()):
-            if record.status in (CREATING, RESTORING):
-                await self._make(record)
-            elif record.status == "DELETING" and stream_settled(self._state.acting(), record):
-                await self._unmake(record)
+        catalog = self._state.acting()
+        await for_each([it for it in catalog.tables.values() if it.status in (CREATING, RESTORING)], self._make)
+        doomed = [it for it in catalog.tables.values() if it.status == "DELETING" and stream_settled(catalog, it)]
+        await for_each(doomed, self._unmake)
         await self._changes.step()
         await self._jobs.step()
 

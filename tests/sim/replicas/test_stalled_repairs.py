@@ -6,7 +6,7 @@ from chaos.explore.cluster import ExploredCluster
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.injections import INJECTIONS
 from chaos.explore.scenario import Action, Scenario
-from cluster.node.control.repair import SWAPS_PER_STEP_MAX
+from cluster.core.control.moves import REPAIRS_MAX
 from cluster.node.control.state import ControlState
 from cluster.node.replicas.groups import GroupServices
 
@@ -32,7 +32,7 @@ def test_the_only_voter_of_the_second_zone_is_replaced(monkeypatch, new_leader, 
 
 
 def test_groups_without_a_quorum_do_not_use_up_the_repairs_of_a_step():
-    with ExploredCluster(Scenario(seed=1, storage=3, partitions=SWAPS_PER_STEP_MAX + 1), None) as cluster:
+    with ExploredCluster(Scenario(seed=1, storage=3, partitions=REPAIRS_MAX + 1), None) as cluster:
         sim = cluster.sim
         cluster.deploy()
         *lost, last = cluster.groups()
@@ -48,12 +48,12 @@ def test_groups_without_a_quorum_do_not_use_up_the_repairs_of_a_step():
 
 def test_a_table_is_created_while_replicas_are_being_copied(monkeypatch):
     monkeypatch.setattr(GroupServices, "_caught_up", lambda *_: False)
-    with ExploredCluster(Scenario(seed=1, storage=3, partitions=SWAPS_PER_STEP_MAX, tables=True), None) as cluster:
+    with ExploredCluster(Scenario(seed=1, storage=3, partitions=REPAIRS_MAX, tables=True), None) as cluster:
         sim = cluster.sim
         cluster.deploy()
         sim.crash("storage-c1")
         sim.restart("storage-c1", wipe=True)
-        sim.run_until(lambda: sim.count("replacement-began") == SWAPS_PER_STEP_MAX, 3)
+        sim.run_until(lambda: sim.count("replacement-began") == REPAIRS_MAX, 3)
         active = sim.count("table-active")
         ExploredFaults(cluster, INJECTIONS).apply(1, Action("make-table", 0, 0, [], {"pick": 0}))
         sim.run_until(lambda: sim.count("table-active") > active, 1)

@@ -53,7 +53,8 @@ def _regions(term: Term) -> list[str]:
 async def _differences(term: Term, region: str, start: bytes) -> tuple[dict[bytes, Any], bytes | None]:
     """The differing items in the page from a key on, and the next key, or None at the end of the partition."""
     rpc, spec = term.rpc, term.spec
-    memds = term.world.rng.choice(term.config.abroad(region, "memds"))
+    nodes = term.config.abroad(region, "memds")
+    memds = nodes[term.world.rng.randrange(0, len(nodes))]
     _, routes = await rpc.start(memds, "lookup", [(spec.table, start)], CALL_TIMEOUT_S, _routes)
     if not routes or not (route := routes[0][1]).leader:
         raise RpcError("no-leader", region)

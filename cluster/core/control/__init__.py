@@ -1,0 +1,1 @@
+"""The decisions of the control plane, as functions of what it knows."""

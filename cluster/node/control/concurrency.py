@@ -1,0 +1,27 @@
+"""Independent parts of one pass of the control loop run concurrently, so that their timeouts do not add up."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TypeVar
+
+AT_ONCE = 8
+
+T = TypeVar("T")
+
+
+async def for_each(items: Sequence[T], work: Callable[[T], Awaitable[object]]) -> None:
+    """Raises the first failure only when all work has ended: none may outlive the pass."""
+    left = iter(items)
+
+    async def worker() -> None:
+        for item in left:
+            await work(item)
+
+    if len(items) < 2:
+        await worker()
+        return
+    for failure in await asyncio.gather(*(worker() for _ in items[:AT_ONCE]), return_exceptions=True):
+        if failure is not None:
+            raise failure

@@ -1,0 +1,31 @@
+"""Which replicas the control plane moves, and in which order."""
+
+from collections import Counter
+
+from cluster.core.control.moves import MOVES_MAX, FleetView, GroupView, Loss, Move, plan
+from cluster.core.placement import Candidate
+
+A1, A2, A3, B1, B2, C1 = (Candidate(name, name[0], name, name) for name in ("a1", "a2", "a3", "b1", "b2", "c1"))
+GROUPS = [GroupView(f"g{number}", [A1, B1, C1]) for number in range(6)]
+FLEET = FleetView([A2, A3, B1, B2, C1], dict.fromkeys(("a1", "b1", "c1"), 6), {})
+
+
+def test_a_drain_spreads_its_moves_and_keeps_to_the_limit():
+    assert plan(GROUPS, FLEET) == []
+    assert Counter(move.target for move in plan(GROUPS, FLEET._replace(drained=["a1"]))) == {A2: 2, A3: 2}
+    assert len(plan(GROUPS, FLEET._replace(drained=["a1"], under_way=MOVES_MAX - 1))) == 1
+
+
+def test_a_lost_replica_does_not_wait_for_a_drain_and_takes_a_drained_node_if_it_must():
+    lost = GroupView("z", [A1, B1, C1], Loss(B1, "gone", [[A2], [A2, B2]]))
+    assert plan([*GROUPS, lost], FLEET._replace(drained=["a1"], under_way=MOVES_MAX)) == [Move("z", "b1", B2, "gone")]
+
+
+def test_a_group_that_lacks_a_member_gives_up_no_other():
+    groups = [GROUPS[0]._replace(loss=Loss(C1, "gone", [[A2]])), GROUPS[1]._replace(healthy=False)]
+    assert plan(groups, FLEET._replace(drained=["a1"], filling=[B2])) == []
+
+
+def test_an_added_node_gets_its_share_and_no_more():
+    groups = [GROUPS[0]._replace(settled=False), *GROUPS[1:]]
+    assert [move.group for move in plan(groups, FLEET._replace(filling=[B2]))] == ["g1", "g2", "g3"]

@@ -166,7 +166,7 @@ class Witness:
     def _watch_router(self, router: Router) -> None:
         ask_leader = router.dispatch.ask_leader
 
-        def asking(table: CachedTable, key: bytes, method: str, params: Any, *more: Any, **options: Any) -> Any:
+        def asking(table: CachedTable, key: bytes, method: Any, params: Any, *more: Any, **options: Any) -> Any:
             if isinstance(params, PrepareItems) and not (known := self._account(owner_of(table.table.name))).too_large:
                 known.transactions |= {(each.key, params.stamp): origin_of(each) for each in params.commands}
             return ask_leader(table, key, method, params, *more, **options)

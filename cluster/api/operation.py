@@ -123,13 +123,6 @@ class Services(Protocol):
         ``rest`` of the returned :class:`RangePage` is the range that remains to be read."""
         ...
 
-    async def ask_leader(
-        self, table: ServedTable, key: bytes, method: str, params: Any, result: type[T], *, again: bool
-    ) -> T:
-        """Call ``method`` with ``(group, params)`` at the leader of ``key``'s group; its answer as ``result``.
-        ``again``: it may be repeated after a silence, which a read may and a write may not."""
-        ...
-
     async def transact_write(
         self, actions: Sequence[tuple[ServedTable, Command]], token: str, digest: str
     ) -> WriteResult:

@@ -89,7 +89,7 @@ class Shape(NamedTuple):
     """The data key with which its items are encrypted. From format 4 on."""
 
     @property
-    def written(self) -> tuple[Any, ...]:
+    def written(self) -> Any:
         """The schema's stored and wire form: omits an unset ``envelope``, as older formats reject unknown fields."""
         return self[:-1] if self.envelope is None else self
 

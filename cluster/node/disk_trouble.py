@@ -24,6 +24,7 @@ from contextlib import suppress
 from typing import Any
 
 from cluster.core.paxos import causes
+from cluster.node import calls
 from cluster.node.rpc import Rpc
 from cluster.store.wal import RESERVE, ROOM_TO_RETURN, lack_of_room
 from cluster.world import DiskFailed, World
@@ -60,7 +61,7 @@ class DiskTrouble:
         self._notice(self._ask(RESERVE))
         if not self.what:
             return
-        self._rpc.only("status")
+        self._rpc.only(calls.STATUS)
         while what := await self._world.offload(self._ask, ROOM_TO_RETURN):
             self._notice(what)
             await self._world.sleep(LOOK_S)
@@ -80,7 +81,7 @@ class DiskTrouble:
             with suppress(DiskFailed):  # it cannot close its log
                 await self._stop(causes.DISK)
         else:
-            self._rpc.only("status")
+            self._rpc.only(calls.STATUS)
             await world.sleep(LOOK_S)  # a proof was given, but recovery asked for more
         world.restart(why)
 

@@ -9,6 +9,7 @@ from typing import Any
 from zlib import crc32
 
 from cluster.core.admission import GlobalBucket
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.rpc import Responder, Rpc
 from cluster.world import World
@@ -28,7 +29,7 @@ class GlobalAdmissionControl:
         self._world = world
         self._tables: dict[str, tuple[GlobalBucket, GlobalBucket]] = {}
         self._vended = 0
-        rpc.register("vend", self._vend, list[tuple[str, float, float, float, float]])
+        rpc.register(calls.VEND, self._vend, list[tuple[str, float, float, float, float]])
 
     async def start(self) -> None:
         """Do nothing at startup: admission control serves from memory."""

@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.access.directory import CustomerKey, Directory, Envelope, User
+from cluster.node import calls
 from cluster.node.access.vault import Vault
 from cluster.node.config import NodeConfig
 from cluster.node.rpc import Responder, Rpc, RpcError
@@ -40,13 +41,13 @@ class IdentityService:
         self._pulling = asyncio.Lock()
         self._pulls = 0
         self._asked = 0
-        rpc.register("secret", self._secret, str)
-        rpc.register("directory", lambda sender, _, responder: responder.reply(self._directory))
-        rpc.register_async("access-changed", self._changed, tuple[int, list[str]])
-        rpc.register_async("principal", self._principal, tuple[int, str])
-        rpc.register_async("new-secret", self._new_secret, str)
-        rpc.register_async("wrap", self._wrap, tuple[str, Envelope | None])
-        rpc.register_async("unwrap", self._unwrap, tuple[int, Envelope])
+        rpc.register(calls.SECRET, self._secret, str)
+        rpc.register(calls.DIRECTORY, lambda sender, _, responder: responder.reply(self._directory))
+        rpc.register_async(calls.ACCESS_CHANGED, self._changed, tuple[int, list[str]])
+        rpc.register_async(calls.PRINCIPAL, self._principal, tuple[int, str])
+        rpc.register_async(calls.NEW_SECRET, self._new_secret, str)
+        rpc.register_async(calls.WRAP, self._wrap, tuple[str, Envelope | None])
+        rpc.register_async(calls.UNWRAP, self._unwrap, tuple[int, Envelope])
 
     async def start(self) -> None:
         """Do nothing at startup: the identity service serves from memory."""
@@ -73,7 +74,7 @@ class IdentityService:
     async def _pull(self, version: int) -> None:
         for source in self._sources:
             with suppress(RpcError):
-                found: Directory = await self._rpc.start(source, "directory", None, PULL_TIMEOUT_S, _directory)
+                found: Directory = await self._rpc.start(source, calls.DIRECTORY, None, PULL_TIMEOUT_S, _directory)
                 if found.version >= version:
                     self._directory = found
                     self._users = {key: user for user in found.users for key in user.access_keys}

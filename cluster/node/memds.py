@@ -15,6 +15,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.routing import GroupStanding, Table
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.metadata.comparison import COMPARE_INSTEAD, MerkleComparison, Question, answer
 from cluster.node.metadata.routing_map import Changes, RoutingMap
@@ -46,15 +47,15 @@ class MemDS:
         """Lookups that no event has told of yet, by second."""
         self._heard: dict[str, tuple[object, int]] = {}
         """By storage node: what it said last, and after which sweep. Mostly it says the same again."""
-        rpc.register("lookup", self._lookup, list[tuple[str, bytes]])
-        rpc.register("table", self._table, str)
-        rpc.register("start-of", self._start_of, tuple[str, str])
-        rpc.register("tables", self._tables)
-        rpc.register("install", self._install, tuple[int, list[Table]], repeated=True)
-        rpc.register_async("changes", self._changes, Changes)
-        rpc.register("compare", lambda sender, question, responder: answer(self.map, question, responder), Question)
-        rpc.register("standing", self._standing, list[tuple[str, GroupStanding]], repeated=True)
-        rpc.register("map", self._map)
+        rpc.register(calls.LOOKUP, self._lookup, list[tuple[str, bytes]])
+        rpc.register(calls.TABLE, self._table, str)
+        rpc.register(calls.START_OF, self._start_of, tuple[str, str])
+        rpc.register(calls.TABLES, self._tables)
+        rpc.register(calls.INSTALL, self._install, tuple[int, list[Table]], repeated=True)
+        rpc.register_async(calls.CHANGES, self._changes, Changes)
+        rpc.register(calls.COMPARE, lambda sender, question, responder: answer(self.map, question, responder), Question)
+        rpc.register(calls.STANDING, self._standing, list[tuple[str, GroupStanding]], repeated=True)
+        rpc.register(calls.MAP, self._map)
 
     async def start(self) -> None:
         self.world.spawn(self._pull_forever(), "memds-pull")
@@ -148,7 +149,7 @@ class MemDS:
 
     async def _pull(self, source: str) -> None:
         try:
-            version, tables = await self.rpc.start(source, "export", self.map.version, 1.0, _export)
+            version, tables = await self.rpc.start(source, calls.EXPORT, self.map.version, 1.0, _export)
         except RpcError as error:
             if error.code != COMPARE_INSTEAD:
                 raise

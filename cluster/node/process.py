@@ -6,6 +6,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from cluster.core.formats import NEWEST
+from cluster.node import calls
 from cluster.node.config import NodeConfig, Peer
 from cluster.node.rpc import Responder, Rpc
 from cluster.world import World
@@ -65,8 +66,8 @@ class Node:
             from cluster.node.disk_trouble import DiskTrouble  # it needs the log's module, which others do without
 
             self.disk = DiskTrouble(world, self.rpc, cast("HasReplicas", self.role).stop)
-        self.rpc.register("status", self._status)
-        self.rpc.register("add-peers", self._add_peers, list[Peer])
+        self.rpc.register(calls.STATUS, self._status)
+        self.rpc.register(calls.ADD_PEERS, self._add_peers, list[Peer])
 
     async def run(self) -> None:
         """Start the role; returns once it serves."""

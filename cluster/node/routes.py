@@ -21,6 +21,7 @@ from cluster.api import TableSchema
 from cluster.api.access.resource_policies import EXPORTED
 from cluster.api.throughput import rates
 from cluster.core.routing import Route, Table
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.pace import next_turn
 from cluster.node.rpc import Rpc, RpcError
@@ -183,7 +184,7 @@ class Routes:
         self._owe()
         for node in self._order():
             try:
-                version, table = await self._rpc.start(node, "table", name, CALL_TIMEOUT_S, _table_answer)
+                version, table = await self._rpc.start(node, calls.TABLE, name, CALL_TIMEOUT_S, _table_answer)
             except RpcError as error:
                 self._failed(node, error.code)
                 continue
@@ -222,7 +223,9 @@ class Routes:
         self._owe()
         for node in self._order():
             try:
-                start: bytes | None = await self._rpc.call(node, "start-of", (table.table.name, group), CALL_TIMEOUT_S)
+                start: bytes | None = await self._rpc.call(
+                    node, calls.START_OF, (table.table.name, group), CALL_TIMEOUT_S
+                )
                 return start
             except RpcError as error:
                 self._failed(node, error.code)
@@ -307,12 +310,12 @@ class Routes:
                 self._learn(*result)
 
         # Many times a second, for ever: without a task and a future to wait in it.
-        self._rpc.ask(node, "lookup", self._take_pending(), CALL_TIMEOUT_S, answered, _routes_answer)
+        self._rpc.ask(node, calls.LOOKUP, self._take_pending(), CALL_TIMEOUT_S, answered, _routes_answer)
 
     async def _ask(self, keys: list[Lookup]) -> bool:
         for node in self._order():
             try:
-                self._learn(*await self._rpc.start(node, "lookup", keys, CALL_TIMEOUT_S, _routes_answer))
+                self._learn(*await self._rpc.start(node, calls.LOOKUP, keys, CALL_TIMEOUT_S, _routes_answer))
                 return True
             except RpcError as error:
                 self._failed(node, error.code)

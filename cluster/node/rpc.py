@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, Generic, TypeVar
 
 import msgspec
 
@@ -24,6 +24,14 @@ MALFORMED = (msgspec.MsgspecError, UnicodeDecodeError)
 _envelope = msgspec.msgpack.Decoder(tuple[int, int, str, msgspec.Raw])
 _encode = msgspec.msgpack.Encoder().encode
 _plain = msgspec.msgpack.Decoder()
+
+
+P = TypeVar("P")
+R = TypeVar("R")
+
+
+class Method(str, Generic[P, R]):
+    """The static type of a call's name, with its parameters and its result (:mod:`cluster.node.calls`)."""
 
 
 class RpcError(Exception):
@@ -62,8 +70,8 @@ class Responder(msgspec.Struct, eq=False):
             self._rpc.world.send(self._sender, _encode((ANSWER, call_id, code, detail)))
 
 
-Method = Callable[[str, Any, Responder], None]
-"""``method(sender, params, responder)``."""
+Handler = Callable[[str, P, Responder], None]
+"""``handler(sender, params, responder)``."""
 
 Answered = Callable[[str, Any], None]
 """``answered(code, result)``: an empty code and the result, or why there is none and its detail."""
@@ -82,7 +90,7 @@ class Rpc:
         self.world = world
         self.malformed = 0
         """Messages that could not be decoded, ever; garbage costs a peer nothing but this count."""
-        self._methods: dict[str, tuple[Method, msgspec.msgpack.Decoder[Any]]] = {}
+        self._methods: dict[str, tuple[Handler[Any], msgspec.msgpack.Decoder[Any]]] = {}
         self._repeated: dict[str, dict[str, tuple[msgspec.Raw, Any]]] = {}
         """By method and sender: what was said last, as it came and decoded."""
         self._silent = False
@@ -98,7 +106,7 @@ class Rpc:
         """By sender: requests that were taken lately, the newest in the first set; only asked, never gone through."""
         world.on_message(self._on_message)
 
-    def register(self, name: str, method: Method, params: Any = Any, *, repeated: bool = False) -> None:
+    def register(self, name: Method[P, Any], method: Handler[P], params: Any = Any, *, repeated: bool = False) -> None:
         """Register the handler of RPC ``name``. A call whose params do not decode as the given type is dropped.
 
         ``repeated``: senders mostly say what they said before. Then the very object that was decoded then is handed
@@ -108,7 +116,7 @@ class Rpc:
         if repeated:
             self._repeated[name] = {}
 
-    def register_async(self, name: str, function: Callable[[str, Any], Awaitable[Any]], params: Any = Any) -> None:
+    def register_async(self, name: Method[P, R], function: Callable[[str, P], Awaitable[R]], params: Any = Any) -> None:
         """Serve ``name`` with a coroutine function; an :class:`RpcError` it raises becomes the refusal."""
 
         async def run(sender: str, arguments: Any, responder: Responder) -> None:
@@ -127,7 +135,7 @@ class Rpc:
         self._methods = {name: self._methods[name]}
         self._silent = True
 
-    def notify(self, peer: str, method: str, params: Any) -> None:
+    def notify(self, peer: str, method: Method[P, Any], params: P | msgspec.Raw) -> None:
         """Send without expecting an answer."""
         self.world.send(peer, _encode((NOTICE, 0, method, params)))
 
@@ -139,8 +147,8 @@ class Rpc:
     def ask(
         self,
         peer: str,
-        method: str,
-        params: Any,
+        method: Method[P, Any],
+        params: P,
         timeout_s: float,
         answered: Answered,
         decoder: msgspec.msgpack.Decoder[Any] = _plain,
@@ -157,7 +165,12 @@ class Rpc:
         self.world.send(peer, _encode((REQUEST, call_id, method, params)))
 
     def start(
-        self, peer: str, method: str, params: Any, timeout_s: float, decoder: msgspec.msgpack.Decoder[Any] = _plain
+        self,
+        peer: str,
+        method: Method[P, Any],
+        params: P,
+        timeout_s: float,
+        decoder: msgspec.msgpack.Decoder[Any] = _plain,
     ) -> asyncio.Future[Any]:
         """Send a request; the future yields the result or raises :class:`RpcError`."""
         future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
@@ -173,9 +186,10 @@ class Rpc:
         self.ask(peer, method, params, timeout_s, answered, decoder)
         return future
 
-    async def call(self, peer: str, method: str, params: Any = None, timeout_s: float = 1.0) -> Any:
+    async def call(self, peer: str, method: Method[P, R], params: P, timeout_s: float = 1.0) -> R:
         """Send a request and wait for its answer."""
-        return await self.start(peer, method, params, timeout_s)
+        result: R = await self.start(peer, method, params, timeout_s)
+        return result
 
     def _expire(self, timeout_s: float) -> None:
         """Time out the overdue calls that have this timeout, and set a timer for the next unanswered one."""

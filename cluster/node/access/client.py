@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from cluster.node.config import NodeConfig
-from cluster.node.rpc import Rpc, RpcError
+from cluster.node.rpc import Method, Rpc, RpcError
 
 REFRESH_AFTER_S = 10.0
 CALL_TIMEOUT_S = 0.4
@@ -27,7 +27,7 @@ class IdentityClient:
     def heard_of(self, version: int) -> None:
         self._version = max(self._version, version)
 
-    async def ask(self, method: str, subject: object, *, refreshing: bool = False) -> Any:
+    async def ask(self, method: Method[tuple[int, Any], Any], subject: object, *, refreshing: bool = False) -> Any:
         """Ask the identity nodes in turn about an access key or a data key. Raises :class:`IdentityUnavailable`."""
         first = int(self._rpc.world.now() / REFRESH_AFTER_S) % max(1, len(self.nodes)) if refreshing else 0
         for node in self.nodes[first:] + self.nodes[:first]:

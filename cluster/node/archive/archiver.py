@@ -27,6 +27,7 @@ from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.probes import probe
 from cluster.core.side import is_side
 from cluster.core.splits import lineage
+from cluster.node import calls
 from cluster.node.archive.holes import Holes
 from cluster.node.archive.lane import ArchiveLane, Segment
 from cluster.node.archive.missing_log import MissingLogReader
@@ -75,8 +76,8 @@ class Archiver:
         host.trees.trim = self.trim
         host.archived = self._archived
         host.archive_soon = self._wake.set
-        host.rpc.register("archived", self._on_archived, str)
-        host.rpc.register_async("archive-mend", self._on_mend, tuple[str, int])
+        host.rpc.register(calls.ARCHIVED, self._on_archived, str)
+        host.rpc.register_async(calls.ARCHIVE_MEND, self._on_mend, tuple[str, int])
 
     def start(self) -> None:
         self.spool.open()
@@ -328,7 +329,7 @@ class Archiver:
             lane.move(archive.tip_after(manifest))
         for member in lane.replica.group.config.members():
             if member.node != self._host.name:
-                self._host.rpc.notify(member.node, "archived", lane.replica.spec.group)
+                self._host.rpc.notify(member.node, calls.ARCHIVED, lane.replica.spec.group)
         return True
 
     async def _is_fit(self, lane: ArchiveLane, segment: Segment, entries: list[Entry], manifest: Manifest) -> bool:

@@ -16,6 +16,7 @@ from cluster.core.archive import ChainOwner, Tip
 from cluster.core.formats import BACKUPS, LACKING_LOG
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.probes import probe
+from cluster.node import calls
 from cluster.node.archive.lane import ArchiveLane
 from cluster.node.rpc import Responder, RpcError
 from cluster.store.page_vfs import ImageDamaged
@@ -43,7 +44,7 @@ class Holes:
         self._world = host.world
         self._store = store
         self._lanes = lanes
-        host.rpc.register("archive-lacks", self._on_lacks, tuple[str, int])
+        host.rpc.register(calls.ARCHIVE_LACKS, self._on_lacks, tuple[str, int])
 
     async def lacking(self, lane: ArchiveLane, early: bool) -> None:
         """Handle unarchived log lost to a snapshot or trimming: wait for peers, or as leader archive an image."""
@@ -81,7 +82,7 @@ class Holes:
             return False  # to ask in vain would hold up the other groups
         try:
             for node in nodes:
-                if not await host.rpc.call(node, "archive-lacks", (replica.spec.group, tip.last), ASK_TIMEOUT_S):
+                if not await host.rpc.call(node, calls.ARCHIVE_LACKS, (replica.spec.group, tip.last), ASK_TIMEOUT_S):
                     return False
         except RpcError:  # such as from a release that does not know the question
             return False

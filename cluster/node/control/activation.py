@@ -10,6 +10,7 @@ import asyncio
 from typing import Any
 
 from cluster.core.formats import NEWEST, OLDEST
+from cluster.node import calls
 from cluster.node.control.state import ControlState
 from cluster.node.rpc import RpcError
 
@@ -56,7 +57,7 @@ class Activation:
 
     async def _objection(self, node: str) -> str:
         try:
-            status = await self._state.rpc.call(node, "status", None, ASK_TIMEOUT_S)
+            status = await self._state.rpc.call(node, calls.STATUS, None, ASK_TIMEOUT_S)
         except RpcError:
             return "does not answer"
         reads = status.get("reads_format", OLDEST)  # the first release does not say
@@ -69,7 +70,7 @@ class Activation:
 
     async def _raise_one(self, node: str, format: int) -> bool:
         try:
-            disk = await self._state.rpc.call(node, "raise-format", format, RAISE_TIMEOUT_S)
+            disk = await self._state.rpc.call(node, calls.RAISE_FORMAT, format, RAISE_TIMEOUT_S)
         except RpcError:
             return False
         self._raised[node] = (disk, format)

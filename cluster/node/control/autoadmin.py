@@ -19,6 +19,7 @@ from cluster.core.formats import MAP_CHANGES
 from cluster.core.remains import RestoreSource
 from cluster.core.slowness import Pace
 from cluster.core.transactions import ENSURE_LEDGER
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.control.access.administration import AccessAdministration
 from cluster.node.control.activation import Activation
@@ -43,7 +44,7 @@ from cluster.node.control.tables import TableWork
 from cluster.node.metadata import comparison
 from cluster.node.pace import next_turn
 from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.reports import Report
+from cluster.node.reports import Report
 from cluster.node.rpc import Responder, Rpc, RpcError
 from cluster.world import World
 
@@ -85,18 +86,20 @@ class AutoAdmin:
         self._turn = asyncio.Lock()
         """Held for each step of the loop."""
         host.on_change.append(lambda replica: state.kick())
-        rpc.register("report", self._report, Report, repeated=True)
-        rpc.register("export", self._export)
-        rpc.register("compare", self._compare, comparison.Question)
-        rpc.register_async("control", partial(self._as_leader, self._control), tuple[str, Any])
-        rpc.register_async("activate", partial(self._as_leader, lambda _: self._activation.activate()))
-        rpc.register_async("failed-node", partial(self._as_leader, self._failed.next), float)
-        rpc.register("map", self._map)
-        rpc.register("pace", self._pace, Pace)
-        rpc.register_async("drain", partial(self._as_leader, self._drain), dict[str, Any])
-        rpc.register_async("drop-account", partial(self._as_leader, self._drop_account), dict[str, str])
-        rpc.register_async("recover", self._recover, tuple[list[tuple[bytes, bytes]], dict[str, RestoreSource] | None])
-        rpc.register("recovery", self._recovery)
+        rpc.register(calls.REPORT, self._report, Report, repeated=True)
+        rpc.register(calls.EXPORT, self._export)
+        rpc.register(calls.COMPARE, self._compare, comparison.Question)
+        rpc.register_async(calls.CONTROL, partial(self._as_leader, self._control), tuple[str, Any])
+        rpc.register_async(calls.ACTIVATE, partial(self._as_leader, lambda _: self._activation.activate()))
+        rpc.register_async(calls.FAILED_NODE, partial(self._as_leader, self._failed.next), float)
+        rpc.register(calls.MAP, self._map)
+        rpc.register(calls.PACE, self._pace, Pace)
+        rpc.register_async(calls.DRAIN, partial(self._as_leader, self._drain), dict[str, Any])
+        rpc.register_async(calls.DROP_ACCOUNT, partial(self._as_leader, self._drop_account), dict[str, str])
+        rpc.register_async(
+            calls.RECOVER, self._recover, tuple[list[tuple[bytes, bytes]], dict[str, RestoreSource] | None]
+        )
+        rpc.register(calls.RECOVERY, self._recovery)
 
     async def start(self) -> None:
         self._world.spawn(self._bootstrap.run(), "autoadmin-bootstrap")

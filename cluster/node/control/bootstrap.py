@@ -15,6 +15,7 @@ from collections.abc import Callable
 
 from cluster.core.archive import ChainOwner, of_generation
 from cluster.core.paxos.configuration import Configuration, Member
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.control.catalog import SYSTEM_GROUP
 from cluster.node.replicas.host import ReplicaHost, ReplicaSpec
@@ -44,8 +45,8 @@ class Bootstrap:
         self._placed = placed
         self.lost = False
         """Whether there was a system group, of which no control-plane node has anything left."""
-        rpc.register("system-state", lambda sender, params, responder: responder.reply(self._state()))
-        rpc.register_async("system-create", self._create)
+        rpc.register(calls.SYSTEM_STATE, lambda sender, params, responder: responder.reply(self._state()))
+        rpc.register_async(calls.SYSTEM_CREATE, self._create)
 
     async def run(self) -> None:
         began = self._world.now()
@@ -94,7 +95,7 @@ class Bootstrap:
     async def _others_unused(self) -> bool:
         for peer in self._admins[1:]:
             try:
-                state = await self._rpc.call(peer.name, "system-state", None, CALL_TIMEOUT_S)
+                state = await self._rpc.call(peer.name, calls.SYSTEM_STATE, None, CALL_TIMEOUT_S)
             except RpcError:
                 return False
             if state not in (EMPTY, INITIAL):
@@ -104,7 +105,7 @@ class Bootstrap:
     async def _create_everywhere(self) -> bool:
         for peer in self._admins[1:]:
             try:
-                await self._rpc.call(peer.name, "system-create", None, CALL_TIMEOUT_S)
+                await self._rpc.call(peer.name, calls.SYSTEM_CREATE, None, CALL_TIMEOUT_S)
             except RpcError as error:
                 if error.code != "lost-votes":  # it was there, and the others will replace it
                     return False

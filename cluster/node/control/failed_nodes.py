@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
+from cluster.node import calls
 from cluster.node.rpc import RpcError
 
 if TYPE_CHECKING:
@@ -50,7 +51,7 @@ class FailedNodes:
 
     async def _answers(self, node: str) -> bool:
         try:
-            await self._state.rpc.call(node, "status", None, ASK_TIMEOUT_S)
+            await self._state.rpc.call(node, calls.STATUS, None, ASK_TIMEOUT_S)
         except RpcError as error:
             return error.code != "timeout"
         return True

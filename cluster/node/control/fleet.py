@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from cluster.core.census import Counted
 from cluster.core.paxos.configuration import Member
 from cluster.node.control.catalog import Placed
-from cluster.node.replicas.reports import ReplicaReport, Report
+from cluster.node.reports import ReplicaReport, Report
 from cluster.world import World
 
 SILENT_AFTER_S = 3.5

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from cluster.core.capacity.heat import Heat, total
+from cluster.node import calls
 from cluster.node.rpc import Responder, Rpc
 from cluster.world import World
 
@@ -18,7 +19,7 @@ class HeatMap:
     def __init__(self, world: World, rpc: Rpc) -> None:
         self._world = world
         self._said: dict[str, tuple[float, Mapping[str, Heat]]] = {}
-        rpc.register("heat", self._on_heat, dict[str, Heat])
+        rpc.register(calls.HEAT, self._on_heat, dict[str, Heat])
 
     def of(self, group: str) -> Heat:
         """Return a partition's request load, summed over its replicas."""

@@ -39,6 +39,7 @@ from cluster.core.shape import (
     local_indexes,
     types_of,
 )
+from cluster.node import calls
 from cluster.node.control.access.encryption import with_envelope
 from cluster.node.control.catalog import Catalog, GroupRecord, Placed, TableRecord
 from cluster.node.control.shape_rollout import ShapeRollout, next_version
@@ -194,7 +195,7 @@ class IndexLifecycle:
         if not leader:
             return False
         try:
-            return bool(await self._state.rpc.call(leader, "backfilled", (group, index_id), ASK_TIMEOUT_S))
+            return bool(await self._state.rpc.call(leader, calls.BACKFILLED, (group, index_id), ASK_TIMEOUT_S))
         except RpcError:
             return False
 

@@ -11,9 +11,10 @@ from collections.abc import Collection
 
 from cluster.core.leaders import HandOver, Led, spread_leaders
 from cluster.core.paxos import causes
+from cluster.node import calls
 from cluster.node.control.catalog import SYSTEM_GROUP
 from cluster.node.control.state import ControlState
-from cluster.node.replicas.reports import REPORT_INTERVAL_S
+from cluster.node.reports import REPORT_INTERVAL_S
 from cluster.node.rpc import RpcError
 
 CALM_S = 5.0
@@ -157,7 +158,7 @@ class LeaderSpread:
         why = causes.DRAIN if leader in self._state.acting().drained else causes.SPREAD
         plan = {"group": move.group, "to": to, "why": why}
         try:
-            done = await self._state.rpc.call(leader, "transfer", plan, HAND_OVER_TIMEOUT_S)
+            done = await self._state.rpc.call(leader, calls.TRANSFER, plan, HAND_OVER_TIMEOUT_S)
         except RpcError as error:
             self._state.world.event("leader-not-moved", group=move.group, node=leader, why=str(error))
             if error.code != "not-leader":  # then the reports were old, and say nothing of the successor

@@ -18,13 +18,15 @@ import msgspec
 from cluster.core.control import moves
 from cluster.core.control.moves import FleetView, GroupView, Loss, Move
 from cluster.core.paxos import causes
+from cluster.core.paxos.configuration import Member
 from cluster.core.placement import Candidate, crowded, replacement, share, weighted
 from cluster.core.slowness import GroupState
 from cluster.core.splits.lineage import is_child
+from cluster.node import calls
 from cluster.node.control.catalog import FILLING, IN_TRANSITION, SYSTEM_GROUP, Catalog, GroupRecord, Placed, Swap
 from cluster.node.control.concurrency import for_each
 from cluster.node.control.state import ControlState
-from cluster.node.replicas.reports import Report
+from cluster.node.reports import Report
 from cluster.node.rpc import RpcError
 
 GIVEN_UP_AFTER_S = 5.0
@@ -110,7 +112,9 @@ class Repair:
         version = self._state.acting().version
         for group, replica in self._unknown(report):
             try:
-                await self._state.rpc.call(report.node, "destroy-replica", (version, group, replica), CREATE_TIMEOUT_S)
+                await self._state.rpc.call(
+                    report.node, calls.DESTROY_REPLICA, (version, group, replica), CREATE_TIMEOUT_S
+                )
             except RpcError as error:  # whatever stays is reported again
                 if error.code == "timeout":
                     return
@@ -213,7 +217,7 @@ class Repair:
         if self._state.fleet.leader_of(group.group) == source:
             with suppress(RpcError):
                 plan = {"group": group.group, "why": causes.SPREAD}
-                await self._state.rpc.call(source, "transfer", plan, CHANGE_TIMEOUT_S)
+                await self._state.rpc.call(source, calls.TRANSFER, plan, CHANGE_TIMEOUT_S)
             if self._state.acting().groups.get(group.group) != group or not self.can_move(group):
                 return
         await self._begin(group, source, target, why)
@@ -266,17 +270,17 @@ class Repair:
             if error.code == "lost-votes":
                 await self._abandon(group, swap)  # made by a call whose answer did not come, and lost since
             return  # it goes on by itself, or is asked again at the next step
-        plan = (group.group, (swap.add.replica, swap.add.node, swap.add.az, swap.add.rack), swap.remove)
+        plan = (group.group, Member(swap.add.replica, swap.add.node, swap.add.az, swap.add.rack), swap.remove)
         if claim is not None:
             self._asked[key] = self._state.world.spawn(self._ask(claim[0].node, plan), "swap")
             return
         for node in stalled:
-            self._state.rpc.notify(node, "swap", plan)
+            self._state.rpc.notify(node, calls.SWAP, plan)
 
-    async def _ask(self, leader: str, plan: object) -> bool:
+    async def _ask(self, leader: str, plan: tuple[str, Member, int]) -> bool:
         """Whether the new replica is in."""
         try:
-            await self._state.rpc.call(leader, "swap", plan, CHANGE_TIMEOUT_S)
+            await self._state.rpc.call(leader, calls.SWAP, plan, CHANGE_TIMEOUT_S)
         except RpcError:
             return False
         self._state.kick()
@@ -293,7 +297,7 @@ class Repair:
     async def _create(self, group: GroupRecord, placed: Placed) -> None:
         version = self._state.acting().version
         plan = (version, placed.disk, group.group, group.table, group.start, group.end, placed.replica, None)
-        await self._state.rpc.call(placed.node, "create-replica", plan, CREATE_TIMEOUT_S)
+        await self._state.rpc.call(placed.node, calls.CREATE_REPLICA, plan, CREATE_TIMEOUT_S)
 
     async def _abandon(self, group: GroupRecord, swap: Swap) -> None:
         """Abandon a replacement replica. If the group has already made it a voter, record it as a member, so that it is
@@ -303,7 +307,7 @@ class Repair:
             return
         try:
             plan = (group.group, swap.add.replica)
-            out = await self._state.rpc.call(claim[0].node, "drop-learner", plan, CHANGE_TIMEOUT_S)
+            out = await self._state.rpc.call(claim[0].node, calls.DROP_LEARNER, plan, CHANGE_TIMEOUT_S)
         except RpcError:
             return  # it is asked again at the next step
         members = group.members

@@ -27,6 +27,7 @@ from cluster.core.placement import Candidate, CannotPlace, place_all
 from cluster.core.remains import RestoreSource
 from cluster.core.routing import RESTORING
 from cluster.core.transactions import LEDGER
+from cluster.node import calls
 from cluster.node.control.backups.supervisor import after_recovery
 from cluster.node.control.catalog import (
     FORMAT_KEY,
@@ -41,7 +42,7 @@ from cluster.node.control.catalog import (
 )
 from cluster.node.control.index_lifecycle import entries, with_entries
 from cluster.node.control.state import ControlState
-from cluster.node.replicas.reports import Report
+from cluster.node.reports import Report
 from cluster.node.rpc import RpcError
 
 VERSIONS_SKIPPED = 1 << 20
@@ -192,7 +193,7 @@ class Restoration:
         if group.source is None:
             return Restored(problem="the catalog does not say from what it is to be restored")
         try:
-            answer = await self._state.rpc.call(leader, "restore", (group.group, group.source), ASK_TIMEOUT_S)
+            answer = await self._state.rpc.call(leader, calls.RESTORE, (group.group, group.source), ASK_TIMEOUT_S)
         except RpcError:
             return known  # asked again at the next step
         return Restored(*answer)

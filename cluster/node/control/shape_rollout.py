@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 
 from cluster.core.shape import Shape
+from cluster.node import calls
 from cluster.node.control.catalog import Catalog, TableRecord
 from cluster.node.control.state import ControlState
 from cluster.node.rpc import RpcError
@@ -56,7 +57,7 @@ class ShapeRollout:
             return False
         try:
             self._confirmed[group] = await self._state.rpc.call(
-                leader, "set-shape", (group, shape.written), SET_TIMEOUT_S
+                leader, calls.SET_SHAPE, (group, shape.written), SET_TIMEOUT_S
             )
         except RpcError as error:
             if error.code not in ("timeout", "not-leader", "not-yet"):

@@ -14,13 +14,14 @@ from typing import Any
 from cluster.core.formats import MAP_CHANGES
 from cluster.core.placement import Candidate, CannotPlace, place_all
 from cluster.core.slowness import Slowness
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.control.catalog import SYSTEM_GROUP, Catalog, TableRecord
 from cluster.node.control.fleet import Fleet
 from cluster.node.control.heat import HeatMap
 from cluster.node.metadata.publisher import Publisher
 from cluster.node.replicas.host import ReplicaHost
-from cluster.node.rpc import Rpc, RpcError
+from cluster.node.rpc import Method, Rpc, RpcError
 from cluster.world import World
 
 SETTLE_POLL_S = 0.1
@@ -203,20 +204,20 @@ class ControlState:
         self._pushing += news
         try:
             if catalog.format >= MAP_CHANGES:
-                await self._tell("memds", "changes", self.published(catalog).changes(), PUSH_TIMEOUT_S)
+                await self._tell("memds", calls.CHANGES, self.published(catalog).changes(), PUSH_TIMEOUT_S)
             else:
                 whole = [table.whole for table in catalog.export()]
-                await self._tell("memds", "install", (catalog.version, whole), PUSH_TIMEOUT_S)
-            await self._tell("router", "map-changed", catalog.version, NOTE_TIMEOUT_S)
+                await self._tell("memds", calls.INSTALL, (catalog.version, whole), PUSH_TIMEOUT_S)
+            await self._tell("router", calls.MAP_CHANGED, catalog.version, NOTE_TIMEOUT_S)
         finally:
             self._pushing -= news
             self._wake()
 
-    async def _tell(self, role: str, method: str, params: Any, timeout_s: float) -> None:
+    async def _tell(self, role: str, method: Method[Any, Any], params: Any, timeout_s: float) -> None:
         nodes = [peer.name for peer in self.config.of_role(role)]
         await asyncio.gather(*(self._tell_one(node, method, params, timeout_s) for node in nodes))
 
-    async def _tell_one(self, node: str, method: str, params: Any, timeout_s: float) -> None:
+    async def _tell_one(self, node: str, method: Method[Any, Any], params: Any, timeout_s: float) -> None:
         with suppress(RpcError):
             await self.rpc.call(node, method, params, timeout_s)
 

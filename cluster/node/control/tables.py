@@ -36,6 +36,7 @@ from cluster.core.probes import probe
 from cluster.core.routing import RESTORING
 from cluster.core.shape import is_index_table
 from cluster.core.transactions import ENSURE_LEDGER, LEDGER
+from cluster.node import calls
 from cluster.node.control.access.encryption import envelope_for, with_envelope
 from cluster.node.control.access.resource_policies import POLICY_ANSWERS, first_policy, with_policy
 from cluster.node.control.backups.requests import BackupRequests
@@ -323,7 +324,7 @@ class TableWork:
         version = self._state.acting().version
         plan = (version, placed.disk, group.group, group.table, group.start, group.end, placed.replica, initial)
         try:
-            await self._state.rpc.call(placed.node, "create-replica", plan, CREATE_TIMEOUT_S)
+            await self._state.rpc.call(placed.node, calls.CREATE_REPLICA, plan, CREATE_TIMEOUT_S)
         except RpcError as error:
             if error.code == "lost-votes":
                 self._lost_votes.add(group.group)
@@ -340,7 +341,7 @@ class TableWork:
         self._attempts[group.group] = attempt + 1
         first = group.members[attempt % len(group.members)]
         try:
-            await self._state.rpc.call(first.node, "campaign", group.group, CAMPAIGN_TIMEOUT_S)
+            await self._state.rpc.call(first.node, calls.CAMPAIGN, group.group, CAMPAIGN_TIMEOUT_S)
         except RpcError:
             return False
         self._state.fleet.elected(group.group, first.node)
@@ -368,7 +369,7 @@ class TableWork:
             return True  # what a node that is away still holds is cleared away when it reports again
         plan = (self._state.acting().version, group.group, placed.replica)
         try:
-            await self._state.rpc.call(placed.node, "destroy-replica", plan, CREATE_TIMEOUT_S)
+            await self._state.rpc.call(placed.node, calls.DESTROY_REPLICA, plan, CREATE_TIMEOUT_S)
         except RpcError:
             return False
         return True

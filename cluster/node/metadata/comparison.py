@@ -14,6 +14,7 @@ from copy import copy
 import msgspec
 
 from cluster.core.metadata.perkle import Perkle, Summary
+from cluster.node import calls
 from cluster.node.metadata.routing_map import RoutingMap, Rows
 from cluster.node.rpc import Responder, Rpc
 
@@ -56,7 +57,7 @@ class MerkleComparison:
 
     async def catch_up(self, peer: str) -> None:
         """Copy newer leader announcements and partition placement from another MemDS node."""
-        version, _ = await self._rpc.start(peer, "compare", (PLAN, []), HELLO_TIMEOUT_S, _answer)
+        version, _ = await self._rpc.start(peer, calls.COMPARE, (PLAN, []), HELLO_TIMEOUT_S, _answer)
         # Standings first: a node that has a plan answers, and should know who leads.
         later: list[int] = []
         await self._pass(peer, STANDINGS, self._map.standings, lambda rows: later.append(self._map.merge(rows)))
@@ -89,7 +90,7 @@ class MerkleComparison:
         while waiting:
             asked = waiting[-PREFIXES_MAX:]
             del waiting[-PREFIXES_MAX:]
-            version, summaries = await self._rpc.start(source, "compare", (name, asked), ROUND_TIMEOUT_S, _answer)
+            version, summaries = await self._rpc.start(source, calls.COMPARE, (name, asked), ROUND_TIMEOUT_S, _answer)
             rows: Rows = {}
             for prefix, summary in zip(asked, summaries, strict=True):
                 found, deeper = ours.compare(prefix, summary)

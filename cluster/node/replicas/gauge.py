@@ -12,6 +12,7 @@ from statistics import median
 from typing import TYPE_CHECKING, Any
 
 from cluster.core.slowness import Pace
+from cluster.node import calls
 from cluster.node.rpc import TIMEOUT, Responder, RpcError
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ class Gauge:
         self._admins = [peer.name for peer in host.config.of_role("autoadmin")]
         self._echoes: dict[str, deque[float]] = {}
         self._measuring = False
-        host.rpc.register("echo", self._on_echo)
+        host.rpc.register(calls.ECHO, self._on_echo)
 
     def look(self) -> None:
         """Measure latencies if there were recent writes. Runs with the periodic report, to avoid extra wake-ups."""
@@ -51,7 +52,7 @@ class Gauge:
         pace = Pace(disk_s, await self._links())
         self._measuring = False
         for admin in self._admins:
-            self._host.rpc.notify(admin, "pace", pace)
+            self._host.rpc.notify(admin, calls.PACE, pace)
 
     async def _links(self) -> dict[str, float]:
         """Measure the median round-trip time to each node with a follower of a group that this node leads."""
@@ -66,7 +67,7 @@ class Gauge:
     async def _echo(self, peer: str) -> float:
         began = self._world.now()
         try:
-            await self._host.rpc.call(peer, "echo", None, ECHO_TIMEOUT_S)
+            await self._host.rpc.call(peer, calls.ECHO, None, ECHO_TIMEOUT_S)
         except RpcError as error:
             if error.code == TIMEOUT:
                 return ECHO_TIMEOUT_S

@@ -13,15 +13,16 @@ from cluster.core.paxos.configuration import AddLearner, Change, ChangeVoters, M
 from cluster.core.paxos.errors import Busy, ChangeRefused, NotLeader
 from cluster.core.paxos.group import Role
 from cluster.core.routing import GroupStanding
+from cluster.node import calls
 from cluster.node.pace import until_next_turn
 from cluster.node.replicas.answers import not_leader, replica_of
 from cluster.node.replicas.gauge import Gauge
 from cluster.node.replicas.hand_over import HandOvers
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
-from cluster.node.replicas.reports import REPORT_INTERVAL_S, ReplicaReport, Report
 from cluster.node.replicas.scrub_disk import DiskScrub
 from cluster.node.replicas.stand_ins import CAUGHT_UP_SLOTS, StandIns
+from cluster.node.reports import REPORT_INTERVAL_S, ReplicaReport, Report
 from cluster.node.rpc import RpcError
 from cluster.store.superblock import store
 from cluster.world import DiskFailed
@@ -56,12 +57,12 @@ class GroupServices:
         host.on_change.append(self._changed)
         host.on_gone.append(lambda group: self._said.pop(group, None))
         rpc = host.rpc
-        rpc.register_async("campaign", self._campaign, str)
-        rpc.register_async("swap", self._swap, tuple[str, Member, int])
-        rpc.register_async("drop-learner", self._drop_learner, tuple[str, int])
-        rpc.register_async("barrier", self._barrier, dict[str, Any])
-        rpc.register_async("digest", self._digest, dict[str, Any])
-        rpc.register_async("raise-format", self._raise_format, int)
+        rpc.register_async(calls.CAMPAIGN, self._campaign, str)
+        rpc.register_async(calls.SWAP, self._swap, tuple[str, Member, int])
+        rpc.register_async(calls.DROP_LEARNER, self._drop_learner, tuple[str, int])
+        rpc.register_async(calls.BARRIER, self._barrier, dict[str, Any])
+        rpc.register_async(calls.DIGEST, self._digest, dict[str, Any])
+        rpc.register_async(calls.RAISE_FORMAT, self._raise_format, int)
         self._raising = asyncio.Lock()
 
     def start(self) -> None:
@@ -120,7 +121,7 @@ class GroupServices:
             if report != self._reported[0]:
                 self._reported = report, msgspec.Raw(_encode(report))
             for admin in self._admins:
-                self._host.rpc.notify(admin, "report", self._reported[1])
+                self._host.rpc.notify(admin, calls.REPORT, self._reported[1])
             if config.role == "storage":
                 self.gauge.look()
             await until_next_turn(self._world, REPORT_INTERVAL_S)
@@ -134,7 +135,7 @@ class GroupServices:
         if self._said.get(replica.spec.group) != standing:
             self._said[replica.spec.group] = standing
             for node in self._memds:
-                self._host.rpc.notify(node, "standing", [(replica.spec.group, standing)])
+                self._host.rpc.notify(node, calls.STANDING, [(replica.spec.group, standing)])
 
     async def _standings_forever(self) -> None:
         """Periodically resend leader announcements to MemDS, in case one was lost or a MemDS node restarted."""
@@ -144,7 +145,7 @@ class GroupServices:
             if led:
                 said = msgspec.Raw(_encode(led))
                 for node in self._memds:
-                    self._host.rpc.notify(node, "standing", said)
+                    self._host.rpc.notify(node, calls.STANDING, said)
 
     # --- services ---
 
@@ -193,7 +194,7 @@ class GroupServices:
         if replica.birth is None or not isinstance(change, ChangeVoters) or not change.add:
             return True
         try:
-            await self._host.rpc.call(add.node, "ready-to-lead", (replica.spec.group, add.replica, replica.applied))
+            await self._host.rpc.call(add.node, calls.READY_TO_LEAD, (replica.spec.group, add.replica, replica.applied))
         except RpcError:
             return False
         return True

@@ -15,6 +15,7 @@ from typing import Any
 
 from cluster.core.paxos import causes
 from cluster.core.paxos.configuration import Member
+from cluster.node import calls
 from cluster.node.replicas.answers import not_leader, replica_of
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
@@ -37,8 +38,8 @@ class HandOvers:
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
         self._world = host.world
-        host.rpc.register_async("transfer", self._transfer, dict[str, Any])
-        host.rpc.register_async("ready-to-lead", self._ready_to_lead, tuple[str, int, int])
+        host.rpc.register_async(calls.TRANSFER, self._transfer, dict[str, Any])
+        host.rpc.register_async(calls.READY_TO_LEAD, self._ready_to_lead, tuple[str, int, int])
 
     async def _transfer(self, sender: str, params: dict[str, Any]) -> dict[str, Any]:
         """Transfer a group's leadership to replica ``to``, or else to the most up-to-date follower. Return the new
@@ -62,7 +63,7 @@ class HandOvers:
         group, now = replica.group, self._world.now
         asked = (group.name, successor.replica, group.commit)
         try:
-            await self._host.rpc.call(successor.node, "ready-to-lead", asked, READY_WITHIN_S)
+            await self._host.rpc.call(successor.node, calls.READY_TO_LEAD, asked, READY_WITHIN_S)
         except RpcError as error:
             if error.code != "no-method":  # the first release cannot be asked; that it has the log is seen below
                 raise

@@ -26,6 +26,7 @@ from cluster.core.paxos.group import Group, GroupOptions, HardState
 from cluster.core.paxos.lease import LeaseOptions, Liveness
 from cluster.core.paxos.messages import Gone, Heartbeat, Message, Snapshot
 from cluster.core.probes import probe
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.replicas import codec
 from cluster.node.replicas.codec import Parcel, ReplicaSpec
@@ -119,11 +120,11 @@ class ReplicaHost:
         """The newest message for another node, its tag and its bytes."""
         self._liveness_timer: Handle | None = None
         self._liveness_at = 0.0
-        rpc.register("g", self._on_parcels, list[Parcel])
-        rpc.register("hb", self._on_heartbeat, Heartbeat)
-        rpc.register("hb-at", self._on_dated_heartbeat, tuple[Heartbeat, float])
-        rpc.register_async("create-replica", self._on_create, tuple[int, str, str, str, bytes, bytes, int, Any])
-        rpc.register_async("destroy-replica", self._on_destroy, tuple[int, str, int])
+        rpc.register(calls.GROUP_MESSAGES, self._on_parcels, list[Parcel])
+        rpc.register(calls.HEARTBEAT, self._on_heartbeat, Heartbeat)
+        rpc.register(calls.DATED_HEARTBEAT, self._on_dated_heartbeat, tuple[Heartbeat, float])
+        rpc.register_async(calls.CREATE_REPLICA, self._on_create, tuple[int, str, str, str, bytes, bytes, int, Any])
+        rpc.register_async(calls.DESTROY_REPLICA, self._on_destroy, tuple[int, str, int])
         self._plan_version = 0
         self._placing: dict[str, _Placing] = {}
         """By group for which plans are being carried out."""
@@ -419,7 +420,7 @@ class ReplicaHost:
     def _send_outbox(self) -> None:
         outbox, self._outbox = self._outbox, {}
         for node, parcels in outbox.items():
-            self.rpc.notify(node, "g", parcels)
+            self.rpc.notify(node, calls.GROUP_MESSAGES, parcels)
 
     def _on_parcels(self, sender: str, parcels: list[Parcel], responder: Responder) -> None:
         now, replicas, decode = self.world.now(), self.replicas, codec.decode_message
@@ -435,7 +436,7 @@ class ReplicaHost:
             if replica is None or replica.spec.replica != to:
                 if not isinstance(message, Gone):
                     gone = (group, origin, to, codec.tag_of(Gone()), msgspec.Raw(codec.encode(Gone())))
-                    self.rpc.notify(sender, "g", [gone])
+                    self.rpc.notify(sender, calls.GROUP_MESSAGES, [gone])
                 continue
             replica.group.step(origin, message, now)
             replica.stepped()
@@ -526,9 +527,9 @@ class ReplicaHost:
         now = self.world.now()
         for node, message in effects.sends:
             if self.format >= BACKUPS:
-                self.rpc.notify(node, "hb-at", (message, self.world.wall()))
+                self.rpc.notify(node, calls.DATED_HEARTBEAT, (message, self.world.wall()))
             else:
-                self.rpc.notify(node, "hb", message)
+                self.rpc.notify(node, calls.HEARTBEAT, message)
         told = effects.lapsed or effects.regained or effects.changed
         for replica in (*self.replicas.values(), *self.log_replicas) if told else ():
             group = replica.group

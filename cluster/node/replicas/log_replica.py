@@ -15,6 +15,7 @@ from cluster.core.paxos.configuration import LOG_REPLICAS_FROM
 from cluster.core.paxos.errors import BrokenHistory
 from cluster.core.paxos.group import Group, HardState
 from cluster.core.paxos.messages import Record, Snapshot
+from cluster.node import calls
 from cluster.node.pace import until_next_turn
 from cluster.node.replicas import codec
 from cluster.node.replicas.codec import ReplicaSpec
@@ -85,8 +86,8 @@ class LogReplicas:
         self._here: dict[tuple[str, int], LogReplica] = {}
         self._any_here = asyncio.Event()
         self._dropping: dict[tuple[str, int], None] = {}
-        host.rpc.register_async("stand-in", self._on_make, tuple[str, str, int, Snapshot])
-        host.rpc.register("stand-in-base", self._on_base, tuple[str, int, Snapshot])
+        host.rpc.register_async(calls.STAND_IN, self._on_make, tuple[str, str, int, Snapshot])
+        host.rpc.register(calls.STAND_IN_BASE, self._on_base, tuple[str, int, Snapshot])
 
     def __iter__(self) -> Iterator[LogReplica]:
         return iter(self._here.values())
@@ -196,7 +197,7 @@ class LogReplicas:
         for node in [leader] if leader else storage:
             try:
                 answer: tuple[bool, int] = await self._host.rpc.call(
-                    node, "stand-in-needed", (spec.group, spec.replica), ASK_TIMEOUT_S
+                    node, calls.STAND_IN_NEEDED, (spec.group, spec.replica), ASK_TIMEOUT_S
                 )
             except RpcError:
                 continue

@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
+from cluster.node import calls
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
 from cluster.store.page_vfs import PAGE_BYTES
@@ -32,7 +33,7 @@ class DiskScrub:
         """Callers that wait for a round without a rate limit. While there are any, a slow round hurries."""
         self._bad = 0
         """Damaged places found by all rounds so far."""
-        host.rpc.register_async("scrub-disk", self._on_scrub, dict[str, Any])
+        host.rpc.register_async(calls.SCRUB_DISK, self._on_scrub, dict[str, Any])
 
     async def _on_scrub(self, sender: str, params: dict[str, Any]) -> dict[str, Any]:
         return await self.once(float(params.get("bytes_per_s") or NO_LIMIT))

@@ -22,6 +22,7 @@ from cluster.core.paxos.configuration import Configuration, Member, log_replica_
 from cluster.core.paxos.errors import Busy, ChangeRefused, NotLeader
 from cluster.core.paxos.messages import Snapshot
 from cluster.core.paxos.standing_in import absent, droppable, next_change, places
+from cluster.node import calls
 from cluster.node.rpc import Responder, RpcError
 
 if TYPE_CHECKING:
@@ -87,7 +88,7 @@ class StandIns:
         self._wake = asyncio.Event()
         host.on_change.append(lambda replica: self._look_at([replica]))
         host.on_support.append(self._support_changed)
-        host.rpc.register("stand-in-needed", self._on_needed, tuple[str, int])
+        host.rpc.register(calls.STAND_IN_NEEDED, self._on_needed, tuple[str, int])
 
     def start(self) -> None:
         self._world.spawn(self._run(), "stand-ins")
@@ -218,7 +219,7 @@ class StandIns:
         plan = (replica.spec.group, replica.spec.table, member.replica, base)
         for timeout_s in MAKE_TIMEOUTS_S:
             try:
-                await self._host.rpc.call(peer.name, "stand-in", plan, timeout_s)
+                await self._host.rpc.call(peer.name, calls.STAND_IN, plan, timeout_s)
             except RpcError:
                 continue
             self._made_at[member.replica] = self._world.now()

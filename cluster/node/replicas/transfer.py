@@ -22,6 +22,7 @@ from cluster.core.paxos.configuration import Member
 from cluster.core.paxos.group import Role
 from cluster.core.paxos.messages import DATA, Snapshot
 from cluster.core.splits.lineage import Split, inherited
+from cluster.node import calls
 from cluster.node.replicas import codec, payload
 from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.trees import SNAPSHOT, Trees, own_rows
@@ -96,9 +97,9 @@ class Transfer:
         """Groups whose rows are being taken, and from which nodes. None stands for the members at each attempt: they
         change, and a new learner may not know any yet."""
         trees.rebuild = self.rebuild
-        rpc.register("snapshot-offer", self._on_offer, tuple[str, int])
-        rpc.register_async("snapshot-open", self._on_open, str)
-        rpc.register_async("snapshot-read", self._on_read, tuple[int, int])
+        rpc.register(calls.SNAPSHOT_OFFER, self._on_offer, tuple[str, int])
+        rpc.register_async(calls.SNAPSHOT_OPEN, self._on_open, str)
+        rpc.register_async(calls.SNAPSHOT_READ, self._on_read, tuple[int, int])
 
     # --- sending ---
 
@@ -113,9 +114,9 @@ class Transfer:
         if member.log_only:
             group = replica.group
             base = Snapshot(*group.snapshot_point(group.first_slot - 1), group.ballot)
-            self._rpc.notify(member.node, "stand-in-base", (*key, base))
+            self._rpc.notify(member.node, calls.STAND_IN_BASE, (*key, base))
         else:
-            self._rpc.notify(member.node, "snapshot-offer", key)
+            self._rpc.notify(member.node, calls.SNAPSHOT_OFFER, key)
 
     async def _on_open(self, sender: str, group: str) -> Any:
         replica = self._replicas.get(group)
@@ -306,7 +307,7 @@ class Transfer:
     async def _pull(self, replica: Replica, source: str) -> None:
         """Download and install a snapshot from ``source``, unless the replica catches up from the log first."""
         group = replica.spec.group
-        session, snapshot = await self._rpc.start(source, "snapshot-open", group, CALL_TIMEOUT_S, _opened)
+        session, snapshot = await self._rpc.start(source, calls.SNAPSHOT_OPEN, group, CALL_TIMEOUT_S, _opened)
         slot = snapshot.slot
         if not self._wanted(replica, slot):
             return
@@ -370,7 +371,7 @@ class Transfer:
         for attempt in range(ATTEMPTS_PER_CHUNK):
             try:
                 chunk: list[tuple[bytes, bytes]] = await self._rpc.start(
-                    source, "snapshot-read", (session, number), CALL_TIMEOUT_S, _chunk
+                    source, calls.SNAPSHOT_READ, (session, number), CALL_TIMEOUT_S, _chunk
                 )
                 return chunk
             except RpcError as error:

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from cluster.core.api_faults import ApiFault, ApiFaults
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.edge import Edge
 from cluster.node.router.exchange import Handler
@@ -38,9 +39,9 @@ class ApiFaultsAtRouter:
         self._faults = faults
         self._guard: Callable[[], None] = lambda: None
         self._bad: BadAnswers | None = None
-        rpc.register("api-fault", self._put, Order)
-        rpc.register("api-fault-lift", self._lift, list[str])
-        rpc.register("api-faults", self._tell)
+        rpc.register(calls.API_FAULT, self._put, Order)
+        rpc.register(calls.API_FAULT_LIFT, self._lift, list[str])
+        rpc.register(calls.API_FAULTS, self._tell)
 
     def attach(self, edge: Edge, handler: Handler) -> None:
         """Attach to a router's HTTP server, to intercept its requests while an API fault is active."""

@@ -6,6 +6,7 @@ from typing import Any
 
 from cluster.core.errors import ApiError
 from cluster.core.transactions import ENSURE_LEDGER
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.router.dispatch import may_have_happened, unavailable
 from cluster.node.rpc import Rpc, RpcError
@@ -36,7 +37,7 @@ class ControlClient:
         while self._world.now() < deadline:
             try:
                 answer: dict[str, Any] = await self._rpc.call(
-                    self._admin, "control", (name, request), CONTROL_TIMEOUT_S
+                    self._admin, calls.CONTROL, (name, request), CONTROL_TIMEOUT_S
                 )
                 return answer
             except RpcError as error:

@@ -16,6 +16,7 @@ from cluster.api.tables import ACCOUNT
 from cluster.core.access.directory import USER_KEY, User
 from cluster.core.access.policy import Principal, read_policy
 from cluster.core.probes import probe
+from cluster.node import calls
 from cluster.node.access.client import CALL_TIMEOUT_S, REFRESH_AFTER_S, IdentityClient, IdentityUnavailable
 from cluster.node.config import NodeConfig
 from cluster.node.rpc import Rpc, RpcError
@@ -88,7 +89,7 @@ class CredentialCache:
         self._entries[access_key] = _Entry(secret, principal, self._world.now())
 
     async def _of_user(self, access_key: str) -> tuple[str | Trust | None, Principal]:
-        found = await self._identity.ask("principal", access_key, refreshing=access_key in self._entries)
+        found = await self._identity.ask(calls.PRINCIPAL, access_key, refreshing=access_key in self._entries)
         if found is None:
             return None, Principal("")
         secret, user = msgspec.convert(found, tuple[str, User])
@@ -98,7 +99,7 @@ class CredentialCache:
     async def _of_root(self, access_key: str) -> tuple[str | Trust | None, Principal]:
         for node in self._identity.nodes:
             try:
-                secret = await self._rpc.call(node, "secret", access_key, CALL_TIMEOUT_S)
+                secret = await self._rpc.call(node, calls.SECRET, access_key, CALL_TIMEOUT_S)
             except RpcError:
                 continue
             if secret is not None:

@@ -22,9 +22,10 @@ from cluster.core.probes import probe
 from cluster.core.ranges import RangePage, RangeRead
 from cluster.core.routing import Route
 from cluster.core.splits.lineage import PARTED
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.routes import CachedTable, MapUnavailable, Routes
-from cluster.node.rpc import TIMEOUT, Rpc, RpcError
+from cluster.node.rpc import TIMEOUT, Method, P, Rpc, RpcError
 from cluster.world import World
 
 DEADLINE_S = 0.95
@@ -59,7 +60,7 @@ def _decoder(result: Any) -> msgspec.msgpack.Decoder[Any]:
 class Call(NamedTuple):
     """An RPC to a replication group, whose method takes ``(group, params)``. ``again``: it is safe to retry."""
 
-    method: str
+    method: Method[tuple[str, Any], Any]
     params: Any
     decoder: msgspec.msgpack.Decoder[Any]
     again: bool
@@ -138,7 +139,7 @@ class Dispatch:
                 self._world.spawn(self._finish(table, command, FailedAttempt(node, error), done), "command")
 
         timeout_s = REPLICA_TIMEOUT_S if command.kind == "get" and not command.consistent else LEADER_TIMEOUT_S
-        self._rpc.ask(node, "command", (group, command), timeout_s, answered, _outcome)
+        self._rpc.ask(node, calls.COMMAND, (group, command), timeout_s, answered, _outcome)
 
     async def run_all(self, commands: Sequence[tuple[CachedTable, Command]]) -> list[Outcome | Exception]:
         """Execute commands concurrently, without a task each. Return what :meth:`run` returns or raises for each."""
@@ -189,23 +190,23 @@ class Dispatch:
         """Carry out a command, or go on after an attempt that was refused. Raises :class:`ApiError`: 503 when nothing
         was proposed, 500 when nobody can say."""
         if command.kind == "get" and not command.consistent:
-            call = Call("command", command, _outcome, True, REPLICA_TIMEOUT_S)
+            call = Call(calls.COMMAND, command, _outcome, True, REPLICA_TIMEOUT_S)
             read: Outcome = await self._ask_anyone(table, command.key, call)
             return read
-        call = Call("command", command, _outcome, command.kind == "get")
+        call = Call(calls.COMMAND, command, _outcome, command.kind == "get")
         outcome: Outcome = await self._ask_leader(table, command.key, call, refused)
         return outcome
 
     async def read_range(self, table: CachedTable, read: RangeRead) -> RangePage:
         """The first part of a range, from the partition where it begins. Raises :class:`ApiError`."""
-        call = Call("range", read, _page, True, RANGE_TIMEOUT_S)
+        call = Call(calls.RANGE, read, _page, True, RANGE_TIMEOUT_S)
         key = below(read.end) if read.reverse else read.start
         ask = self._ask_leader if read.consistent else self._ask_anyone
         page: RangePage = await ask(table, key, call)
         return page
 
     async def ask_leader(
-        self, table: CachedTable, key: bytes, method: str, params: Any, result: Any, *, again: bool
+        self, table: CachedTable, key: bytes, method: Method[tuple[str, P], Any], params: P, result: Any, *, again: bool
     ) -> Any:
         """Have a method with parameters ``(group, params)`` carried out by the leader of a key's group. Raises
         :class:`ApiError`. ``again``: it may be repeated after a silence."""

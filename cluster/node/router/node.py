@@ -18,6 +18,7 @@ from cluster.core.api_faults import ApiFaults
 from cluster.core.capacity.units import units_of
 from cluster.core.commands import Command, Outcome
 from cluster.core.errors import ApiError
+from cluster.node import calls
 from cluster.node.access.client import IdentityUnavailable
 from cluster.node.config import NodeConfig
 from cluster.node.edge import Edge
@@ -60,12 +61,12 @@ class Router:
             from cluster.node.router.region_gateway import RegionGateway
 
             RegionGateway(rpc, self.routes, self.dispatch)
-        rpc.register("map-changed", self._map_changed, int)
-        rpc.register("avoid", self._avoid, tuple[list[str], float])
-        rpc.register("latency", lambda sender, params, responder: responder.reply(self.metered().latency()))
+        rpc.register(calls.MAP_CHANGED, self._map_changed, int)
+        rpc.register(calls.AVOID, self._avoid, tuple[list[str], float])
+        rpc.register(calls.LATENCY, lambda sender, params, responder: responder.reply(self.metered().latency()))
         self._arrivals, self._departures = Cohort(world), Cohort(world)
         self._meter = RequestMeter()
-        rpc.register_async("access-changed", self._credentials.changed, tuple[int, list[str]])
+        rpc.register_async(calls.ACCESS_CHANGED, self._credentials.changed, tuple[int, list[str]])
         self._edge = Edge(world, self.serve, self._give_up)
         self.api_faults = ApiFaults()
         ApiFaultsAtRouter(world, config, rpc, self.api_faults).attach(self._edge, self)

@@ -13,6 +13,7 @@ from cluster.core.commands import Command, Outcome
 from cluster.core.errors import ApiError
 from cluster.core.items import normalise_item
 from cluster.core.keys import encode_key
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.router.services import RouterServices
 from cluster.node.rpc import Responder, Rpc
@@ -33,7 +34,7 @@ class Past:
         self._rpc = rpc
         self._others = [peer.name for peer in config.of_role("router") if peer.name != config.name]
         self._versions: dict[tuple[str, bytes], deque[tuple[float, Outcome]]] = {}
-        rpc.register("api-fault-past", self._told, Version)
+        rpc.register(calls.API_FAULT_PAST, self._told, Version)
 
     def clear(self) -> None:
         self._versions.clear()
@@ -49,7 +50,7 @@ class Past:
             return  # the write will be refused, or find out by itself
         self._keep(table.table.name, key, was)
         for router in self._others:
-            self._rpc.notify(router, "api-fault-past", (table.table.name, key, was))
+            self._rpc.notify(router, calls.API_FAULT_PAST, (table.table.name, key, was))
 
     def at(self, table: str, key: bytes, moment: float) -> Outcome | None:
         """Return an item as it was at ``moment``; None if it is not known to have changed since."""

@@ -10,6 +10,7 @@ import asyncio
 from cluster.core.errors import ApiError
 from cluster.core.regions.versions import ItemUpdate, UpdateBatch
 from cluster.core.routing import RESTORING
+from cluster.node import calls
 from cluster.node.router.dispatch import Dispatch
 from cluster.node.routes import CachedTable, MapUnavailable, Routes
 from cluster.node.rpc import Rpc
@@ -21,7 +22,7 @@ class RegionGateway:
     def __init__(self, rpc: Rpc, routes: Routes, dispatch: Dispatch) -> None:
         self._routes = routes
         self._dispatch = dispatch
-        rpc.register_async("replicate", self._replicate, UpdateBatch)
+        rpc.register_async(calls.REPLICATE, self._replicate, UpdateBatch)
 
     async def _replicate(self, sender: str, delivery: UpdateBatch) -> list[bytes]:
         """Forward another region's updates to their leaders; return the keys that need not be sent again."""
@@ -49,6 +50,8 @@ class RegionGateway:
     async def _hand_on(self, table: CachedTable, part: UpdateBatch) -> list[bytes]:
         key = part.updates[0].key
         try:
-            return list(await self._dispatch.ask_leader(table, key, "replicate-apply", part, list[bytes], again=True))
+            return list(
+                await self._dispatch.ask_leader(table, key, calls.REPLICATE_APPLY, part, list[bytes], again=True)
+            )
         except ApiError:
             return []

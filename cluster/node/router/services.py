@@ -102,7 +102,7 @@ class RouterServices:
     def shards(self) -> Shards:
         from cluster.node.router.shard_reads import ShardReads  # most routers never read a stream
 
-        return ShardReads(self, self._routes, self._rpc)
+        return ShardReads(self, self._dispatch, self._routes, self._rpc)
 
     def wall(self) -> float:
         return self._world.wall()
@@ -167,12 +167,6 @@ class RouterServices:
                 # Nobody serves the rows: it may be that they were deleted since this router last heard of the table.
                 await self._find(cached.table.name, fresh=True)
             raise
-
-    async def ask_leader(
-        self, table: ServedTable, key: bytes, method: str, params: Any, result: type[T], *, again: bool
-    ) -> T:
-        answer: T = await self._dispatch.ask_leader(cast(CachedTable, table), key, method, params, result, again=again)
-        return answer
 
     async def transact_write(
         self, actions: Sequence[tuple[ServedTable, Command]], token: str, digest: str

@@ -17,7 +17,8 @@ from cluster.core.errors import ApiError
 from cluster.core.keys import KeySchema
 from cluster.core.streams.records import ELSEWHERE, LOST, RETENTION_S, TRIMMED, Page, Position, Read
 from cluster.core.streams.shards import sequence_number
-from cluster.node.router.dispatch import unavailable
+from cluster.node import calls
+from cluster.node.router.dispatch import Dispatch, unavailable
 from cluster.node.rpc import Rpc, RpcError
 
 if TYPE_CHECKING:
@@ -33,7 +34,8 @@ _page = msgspec.msgpack.Decoder(Page)
 class ShardReads:
     """Implements :class:`cluster.api.streams.Shards` for one request."""
 
-    def __init__(self, services: Services, routes: Routes, rpc: Rpc) -> None:
+    def __init__(self, services: Services, dispatch: Dispatch, routes: Routes, rpc: Rpc) -> None:
+        self._dispatch = dispatch
         self._routes = routes
         self._services = services
         self._rpc = rpc
@@ -81,7 +83,7 @@ class ShardReads:
         if start is None:
             return None
         read = read._replace(table=table.table.name)
-        page = await self._services.ask_leader(table, start, "stream-read-led", read, Page, again=True)
+        page: Page = await self._dispatch.ask_leader(table, start, calls.STREAM_READ_LED, read, Page, again=True)
         return (table.schema.key, page) if page.open and not page.gap else None
 
     async def _from_any(self, place: ShardPlace, read: Read) -> Page:
@@ -98,7 +100,7 @@ class ShardReads:
         gaps = []
         for node in nodes:
             try:
-                page: Page = await self._rpc.start(node, "stream-read", read, READ_TIMEOUT_S, _page)
+                page: Page = await self._rpc.start(node, calls.STREAM_READ, read, READ_TIMEOUT_S, _page)
             except RpcError as error:
                 if error.code == KEY_DISABLED:
                     raise key_disabled(error.detail) from None

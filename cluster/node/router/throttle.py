@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 
 from cluster.core.admission import INTERVAL_S, LocalBucket
+from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.gac import home
 from cluster.node.pace import until_next_turn
@@ -93,7 +94,7 @@ class Throttle:
         grants: list[tuple[float, float]]
         answered = True
         try:
-            grants = await self._rpc.call(node, "vend", reports, CALL_TIMEOUT_S)
+            grants = await self._rpc.call(node, calls.VEND, reports, CALL_TIMEOUT_S)
         except RpcError:
             answered = False
             grants = [

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from cluster.api.operation import Services
 from cluster.core.access.directory import KEY_DISABLED, is_key_disabled
@@ -41,9 +41,11 @@ from cluster.core.transactions import (
     WriteResult,
     unchanged,
 )
+from cluster.node import calls
 from cluster.node.router.dispatch import Dispatch, Parted, may_have_happened, unavailable
 from cluster.node.router.transaction_ledger import LedgerRow, TransactionLedger
 from cluster.node.routes import CachedTable
+from cluster.node.rpc import Method
 from cluster.world import World
 
 ATTEMPTS = 3
@@ -111,7 +113,12 @@ class TransactionCoordinator:
     async def _read_once(self, wanted: Sequence[tuple[CachedTable, bytes]], groups: list[_Group]) -> list[SeenItem]:
         asked = [
             self._dispatch.ask_leader(
-                g.table, g.key, "txn-read", tuple(wanted[place][1] for place in g.places), list[SeenItem], again=True
+                g.table,
+                g.key,
+                calls.TXN_READ,
+                tuple(wanted[place][1] for place in g.places),
+                list[SeenItem],
+                again=True,
             )
             for g in groups
         ]
@@ -157,7 +164,7 @@ class TransactionCoordinator:
         """Send a transaction to the group that has all its items; return the votes. It commits if all accept."""
         request = PrepareItems(id_, stamp, tuple(action.command for action in actions))
         votes: list[Vote] = await self._dispatch.ask_leader(
-            group.table, group.key, "txn-whole", request, list[Vote], again=False
+            group.table, group.key, calls.TXN_WHOLE, request, list[Vote], again=False
         )
         return votes
 
@@ -233,7 +240,7 @@ class TransactionCoordinator:
             self._dispatch.ask_leader(
                 group.table,
                 group.key,
-                "txn-prepare",
+                calls.TXN_PREPARE,
                 PrepareItems(entry.id, entry.stamp, tuple(actions[place].command for place in group.places)),
                 list[Vote],
                 again=True,
@@ -264,7 +271,7 @@ class TransactionCoordinator:
         if not mine and not _committed(row.entry, stamp):
             raise unavailable()  # taken for dead, and cancelled
         self._world.probe("transaction-committing")
-        if not await self._finish("txn-commit", row.entry, groups, actions):
+        if not await self._finish(calls.TXN_COMMIT, row.entry, groups, actions):
             raise may_have_happened()  # it will happen; who takes over sees to it
         if row.entry.state != COMPLETED:
             self._world.spawn(self._complete(row, True), "txn-complete")
@@ -290,12 +297,16 @@ class TransactionCoordinator:
         return WriteResult(_shown(votes))
 
     async def _let_go(self, row: LedgerRow, groups: list[_Group], actions: Sequence[ItemAction]) -> None:
-        if await self._finish("txn-cancel", row.entry, groups, actions):
+        if await self._finish(calls.TXN_CANCEL, row.entry, groups, actions):
             self._world.spawn(self._complete(row, False), "txn-complete")
 
     @probe("transaction-finish")
     async def _finish(
-        self, method: str, entry: LedgerEntry, groups: list[_Group], actions: Sequence[ItemAction]
+        self,
+        method: Method[tuple[str, Finish], Any],
+        entry: LedgerEntry,
+        groups: list[_Group],
+        actions: Sequence[ItemAction],
     ) -> bool:
         """Send a transaction's commit or cancel decision to every leader; False if some did not answer in time."""
         deadline = self._world.now() + FINISH_DEADLINE_S

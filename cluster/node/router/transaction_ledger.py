@@ -20,6 +20,7 @@ from cluster.core.errors import ApiError
 from cluster.core.items import item_size, pack_image
 from cluster.core.keys import KeyAttribute, KeySchema, encode_key
 from cluster.core.transactions import ENSURE_LEDGER, LEDGER, LedgerEntry
+from cluster.node import calls
 from cluster.node.router.dispatch import Dispatch, unavailable
 from cluster.node.routes import CachedTable
 from cluster.wire.json import decode, encode
@@ -102,7 +103,7 @@ class TransactionLedger:
         while True:
             try:
                 outcome: Outcome = await self._dispatch.ask_leader(
-                    table, command.key, "command", command, Outcome, again=True
+                    table, command.key, calls.COMMAND, command, Outcome, again=True
                 )
                 break
             except ApiError:

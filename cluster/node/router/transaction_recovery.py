@@ -11,7 +11,7 @@ On its way it removes rows that no token can refer to any more.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from cluster.core.errors import ApiError
 from cluster.core.items import image_body
@@ -19,11 +19,12 @@ from cluster.core.keys import HASH_BYTES
 from cluster.core.ranges import RangeRead
 from cluster.core.side import is_side
 from cluster.core.transactions import COMPLETED, Finish, LedgerEntry, Report, TablePart, duty, fate, undecided
+from cluster.node import calls
 from cluster.node.router.dispatch import Dispatch, Parted
 from cluster.node.router.transaction_coordinator import TOKEN_VALID_S
 from cluster.node.router.transaction_ledger import LedgerRow, TransactionLedger, read_row
 from cluster.node.routes import CachedTable
-from cluster.node.rpc import Responder, Rpc
+from cluster.node.rpc import Method, Responder, Rpc
 from cluster.world import World
 
 if TYPE_CHECKING:
@@ -55,7 +56,7 @@ class TransactionRecovery:
         self._ledger = ledger
         self._watched: dict[str, None] = {}
         self.taken_over = 0
-        rpc.register("txn-pending", self._reported, Report)
+        rpc.register(calls.TXN_PENDING, self._reported, Report)
 
     def start(self) -> None:
         self._world.spawn(self._scan_forever(), "txn-recovery")
@@ -125,7 +126,7 @@ class TransactionRecovery:
             row, mine = await self._ledger.put(entry._replace(state=wanted.decide), row)
             if not mine:
                 return  # somebody else decided, and goes on
-        method = "txn-commit" if wanted.commit else "txn-cancel"
+        method = calls.TXN_COMMIT if wanted.commit else calls.TXN_CANCEL
         for part in row.entry.parts:
             for key in part.keys:
                 await self._ask(row.entry, method, TablePart(part.table, (key,)))
@@ -135,11 +136,11 @@ class TransactionRecovery:
         """Whether the one group that has all its items carried a transaction out; if not, it never will."""
         (part,) = entry.parts
         try:
-            return await self._ask(entry, "txn-settle", part)
+            return await self._ask(entry, calls.TXN_SETTLE, part)
         except Parted:  # the record went with the first item
-            return await self._ask(entry, "txn-settle", TablePart(part.table, part.keys[:1]))
+            return await self._ask(entry, calls.TXN_SETTLE, TablePart(part.table, part.keys[:1]))
 
-    async def _ask(self, entry: LedgerEntry, method: str, part: TablePart) -> bool:
+    async def _ask(self, entry: LedgerEntry, method: Method[tuple[str, Finish], Any], part: TablePart) -> bool:
         """What the leader of some items' group answers about a transaction; False where their table was deleted."""
         try:
             table = await self._services.table(part.table)
@@ -166,6 +167,6 @@ class TransactionRecovery:
                 self._watch(id_)
                 return
             entry = LedgerEntry(id_, stamp, COMPLETED)
-            await self._ask(entry, "txn-commit" if committed else "txn-cancel", TablePart(table_name, (key,)))
+            await self._ask(entry, calls.TXN_COMMIT if committed else calls.TXN_CANCEL, TablePart(table_name, (key,)))
         except ApiError:
             return  # it will be reported again

@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from cluster.core.access.directory import Envelope
+from cluster.node import calls
 from cluster.node.access.client import REFRESH_AFTER_S, IdentityClient, IdentityUnavailable
 from cluster.node.replicas.hand_over import HandOvers
 from cluster.node.replicas.host import ReplicaHost
@@ -39,7 +40,7 @@ class Keyring:
         self._service = IdentityClient(host.config, host.rpc)
         self._held: dict[Envelope, _Held] = {}
         host.on_replica.append(self._supply)
-        host.rpc.register_async("access-changed", self._changed, tuple[int, list[str]])
+        host.rpc.register_async(calls.ACCESS_CHANGED, self._changed, tuple[int, list[str]])
 
     def _supply(self, replica: Replica) -> None:
         replica.proposer.cipher_of = self.cipher_of
@@ -83,7 +84,7 @@ class Keyring:
         """Fetch a data key, and unlock or lock its cipher accordingly; return whether the key service answered."""
         cipher = held.cipher
         try:
-            data_key = await self._service.ask("unwrap", envelope, refreshing=cipher.refusal != NO_KEY)
+            data_key = await self._service.ask(calls.UNWRAP, envelope, refreshing=cipher.refusal != NO_KEY)
         except IdentityUnavailable:
             if (
                 cipher.refusal is None

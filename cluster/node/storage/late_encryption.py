@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from cluster.core.items import is_encrypted
 from cluster.core.side import is_side
+from cluster.node import calls
 from cluster.node.replicas.term import Terms
 from cluster.node.rpc import RpcError
 
@@ -20,7 +21,7 @@ class LateEncryption:
 
     def __init__(self, terms: Terms) -> None:
         self._terms = terms
-        terms.rpc.register_async("encrypt-rows", self._encrypt, tuple[str, bytes])
+        terms.rpc.register_async(calls.ENCRYPT_ROWS, self._encrypt, tuple[str, bytes])
 
     async def _encrypt(self, sender: str, params: tuple[str, bytes]) -> bytes:
         """Encrypt one page of rows from a key on; return the next key, empty at the end of the table. Idempotent."""

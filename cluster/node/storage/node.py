@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.core.commands import Command
 from cluster.core.paxos import causes
+from cluster.node import calls
 from cluster.node.archive.archiver import Archiver
 from cluster.node.config import NodeConfig
 from cluster.node.replicas.answers import pass_on, replying
@@ -74,7 +75,7 @@ class StorageNode:
 
             self.replicator = replicator.Replicator(terms)
         self._commands = 0
-        rpc.register("command", self._command, tuple[str, Command])
+        rpc.register(calls.COMMAND, self._command, tuple[str, Command])
 
     async def start(self) -> None:
         await self.host.start()

@@ -17,6 +17,7 @@ from cluster.core.items import Encrypted
 from cluster.core.keys import below
 from cluster.core.ranges import Gathering, RangePage, RangeRead, Row, clip, overlay, rest_of
 from cluster.core.side import is_side
+from cluster.node import calls
 from cluster.node.replicas.answers import not_leader, pass_on, replica_of
 from cluster.node.replicas.trees import PIECE_BYTES
 from cluster.node.rpc import Responder, RpcError
@@ -36,8 +37,8 @@ class RangeReads:
     def __init__(self, host: ReplicaHost, admission: Admission) -> None:
         self._host = host
         self._admission = admission
-        host.rpc.register("range", self._on_range, tuple[str, RangeRead])
-        host.rpc.register_async("group-rows", self._group_rows, tuple[str, bytes, bytes])
+        host.rpc.register(calls.RANGE, self._on_range, tuple[str, RangeRead])
+        host.rpc.register_async(calls.GROUP_ROWS, self._group_rows, tuple[str, bytes, bytes])
 
     def _on_range(self, sender: str, params: tuple[str, RangeRead], responder: Responder) -> None:
         group, read = params

@@ -24,6 +24,7 @@ from cluster.core.remains import RestoreSource, steps_of
 from cluster.core.side import CLOCK, META, SIDE, TXN, is_side
 from cluster.core.splits.lineage import Range, inherited, place_of
 from cluster.core.transactions import Finish, unpack_pending
+from cluster.node import calls
 from cluster.node.archive.reader import ChainReader, read_rows
 from cluster.node.replicas import payload
 from cluster.node.replicas.term import Term, TermLocal, Terms
@@ -57,7 +58,7 @@ class Restorer:
         self._world = terms.world
         self._store = store
         self._work = TermLocal(_Work)
-        terms.rpc.register_async("restore", self._asked, tuple[str, RestoreSource])
+        terms.rpc.register_async(calls.RESTORE, self._asked, tuple[str, RestoreSource])
 
     async def _asked(self, sender: str, params: tuple[str, RestoreSource]) -> tuple[int, bool, str]:
         group, source = params

@@ -14,8 +14,9 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from cluster.core import scrub
+from cluster.node import calls as methods
 from cluster.node.archive.reference import Reference
-from cluster.node.rpc import RpcError
+from cluster.node.rpc import Method, RpcError
 from cluster.store.digest import Digest, leaf_range
 
 CALL_S = 2.0
@@ -35,7 +36,7 @@ HEAL_LOOK_MAX_S = 4.0
 class ScrubCalls(Protocol):
     """The RPC and clock interface that a scrub uses. ``call`` raises :class:`RpcError` if a node does not answer."""
 
-    async def call(self, node: str, method: str, params: Any, timeout_s: float) -> Any: ...
+    async def call(self, node: str, method: Method[Any, Any], params: Any, timeout_s: float) -> Any: ...
 
     async def sleep(self, seconds: float) -> None: ...
 
@@ -156,7 +157,7 @@ async def _barrier(calls: ScrubCalls, group: str, leader: str, members: Sequence
             await calls.sleep(BARRIER_PAUSE_S)
         for at, node in enumerate(dict.fromkeys((leader, *members))):
             try:
-                return int((await calls.call(node, "barrier", {"group": group}, CALL_S))["slot"])
+                return int((await calls.call(node, methods.BARRIER, {"group": group}, CALL_S))["slot"])
             except RpcError as error:
                 refusal = error if at == 0 else refusal
     raise refusal
@@ -168,7 +169,7 @@ async def _digest(calls: ScrubCalls, group: str, node: str, slot: int, within_s:
         wait_s = min(within_s, DIGEST_S)  # nodes limit how long one call may wait
         params = {"group": group, "slot": slot, "timeout_s": wait_s}
         try:
-            said: Mapping[str, Any] = await calls.call(node, "digest", params, wait_s + 1.0)
+            said: Mapping[str, Any] = await calls.call(node, methods.DIGEST, params, wait_s + 1.0)
             break
         except RpcError as error:
             busy = error.code == "not-yet"
@@ -237,13 +238,14 @@ async def _first_item(
 ) -> None:
     group, asked = result.group, [difference.node, *agreement.good[:1]]
     for node in asked:
-        await calls.call(node, "scrub-watch", {"group": group, "leaf": leaf}, CALL_S)
+        await calls.call(node, methods.SCRUB_WATCH, {"group": group, "leaf": leaf}, CALL_S)
     slot = await _barrier(calls, group, leader, members)
     rows = {}
     for node in asked:
         await _digest(calls, group, node, slot, result.digest_s)
         rows[node] = [
-            (key, value) for key, value in await calls.call(node, "scrub-rows", {"group": group, "slot": slot}, CALL_S)
+            (key, value)
+            for key, value in await calls.call(node, methods.SCRUB_ROWS, {"group": group, "slot": slot}, CALL_S)
         ]
     if agreement.good:
         right = rows[agreement.good[0]]
@@ -259,7 +261,7 @@ async def _first_item(
 
 
 async def _leaves(calls: ScrubCalls, group: str, node: str, slot: int) -> dict[int, bytes]:
-    said = await calls.call(node, "scrub-leaves", {"group": group, "slot": slot}, CALL_S)
+    said = await calls.call(node, methods.SCRUB_LEAVES, {"group": group, "slot": slot}, CALL_S)
     return {int(leaf): value for leaf, value in said}
 
 
@@ -272,7 +274,7 @@ async def _heal(
         why = f"the scrub at slot {result.slot} found it to differ"
         params = {"group": group, "why": why, "sources": list(agreement.good)}
         try:
-            await calls.call(difference.node, "rebuild-replica", params, CALL_S)
+            await calls.call(difference.node, methods.REBUILD_REPLICA, params, CALL_S)
         except RpcError as error:
             difference.what += f"; not healed: {error}"
     pause_s, limit_s = HEAL_LOOK_S, HEAL_S * result.digest_s / DIGEST_S

@@ -14,8 +14,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from cluster.core.probes import probe
+from cluster.node import calls
 from cluster.node.replicas.answers import replica_of
-from cluster.node.rpc import RpcError
+from cluster.node.rpc import Method, RpcError
 from cluster.node.storage.scrub_group import DIGEST_S, ReplicaDifference, Scrubbed, scrub_group
 from cluster.node.storage.verification import Verification
 
@@ -52,10 +53,10 @@ class ScrubService:
         host.on_gone.append(lambda group: self._retries.pop(group, None))
         host.on_gone.append(verification.forget)
         rpc = host.rpc
-        rpc.register_async("scrub-leaves", self._on_leaves, dict[str, Any])
-        rpc.register_async("scrub-watch", self._on_watch, dict[str, Any])
-        rpc.register_async("scrub-rows", self._on_rows, dict[str, Any])
-        rpc.register_async("rebuild-replica", self._on_rebuild, dict[str, Any])
+        rpc.register_async(calls.SCRUB_LEAVES, self._on_leaves, dict[str, Any])
+        rpc.register_async(calls.SCRUB_WATCH, self._on_watch, dict[str, Any])
+        rpc.register_async(calls.SCRUB_ROWS, self._on_rows, dict[str, Any])
+        rpc.register_async(calls.REBUILD_REPLICA, self._on_rebuild, dict[str, Any])
 
     def start(self) -> None:
         if self._config.bytes_per_s:
@@ -103,7 +104,7 @@ class ScrubService:
 
     # --- as the scrubbing procedure calls others ---
 
-    async def call(self, node: str, method: str, params: Any, timeout_s: float) -> Any:
+    async def call(self, node: str, method: Method[Any, Any], params: Any, timeout_s: float) -> Any:
         return await self._host.rpc.call(node, method, params, timeout_s)
 
     async def sleep(self, seconds: float) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.shape import Shape
+from cluster.node import calls
 from cluster.node.replicas.answers import not_leader, replica_of
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
@@ -20,7 +21,7 @@ class ShapeServices:
         self._proposed: dict[str, int] = {}
         """By group: the newest version proposed here, so that of two calls at once the older cannot come later."""
         host.on_gone.append(lambda group: self._proposed.pop(group, None))
-        host.rpc.register_async("set-shape", self._set_shape, tuple[str, Shape])
+        host.rpc.register_async(calls.SET_SHAPE, self._set_shape, tuple[str, Shape])
 
     async def _set_shape(self, sender: str, params: tuple[str, Shape]) -> int:
         """Set a partition's schema, and return its version once it is committed; idempotent.

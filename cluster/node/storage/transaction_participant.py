@@ -19,6 +19,7 @@ from cluster.core.transactions import (
     Report,
 )
 from cluster.core.transactions import unpack_pending as unpack
+from cluster.node import calls
 from cluster.node.replicas.answers import pass_on, replying
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
@@ -51,12 +52,12 @@ class TransactionParticipant:
         self._look_due = False
         host.on_replica.append(self._watch)
         host.on_change.append(lambda replica: self._look_later() if replica.proposer.intents else None)
-        host.rpc.register("txn-prepare", self._prepare, tuple[str, PrepareItems])
-        host.rpc.register("txn-whole", self._whole, tuple[str, PrepareItems])
-        host.rpc.register("txn-settle", self._settle, tuple[str, Finish])
-        host.rpc.register("txn-commit", self._commit, tuple[str, Finish])
-        host.rpc.register("txn-cancel", self._cancel, tuple[str, Finish])
-        host.rpc.register("txn-read", self._read, tuple[str, tuple[bytes, ...]])
+        host.rpc.register(calls.TXN_PREPARE, self._prepare, tuple[str, PrepareItems])
+        host.rpc.register(calls.TXN_WHOLE, self._whole, tuple[str, PrepareItems])
+        host.rpc.register(calls.TXN_SETTLE, self._settle, tuple[str, Finish])
+        host.rpc.register(calls.TXN_COMMIT, self._commit, tuple[str, Finish])
+        host.rpc.register(calls.TXN_CANCEL, self._cancel, tuple[str, Finish])
+        host.rpc.register(calls.TXN_READ, self._read, tuple[str, tuple[bytes, ...]])
 
     def _prepare(self, sender: str, params: tuple[str, PrepareItems], responder: Responder) -> None:
         group, request = params
@@ -160,4 +161,4 @@ class TransactionParticipant:
         self._reports += 1
         router = self._routers[self._reports % len(self._routers)]
         report: Report = (pending.id, pending.stamp, replica.spec.table, key)
-        self._host.rpc.notify(router, "txn-pending", report)
+        self._host.rpc.notify(router, calls.TXN_PENDING, report)

@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from cluster.node import calls
 from cluster.node.process import Node
 from cluster.node.rpc import ANSWER, REQUEST, Responder
 from cluster.sim.releases.describe import Layout, layout_of
@@ -55,4 +56,6 @@ def read_only_up_to(node: Node, format: int) -> None:
             rpc._on_message(sender, message)
 
     node.world.on_message(receive)
-    rpc.register("status", lambda sender, params, responder: responder.reply(node.status() | {"reads_format": format}))
+    rpc.register(
+        calls.STATUS, lambda sender, params, responder: responder.reply(node.status() | {"reads_format": format})
+    )

@@ -8,6 +8,7 @@ import msgspec
 import pytest
 
 from cluster.core.formats import NEWEST, OLDEST
+from cluster.node.calls import INTRODUCED
 from cluster.node.replicas import payload
 from cluster.sim.releases.describe import as_text, describe, fingerprint, path_of
 from cluster.sim.releases.pins import RELEASES, pin_of
@@ -40,3 +41,8 @@ def test_the_table_has_every_format_with_its_release_and_its_pin() -> None:
 
 def test_the_pins_of_releases_never_change() -> None:
     assert {format: fingerprint(format) for format in RELEASES.values()} == RELEASED
+
+
+def test_each_call_is_declared_with_the_first_format_whose_pin_has_it():
+    first = {call.split()[1]: format for format in range(NEWEST, 0, -1) for call in pin_of(format).calls}
+    assert first.items() <= INTRODUCED.items()

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from cluster.node.control.fleet import SILENT_AFTER_S, Fleet
-from cluster.node.replicas.reports import ReplicaReport, Report
+from cluster.node.reports import ReplicaReport, Report
 
 
 def replica(group: str, *, number: int = 1, leading: bool = False, round: int = 1, commit: int = 5) -> ReplicaReport:

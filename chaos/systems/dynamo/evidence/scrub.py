@@ -24,7 +24,8 @@ from cluster.core.archive import ChainOwner
 from cluster.core.splits import lineage
 from cluster.node.archive.reader import read_manifests
 from cluster.node.archive.reference import Reference
-from cluster.node.rpc import RpcError
+from cluster.node.calls import ARCHIVE_MEND, SNAPSHOT_WITHDRAW, STATUS
+from cluster.node.rpc import Method, RpcError
 from cluster.node.storage.scrub_group import ReplicaDifference, Scrubbed, ScrubCalls, scrub_group
 from cluster.node.storage.scrub_service import as_event
 from cluster.runtime.base import Cluster
@@ -278,7 +279,7 @@ async def find_members(calls: ScrubCalls, group: str, roles: Mapping[str, str]) 
     found: dict[str, Mapping[str, Any]] = {}
     for node in sorted(name for name, role in roles.items() if role == "storage"):
         try:
-            answer = await calls.call(node, "status", {}, 1.0)
+            answer = await calls.call(node, STATUS, {}, 1.0)
         except Exception:
             continue
         for replica in answer.get("replicas", []):
@@ -318,9 +319,10 @@ async def tell_archive(
     target.tell("archive-damage", by="archive compare", object=name, group=part.group)
     group = name.split("/")[-2]
     of: str | ChainOwner
-    method, of, how = "archive-mend", group, "rewritten"
+    method: Method[Any, Any]
+    method, of, how = ARCHIVE_MEND, group, "rewritten"
     if name.rpartition(".")[2].startswith(archive.SNAPSHOT):  # the log has all of the snapshot's data
-        method, how = "snapshot-withdraw", "withdrawn"
+        method, how = SNAPSHOT_WITHDRAW, "withdrawn"
         of = ChainOwner(part.cluster or target.cluster, part.table, group, b"", b"")
     for node in members if target.heal else ():
         try:

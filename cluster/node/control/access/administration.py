@@ -20,6 +20,7 @@ from cluster.core.access.directory import USER_KEY, CustomerKey, User
 from cluster.core.access.policy import POLICY_BYTES_MAX, Principal, read_policy
 from cluster.core.errors import ApiError, invalid
 from cluster.core.shape import is_index_table
+from cluster.node import calls
 from cluster.node.access.rows import row_of
 from cluster.node.control.access.services import ask_identity, require_format
 from cluster.node.control.catalog import Catalog
@@ -53,8 +54,8 @@ class AccessAdministration:
         self._state = state
         self._announced_at = 0.0
         self._in_use = False
-        state.rpc.register_async("access", self._serve, AccessRequest)
-        state.rpc.register_async("directory", lambda sender, _: self._serve(sender, AccessRequest("directory")))
+        state.rpc.register_async(calls.ACCESS, self._serve, AccessRequest)
+        state.rpc.register_async(calls.DIRECTORY, lambda sender, _: self._serve(sender, AccessRequest("directory")))
 
     def step(self) -> None:
         """Keep identity nodes up to date that started, or missed a change."""
@@ -63,7 +64,7 @@ class AccessAdministration:
         if self._in_use and state.world.now() - self._announced_at >= ANNOUNCE_EVERY_S:
             self._announced_at = state.world.now()
             for peer in state.config.of_role("identity"):
-                state.rpc.notify(peer.name, "access-changed", (access.version, []))
+                state.rpc.notify(peer.name, calls.ACCESS_CHANGED, (access.version, []))
 
     async def _serve(self, sender: str, request: AccessRequest) -> Any:
         try:
@@ -88,7 +89,7 @@ class AccessAdministration:
         _check_name(request.user, "user")
         answer: dict[str, Any] = {"user": Principal(request.account, request.user).arn}
         if request.action == "create-access-key":
-            secret = await ask_identity(self._state, "new-secret", request.name)
+            secret = await ask_identity(self._state, calls.NEW_SECRET, request.name)
             answer |= {"access_key": request.name, "secret_key": secret}
         touched: list[str] = []
 
@@ -126,7 +127,7 @@ class AccessAdministration:
 
         async def tell(node: str) -> None:
             try:
-                await self._state.rpc.call(node, "access-changed", said, TELL_TIMEOUT_S)
+                await self._state.rpc.call(node, calls.ACCESS_CHANGED, said, TELL_TIMEOUT_S)
             except RpcError:
                 pending.append(node)
 

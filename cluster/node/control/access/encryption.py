@@ -16,6 +16,7 @@ from cluster.api.throughput import customer_key, encryption
 from cluster.core.access.directory import CustomerKey, Envelope, key_disabled
 from cluster.core.errors import ApiError, invalid
 from cluster.core.shape import INDEX_SEPARATOR, Shape, key_of, types_of
+from cluster.node import calls
 from cluster.node.access.rows import row_of
 from cluster.node.control.access.services import ask_identity, has_format
 from cluster.node.control.catalog import Catalog, TableRecord
@@ -49,7 +50,7 @@ async def envelope_for(
         require_enabled(state.acting(), before.key)
         if before.key == arn:
             return before
-    envelope = Envelope(*await ask_identity(state, "wrap", (arn, before)))
+    envelope = Envelope(*await ask_identity(state, calls.WRAP, (arn, before)))
 
     def register(catalog: Catalog) -> dict[str, Any]:
         if not arn or arn in catalog.access.keys:

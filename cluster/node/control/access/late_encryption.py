@@ -14,6 +14,7 @@ import msgspec
 from cluster.api.throughput import customer_key
 from cluster.core.errors import ApiError
 from cluster.core.formats import LATE_ENCRYPTION
+from cluster.node import calls
 from cluster.node.control.access.encryption import (
     Encryption,
     envelope_for,
@@ -86,7 +87,7 @@ class EncryptionSweeps:
             pause_s = RETRY_S
             if leader := state.fleet.leader_of(group):
                 with suppress(RpcError):
-                    at, pause_s = await state.rpc.call(leader, "encrypt-rows", (group, at), PAGE_TIMEOUT_S), PAUSE_S
+                    at, pause_s = await state.rpc.call(leader, calls.ENCRYPT_ROWS, (group, at), PAGE_TIMEOUT_S), PAUSE_S
                     if not at:
                         return
             await state.world.sleep(pause_s)

@@ -8,7 +8,7 @@ from typing import Any
 from cluster.core.errors import ApiError, invalid
 from cluster.core.formats import ACCESS
 from cluster.node.control.state import ControlState
-from cluster.node.rpc import RpcError
+from cluster.node.rpc import Method, P, RpcError
 
 ASK_TIMEOUT_S = 0.7
 
@@ -22,7 +22,7 @@ def require_format(state: ControlState, what: str) -> None:
         raise invalid(f"{what} need the newest format of the cluster: blackstart cluster activate")
 
 
-async def ask_identity(state: ControlState, method: str, params: Any) -> Any:
+async def ask_identity(state: ControlState, method: Method[P, Any], params: P) -> Any:
     """The answer of the first identity node that gives one. Raises :class:`ApiError`."""
     for peer in state.config.of_role("identity", near=state.config.az):
         with suppress(RpcError):

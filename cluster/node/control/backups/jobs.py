@@ -40,6 +40,7 @@ from cluster.core.backups.records import (
 from cluster.core.backups.retention import in_order_of_removal, is_of_table
 from cluster.core.backups.tasks import TaskFailed
 from cluster.core.transactions import LEDGER
+from cluster.node import calls
 from cluster.node.control.backups.workers import RETRY_S, JobProgress, Workers, family_of, now_ms, side_by_side
 from cluster.node.control.catalog import FILLING, Catalog, TableRecord
 from cluster.node.control.index_lifecycle import activated
@@ -162,7 +163,7 @@ class JobRun:
             if not groups:
                 self.progress.problem = ""
                 return family, {leaf.group: found[leaf.group] for leaf in family.leaves}
-            slots = await side_by_side(ask(g, "backup-barrier", (g, after_ms), BARRIER_TIMEOUT_S) for g in groups)
+            slots = await side_by_side(ask(g, calls.BACKUP_BARRIER, (g, after_ms), BARRIER_TIMEOUT_S) for g in groups)
             found |= {group: slot for group, slot in zip(groups, slots, strict=True) if slot is not None}
             if None in slots:
                 self.progress.problem = f"partition {groups[slots.index(None)]} has no leader"

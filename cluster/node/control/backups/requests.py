@@ -32,6 +32,7 @@ from cluster.core.backups.records import (
 )
 from cluster.core.errors import ApiError, invalid
 from cluster.core.formats import BACKUPS, EXPORT_FILTERS
+from cluster.node import calls
 from cluster.node.control.access.encryption import require_enabled
 from cluster.node.control.backups.supervisor import JobSupervisor
 from cluster.node.control.backups.workers import family_of, now_ms, side_by_side
@@ -158,7 +159,9 @@ class BackupRequests:
     async def _now(self, table: TableRecord) -> Moment:
         """Capture the time and each partition's log position. One whose leader does not answer is cut by time."""
         ask = self._jobs.workers().ask_leader
-        slots = await side_by_side(ask(group, "backup-position", group, POSITION_TIMEOUT_S) for group in table.groups)
+        slots = await side_by_side(
+            ask(group, calls.BACKUP_POSITION, group, POSITION_TIMEOUT_S) for group in table.groups
+        )
         positions = {group: slot for group, slot in zip(table.groups, slots, strict=True) if slot is not None}
         return Moment(now_ms(self._state), positions)
 

@@ -14,9 +14,10 @@ import msgspec
 from cluster.core.backups.cut import Family
 from cluster.core.backups.tasks import AWAY, DAMAGED, FillGroup, Task, TaskFailed, TaskState
 from cluster.core.splits.lineage import Range
+from cluster.node import calls
 from cluster.node.control.catalog import Catalog, TableRecord
 from cluster.node.control.state import ControlState, NotActing
-from cluster.node.rpc import RpcError
+from cluster.node.rpc import Method, P, RpcError
 
 T = TypeVar("T")
 
@@ -79,7 +80,7 @@ class Workers:
             raise NotActing("another node may have acted in between")
         return self.catalog
 
-    async def ask_leader(self, group: str, method: str, params: Any, timeout_s: float) -> int | None:
+    async def ask_leader(self, group: str, method: Method[P, int], params: P, timeout_s: float) -> int | None:
         """Ask a replication group's leader for a log position; None if no leader gives one now."""
         node = self.state.fleet.leader_of(group)
         for _ in range(2):  # reports are up to seconds old, and the one they name may know its successor
@@ -133,7 +134,7 @@ class Workers:
         while True:
             self.acting()
             try:
-                said: TaskState = await self.state.rpc.start(node, "backup-task", params, TASK_TIMEOUT_S, _state)
+                said: TaskState = await self.state.rpc.start(node, calls.BACKUP_TASK, params, TASK_TIMEOUT_S, _state)
             except RpcError as error:
                 return TaskState(code=AWAY, problem=f"{node} does not answer ({error.code})")
             if said.share > progress.shares.get(group, 0.0):

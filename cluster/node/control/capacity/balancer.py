@@ -10,6 +10,7 @@ from typing import Any
 
 from cluster.core.capacity.balance import Usage, next_move
 from cluster.core.formats import CAPACITY
+from cluster.node import calls
 from cluster.node.control.catalog import Catalog, DrainRecord
 from cluster.node.control.repair import Repair
 from cluster.node.control.state import ControlState
@@ -27,7 +28,7 @@ class Balancer:
         self._repair = repair
         self._usages: dict[str, Usage] = {}
         self._welcomed: dict[str, None] = {}
-        state.rpc.register("usage", self._on_usage, Usage)
+        state.rpc.register(calls.USAGE, self._on_usage, Usage)
 
     def _on_usage(self, sender: str, usage: Usage, responder: Responder) -> None:
         self._usages[sender] = usage

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 
+from cluster.node import calls
 from cluster.node.config import NodeConfig, Peer
 from cluster.node.rpc import TIMEOUT, Responder, Rpc, RpcError
 from cluster.world import World
@@ -23,7 +24,7 @@ class Introductions:
         self._config = config
         self._rpc = rpc
         self._added: dict[str, Peer] = {}
-        rpc.register("introduce", self._on_introduce, list[Peer])
+        rpc.register(calls.INTRODUCE, self._on_introduce, list[Peer])
 
     def start(self) -> None:
         """Announce all added nodes again at startup, in case an earlier incarnation did not finish."""
@@ -46,7 +47,7 @@ class Introductions:
     async def _tell(self, node: str, added: list[Peer]) -> None:
         while True:
             try:
-                await self._rpc.call(node, "add-peers", added, TELL_TIMEOUT_S)
+                await self._rpc.call(node, calls.ADD_PEERS, added, TELL_TIMEOUT_S)
             except RpcError as error:
                 if error.code == TIMEOUT:
                     continue

@@ -19,11 +19,12 @@ from cluster.core.shape import INDEX_SEPARATOR
 from cluster.core.splits.choice import Advice, middle
 from cluster.core.splits.lineage import Range
 from cluster.core.transactions import LEDGER
+from cluster.node import calls
 from cluster.node.control.catalog import Catalog, TableRecord
 from cluster.node.control.index_lifecycle import change_entry
 from cluster.node.control.splits.planner import SplitPlanner
 from cluster.node.control.state import ControlState
-from cluster.node.replicas.reports import REPORT_INTERVAL_S
+from cluster.node.reports import REPORT_INTERVAL_S
 from cluster.node.rpc import RpcError
 
 REPEAT_S = 5.0
@@ -69,7 +70,7 @@ class Throughput:
         self._told = as_of, now
         allocations = {name: allocation(table) for name, table in catalog.tables.items() if table.groups}
         for node in self._state.candidates(drained=True):
-            self._state.rpc.notify(node.node, "allocations", (catalog.version, allocations))
+            self._state.rpc.notify(node.node, calls.ALLOCATIONS, (catalog.version, allocations))
 
     async def _add_partitions(self, catalog: Catalog) -> None:
         if catalog.version == self._carried:

@@ -14,9 +14,10 @@ import msgspec
 
 from cluster.core.errors import ApiError
 from cluster.core.regions.roster import ASKED, FAILED, GONE, Replication, Roster
+from cluster.node import calls
 from cluster.node.control.catalog import Catalog
 from cluster.node.control.state import ControlState, NotActing
-from cluster.node.rpc import RpcError
+from cluster.node.rpc import Method, RpcError
 
 ANSWER_S = 0.7
 RETRY_S = 0.5
@@ -52,7 +53,7 @@ class Gossip:
         self._admins = {each.name: deque(state.config.abroad(each.name, "autoadmin")) for each in state.config.regions}
         self._told: dict[str, dict[str, Roster | None]] = {}
         """By table and region: what that is known to have heard; None while it is being told."""
-        state.rpc.register_async("roster", self._heard, Roster)
+        state.rpc.register_async(calls.ROSTER, self._heard, Roster)
 
     def spread(self, row: Replication) -> bool:
         """Send a global table's membership to the regions that lack it; return whether all already have it."""
@@ -67,7 +68,7 @@ class Gossip:
     def forget(self, table: str) -> None:
         self._told.pop(table, None)
 
-    async def ask(self, region: str, method: str, params: Any) -> Any:
+    async def ask(self, region: str, method: Method[Any, Any], params: Any) -> Any:
         """Call another region's control plane leader. Raises :class:`RpcError`, or that region's :class:`ApiError`."""
         admins, failure = self._admins[region], RpcError("not-leader")
         for node in list(admins):
@@ -84,7 +85,7 @@ class Gossip:
 
     async def _tell(self, row: Replication, region: str, told: dict[str, Roster | None]) -> None:
         with suppress(RpcError, NotActing):
-            answer = msgspec.convert(await self.ask(region, "roster", row.roster.written), Roster)
+            answer = msgspec.convert(await self.ask(region, calls.ROSTER, row.roster.written), Roster)
             await learn(self._state, row, answer)
             told[region] = answer
             self._state.kick()

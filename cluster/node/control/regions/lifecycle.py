@@ -12,6 +12,7 @@ from cluster.api import OPERATIONS, replicas
 from cluster.core.errors import ApiError
 from cluster.core.regions.roster import ACTIVE, ASKED, COPYING, FAILED, GONE, LEAVING, Replication, SharedSettings
 from cluster.core.shape import RegionLink
+from cluster.node import calls
 from cluster.node.control.catalog import Catalog, TableRecord
 from cluster.node.control.index_lifecycle import entries
 from cluster.node.control.regions.definition import Json, definition_of, next_request
@@ -143,7 +144,7 @@ class GlobalTables:
         async def ask(group: str) -> bool:
             leader = self._state.fleet.leader_of(group)
             try:
-                told = await self._state.rpc.call(leader, "replicated", group, ASK_TIMEOUT_S) if leader else {}
+                told = await self._state.rpc.call(leader, calls.REPLICATED, group, ASK_TIMEOUT_S) if leader else {}
             except RpcError:
                 return False
             return all(link.id in told and told[link.id][drained] for link in links)

@@ -14,6 +14,7 @@ from cluster.api.tables import own_name, table_busy, table_not_found, table_prot
 from cluster.api.throughput import customer_key
 from cluster.core.errors import ApiError, invalid
 from cluster.core.regions.roster import ACTIVE, ASKED, FAILED, GONE, LEAVING, Replication, Roster, Seat, SharedSettings
+from cluster.node import calls
 from cluster.node.control.catalog import Catalog, TableRecord
 from cluster.node.control.counts import described
 from cluster.node.control.regions.definition import UNITS, Json, definition_of
@@ -40,7 +41,7 @@ class ReplicaRequests:
         self._state = state
         self._gossip = gossip
         self._serve = serve
-        state.rpc.register_async("replica-request", self._asked, tuple[str, Json])
+        state.rpc.register_async(calls.REPLICA_REQUEST, self._asked, tuple[str, Json])
 
     async def serve(self, operation: str, request: Json) -> Json:
         """Answer any control operation. Raises :class:`ApiError` or NotActing."""
@@ -80,7 +81,7 @@ class ReplicaRequests:
 
         change(state.acting())  # what is refused here, the other region need not hear of
         try:
-            await self._gossip.ask(region, "replica-request", (name, wanted))
+            await self._gossip.ask(region, calls.REPLICA_REQUEST, (name, wanted))
         except RpcError as error:
             if wanted["action"] != "Delete":  # one that is dark can be given up
                 raise ApiError("ServiceUnavailableException", f"Region {region} does not answer") from error

@@ -18,6 +18,7 @@ from cluster.core.errors import ApiError, invalid
 from cluster.core.formats import AUTO_SCALING
 from cluster.core.regions.roster import Replication, Scaling
 from cluster.core.shape import index_table
+from cluster.node import calls
 from cluster.node.control.catalog import TableRecord
 from cluster.node.control.counts import described
 from cluster.node.control.regions.definition import GLOBALS, READS, UNITS, UPDATES, WRITES, Json, definition_of
@@ -50,7 +51,7 @@ class Scaler:
         self._watches: dict[Key, _Watch] = {}
         self._term: object = None
         """The catalog under which those were begun."""
-        state.rpc.register_async("write-peak", self._write_peak, tuple[str, str])
+        state.rpc.register_async(calls.WRITE_PEAK, self._write_peak, tuple[str, str])
 
     async def serve(self, operation: str, request: Json) -> Json:
         """Answer any control operation. Raises :class:`ApiError` or NotActing."""
@@ -103,7 +104,9 @@ class Scaler:
     async def _ask_others(self, row: Replication, index: str, watch: _Watch) -> None:
         watch.elsewhere = math.inf
         with suppress(RpcError):
-            peaks = [await self._gossip.ask(region, "write-peak", (row.roster.table, index)) for region in row.others]
+            peaks = [
+                await self._gossip.ask(region, calls.WRITE_PEAK, (row.roster.table, index)) for region in row.others
+            ]
             watch.elsewhere = max(peaks, default=0.0)
 
     async def _write_peak(self, sender: str, params: tuple[str, str]) -> float:

@@ -13,6 +13,7 @@ from cluster.core import formats
 from cluster.core.keys import PARTITIONS_MAX
 from cluster.core.splits.choice import ASKED, NO_USE, Advice, can_cut
 from cluster.core.splits.lineage import Range, Split, names_of_children
+from cluster.node import calls
 from cluster.node.control.catalog import IN_TRANSITION, Catalog, GroupRecord, SplitRecord
 from cluster.node.control.splits.work import SplitWork, children_of
 from cluster.node.control.state import ControlState, NotActing
@@ -33,8 +34,8 @@ class SplitPlanner:
         self.work = SplitWork(state)
         self._advice: dict[str, tuple[Advice, float]] = {}
         """By group: the last advice, and when it came."""
-        state.rpc.register("split-advice", self._advised, tuple[str, Advice])
-        state.rpc.register_async("split", self._asked, dict[str, Any])
+        state.rpc.register(calls.SPLIT_ADVICE, self._advised, tuple[str, Advice])
+        state.rpc.register_async(calls.SPLIT, self._asked, dict[str, Any])
 
     async def step(self) -> None:
         for group, (advice, at) in list(self._advice.items()):
@@ -102,7 +103,7 @@ class SplitPlanner:
             name = str(params.get("group") or next(iter(holders), ""))
             if against := self.obstacle(catalog, name):
                 raise RpcError(CANNOT_SPLIT, against)
-            key = key or await state.rpc.call(state.fleet.leader_of(name), "split-key", name, WEIGH_TIMEOUT_S)
+            key = key or await state.rpc.call(state.fleet.leader_of(name), calls.SPLIT_KEY, name, WEIGH_TIMEOUT_S)
             plan = await self.plan(name, Advice(ASKED, key))
         except NotActing as stop:
             raise RpcError("not-leader", "") from stop

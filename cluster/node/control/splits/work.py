@@ -21,11 +21,12 @@ import msgspec
 
 from cluster.core.paxos.configuration import Configuration, Member
 from cluster.core.splits.lineage import Split, SplitProgress
+from cluster.node import calls
 from cluster.node.control.catalog import Catalog, GroupRecord, Placed, SplitRecord, TableRecord
 from cluster.node.control.shape_rollout import next_version
 from cluster.node.control.state import ControlState
 from cluster.node.replicas.hand_over import NOT_READY
-from cluster.node.rpc import RpcError
+from cluster.node.rpc import Method, RpcError
 
 ASK_TIMEOUT_S = 1.0
 STALLED_S = 10.0
@@ -68,7 +69,7 @@ class SplitWork:
         await asyncio.gather(*(self._retire(one) if one.split.slot else self._advance(one) for one in busy))
 
     async def _ask_all(
-        self, members: Iterable[Placed], method: str, split: Split, decoder: msgspec.msgpack.Decoder[Any]
+        self, members: Iterable[Placed], method: Method[Split, Any], split: Split, decoder: msgspec.msgpack.Decoder[Any]
     ) -> list[Any]:
         """Send an RPC about a split to the live nodes of these members, and return the replies received."""
 
@@ -92,7 +93,7 @@ class SplitWork:
             hopeless = self.hindered.get(plan) or f"it made no progress for {STALLED_S:g} s"
         if not hopeless:
             await asyncio.gather(*(self._make(child) for child in children))
-        told: list[SplitProgress] = await self._ask_all(parent.members, "split-prepare", plan, _progress)
+        told: list[SplitProgress] = await self._ask_all(parent.members, calls.SPLIT_PREPARE, plan, _progress)
         outcome = next((one.decided for one in told if one.decided is not None), None)
         if outcome is None:
             everybody = len(told) == len(parent.members)
@@ -102,7 +103,7 @@ class SplitWork:
             if not leader or not (hopeless or (everybody and all(one.ready for one in told))):
                 return
             try:
-                method = "split-give-up" if hopeless else "split-now"
+                method = calls.SPLIT_GIVE_UP if hopeless else calls.SPLIT_NOW
                 outcome = await self._state.rpc.start(leader, method, plan, ASK_TIMEOUT_S, _outcome)
             except RpcError:
                 return  # asked again at the next step
@@ -124,9 +125,9 @@ class SplitWork:
                 if state.fleet.replica(member.node, child.group) is None:
                     what = (child.group, child.table, child.start, child.end, member.replica, initial)
                     plan = (state.acting().version, member.disk, *what)
-                    await state.rpc.call(member.node, "create-replica", plan, ASK_TIMEOUT_S)
+                    await state.rpc.call(member.node, calls.CREATE_REPLICA, plan, ASK_TIMEOUT_S)
             if not state.fleet.leader_of(child.group):
-                await state.rpc.call(child.members[0].node, "campaign", child.group, ASK_TIMEOUT_S)
+                await state.rpc.call(child.members[0].node, calls.CAMPAIGN, child.group, ASK_TIMEOUT_S)
                 state.fleet.elected(child.group, child.members[0].node)
 
     async def _record(self, record: SplitRecord) -> None:
@@ -154,10 +155,10 @@ class SplitWork:
         children = [catalog.groups[name] for name in (split.left, split.right) if name in catalog.groups]
         heirs = [member for child in children for member in child.members]
         everybody = [*catalog.groups[split.parent.group].members, *heirs]
-        archived = any(await self._ask_all(everybody, "split-decided", split, _archived))
+        archived = any(await self._ask_all(everybody, calls.SPLIT_DECIDED, split, _archived))
         if not archived or self._state.world.now() - self._since[split] < self._state.config.limits.parent_linger_s:
             return False
-        secured = [one for answer in await self._ask_all(heirs, "split-secure", split, _secured) for one in answer]
+        secured = [one for answer in await self._ask_all(heirs, calls.SPLIT_SECURE, split, _secured) for one in answer]
         return all((child.group, member.replica) in secured for child in children for member in child.members)
 
     def is_kept(self, catalog: Catalog, parent: str) -> bool:

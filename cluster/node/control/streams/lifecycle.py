@@ -25,10 +25,11 @@ from cluster.core.errors import invalid
 from cluster.core.formats import STREAMS
 from cluster.core.shape import Shape, StreamShape, key_of, types_of
 from cluster.core.streams.shards import DISABLED, DISABLING, ENABLED, ENABLING, Descent, Shard, Stream, followed
+from cluster.node import calls
 from cluster.node.control.catalog import CREATING, Catalog, TableRecord
 from cluster.node.control.shape_rollout import ShapeRollout, next_version
 from cluster.node.control.state import ControlState
-from cluster.node.rpc import RpcError
+from cluster.node.rpc import Method, RpcError
 
 ASK_TIMEOUT_S = 1.0
 CLOSING_S = 30.0
@@ -138,7 +139,7 @@ class StreamLifecycle:
         async def close(shard: Shard) -> Shard:
             if shard.last is not None:
                 return shard
-            last = await self._ask(shard.group, "stream-end")
+            last = await self._ask(shard.group, calls.STREAM_END)
             if last is None and overdue and table.status == "DELETING":
                 last = max(shard.first, self._state.fleet.decided_before().get(shard.group, 0))
             return shard if last is None else shard._replace(last=last, closed_at=now)
@@ -148,10 +149,10 @@ class StreamLifecycle:
             return stream
         # Also of a stream that is only disabled: its table may be deleted the next moment.
         held = [shard for shard in stream.shards if shard.group in self._state.acting().groups]
-        archived = await asyncio.gather(*(self._ask(shard.group, "stream-archived", shard.last) for shard in held))
+        archived = await asyncio.gather(*(self._ask(shard.group, calls.STREAM_ARCHIVED, shard.last) for shard in held))
         return stream._replace(status=DISABLED, ended_at=now) if overdue or all(archived) else stream
 
-    async def _ask(self, group: str, method: str, *params: Any) -> Any:
+    async def _ask(self, group: str, method: Method[Any, Any], *params: Any) -> Any:
         """What a group's leader answers; None where none does."""
         leader = self._state.fleet.leader_of(group)
         try:

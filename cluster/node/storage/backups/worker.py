@@ -18,6 +18,7 @@ from cluster.core.archive import ChainOwner, Damaged
 from cluster.core.backups import tasks
 from cluster.core.backups.tasks import AWAY, DAMAGED, FORGOTTEN_AFTER_S, TaskFailed, TaskState
 from cluster.core.paxos.errors import Busy, NotLeader
+from cluster.node import calls
 from cluster.node.replicas.answers import not_leader, replica_of
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.pacing import Pacer
@@ -68,12 +69,12 @@ class BackupWorker:
         self._listings: dict[ChainOwner, Listing] = {}
         self._room = {urgent: asyncio.Semaphore(TASKS_AT_ONCE) for urgent in (False, True)}
         """Bounds the memory that tasks take. A restore never waits for a snapshot."""
-        host.rpc.register_async("backup-task", self._on_task, tuple[int, bool, str, msgspec.Raw])
-        host.rpc.register_async("backup-position", self._on_position, str)
-        host.rpc.register_async("backup-barrier", self._on_barrier, tuple[str, int])
-        host.rpc.register_async("snapshot-withdraw", self._on_withdraw, tuple[ChainOwner, int])
-        host.rpc.register_async("bucket-object", self._on_object, tuple[str, str, str, str, bytes])
-        host.rpc.register_async("bucket-keys", self._on_keys, tuple[str, str])
+        host.rpc.register_async(calls.BACKUP_TASK, self._on_task, tuple[int, bool, str, msgspec.Raw])
+        host.rpc.register_async(calls.BACKUP_POSITION, self._on_position, str)
+        host.rpc.register_async(calls.BACKUP_BARRIER, self._on_barrier, tuple[str, int])
+        host.rpc.register_async(calls.SNAPSHOT_WITHDRAW, self._on_withdraw, tuple[ChainOwner, int])
+        host.rpc.register_async(calls.BUCKET_OBJECT, self._on_object, tuple[str, str, str, str, bytes])
+        host.rpc.register_async(calls.BUCKET_KEYS, self._on_keys, tuple[str, str])
 
     # --- as a leader ---
 

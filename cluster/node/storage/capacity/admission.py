@@ -14,10 +14,11 @@ from cluster.core.capacity.heat import COLD, Heat
 from cluster.core.formats import CAPACITY
 from cluster.core.probes import probe
 from cluster.core.transactions import LEDGER
+from cluster.node import calls
 from cluster.node.pace import next_turn
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
-from cluster.node.replicas.reports import REPORT_INTERVAL_S
+from cluster.node.reports import REPORT_INTERVAL_S
 from cluster.node.rpc import Responder
 from cluster.node.storage.capacity.peers import PeerBuckets
 
@@ -55,7 +56,7 @@ class Admission:
         self.watchers: dict[str, Callable[[bytes, bool], None]] = {}
         """By group: is told each key that is asked for, admitted or not, and whether it is to be written."""
         host.on_gone.append(lambda group: self._buckets.pop(group, None))
-        host.rpc.register("allocations", self._on_allocations, tuple[int, Allocations])
+        host.rpc.register(calls.ALLOCATIONS, self._on_allocations, tuple[int, Allocations])
 
     def heat(self, group: str) -> Heat:
         """The read and write load on a group's local replica in the last reporting interval."""
@@ -152,6 +153,6 @@ class Admission:
         if served:
             self._begin_interval()
         for admin in self._admins if self._host.format >= CAPACITY else ():
-            self._host.rpc.notify(admin, "heat", self.heats)
+            self._host.rpc.notify(admin, calls.HEAT, self.heats)
         for listener in self.on_heat:
             listener(self.heats)

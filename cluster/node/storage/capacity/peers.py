@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.capacity.buckets import NodeBucket
+from cluster.node import calls
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import Responder
@@ -38,7 +39,7 @@ class PeerBuckets:
         self.followed: defaultdict[str, float] = defaultdict(float)
         """By group: the units that this node has taken as a follower."""
         host.on_gone.append(lambda group: self.followed.pop(group, None))
-        host.rpc.register("write-bucket", self._on_asked, dict[str, float])
+        host.rpc.register(calls.WRITE_BUCKET, self._on_asked, dict[str, float])
 
     def of(self, replica: Replica) -> list[NodeBucket]:
         """The write token buckets of a group's other nodes, omitting nodes that do not respond."""
@@ -60,7 +61,7 @@ class PeerBuckets:
     def _collect(self) -> None:
         untold, self._untold = self._untold, {}
         for peer, written in untold.items():
-            self._host.rpc.ask(peer, "write-bucket", written, TIMEOUT_S, partial(self._answered, peer), _answer)
+            self._host.rpc.ask(peer, calls.WRITE_BUCKET, written, TIMEOUT_S, partial(self._answered, peer), _answer)
 
     def _answered(self, peer: str, code: str, result: Any) -> None:
         if code:  # a node that is away must not end the bursts of all its groups

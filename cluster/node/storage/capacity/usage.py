@@ -8,9 +8,10 @@ from contextlib import suppress
 from cluster.core.capacity.balance import usage_of
 from cluster.core.capacity.limits import CapacityBudget
 from cluster.core.formats import CAPACITY
+from cluster.node import calls
 from cluster.node.pace import until_next_turn
 from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.reports import REPORT_INTERVAL_S
+from cluster.node.reports import REPORT_INTERVAL_S
 from cluster.node.storage.capacity.admission import Admission
 from cluster.store.page_vfs import ImageDamaged
 
@@ -31,7 +32,7 @@ class UsageWatch:
         host.on_gone.append(lambda group: self._weighed.pop(group, None))
         self.share: float | None = None
         """Of its budget, as last told."""
-        host.rpc.register_async("sizes", self._tell_sizes)
+        host.rpc.register_async(calls.SIZES, self._tell_sizes)
 
     def start(self) -> None:
         if any(self._budget):
@@ -45,7 +46,7 @@ class UsageWatch:
             usage = usage_of(await self._replicas(), self._budget, host.config.capacity.threshold)
             self.share = usage.total.share_of(self._budget)
             for admin in host.config.of_role("autoadmin") if host.format >= CAPACITY else ():
-                host.rpc.notify(admin.name, "usage", usage)
+                host.rpc.notify(admin.name, calls.USAGE, usage)
 
     def _sample(self) -> dict[str, CapacityBudget]:
         followed = self._admission.peers.followed

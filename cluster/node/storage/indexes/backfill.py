@@ -13,6 +13,7 @@ from cluster.core.partition.index_outbox import HELD_BYTES_MAX, IndexOutbox
 from cluster.core.probes import probe
 from cluster.core.shape import BACKFILL
 from cluster.core.side import END
+from cluster.node import calls
 from cluster.node.replicas.term import Found, Term, TermLocal, Terms
 
 SETTLE_S = 1.0
@@ -31,7 +32,7 @@ class Backfills:
         self._done = TermLocal(lambda term: dict[str, bool]())
         """By index whose backfill has been started."""
         terms.on_change.append(self._start)
-        terms.rpc.register_async("backfilled", self._backfilled, tuple[str, str])
+        terms.rpc.register_async(calls.BACKFILLED, self._backfilled, tuple[str, str])
 
     def _start(self, term: Term) -> None:
         if (outbox := term.machine.outbox) is not None:

@@ -13,6 +13,7 @@ from cluster.core.items import Encrypted
 from cluster.core.marks import MARK, MARK_END, Marks
 from cluster.core.partition.index_outbox import SentChange
 from cluster.core.partition.machine import Done
+from cluster.node import calls
 from cluster.node.replicas.term import TermLocal, Terms
 from cluster.node.rpc import RpcError
 from cluster.node.storage.capacity.admission import Admission
@@ -36,7 +37,7 @@ class IndexReceiver:
         self._admission = admission
         self._terms = terms
         self._received = TermLocal(lambda term: _Received())
-        terms.rpc.register_async("index-apply", self._apply, tuple[str, bytes, bytes, list[SentChange]])
+        terms.rpc.register_async(calls.INDEX_APPLY, self._apply, tuple[str, bytes, bytes, list[SentChange]])
 
     async def _apply(self, sender: str, params: tuple[str, bytes, bytes, list[SentChange]]) -> int:
         """Apply what is new of the changes of a partition ``[start, end)``; answers once all of them are committed.

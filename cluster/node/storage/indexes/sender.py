@@ -15,6 +15,7 @@ from cluster.core.ranges import Row
 from cluster.core.routing import Route
 from cluster.core.shape import IndexShape, index_table
 from cluster.core.side import OUTBOX, bounds
+from cluster.node import calls
 from cluster.node.replicas.term import RETRY_S, Term, TermLocal, Terms
 from cluster.node.routes import CachedTable, MapUnavailable, Routes
 from cluster.node.rpc import RpcError
@@ -174,7 +175,7 @@ class GroupSender:
             asked.add(node)
             try:
                 params = (route.group, spec.start, spec.end, part)
-                await self._term.rpc.start(node, "index-apply", params, SEND_TIMEOUT_S)
+                await self._term.rpc.start(node, calls.INDEX_APPLY, params, SEND_TIMEOUT_S)
                 return True
             except RpcError as error:
                 named = error.detail if error.code == "not-leader" and isinstance(error.detail, str) else ""

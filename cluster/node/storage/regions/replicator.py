@@ -14,6 +14,7 @@ from cluster.core.regions import versions
 from cluster.core.regions.versions import VERSION, ItemUpdate, UpdateBatch, Version, version_of
 from cluster.core.shape import StreamShape
 from cluster.core.side import END
+from cluster.node import calls
 from cluster.node.replicas.term import Found, NotServing, Term, TermLocal, Terms
 from cluster.node.storage.regions.sender import COPIED, WINDOW_ITEMS, RegionSender, read_updates
 from cluster.node.storage.regions.sweep import sweep_forever
@@ -78,9 +79,9 @@ class Replicator:
         self._outbound = TermLocal(_Outbound)
         self.wins = versions.wins
         terms.on_change.append(lambda term: self._outbound.of(term).follow_schema())
-        terms.rpc.register_async("replicate-apply", self._apply, tuple[str, UpdateBatch])
-        terms.rpc.register_async("replicated", self._progress, str)
-        terms.rpc.register_async("item-sums", self._sums, tuple[str, bytes])
+        terms.rpc.register_async(calls.REPLICATE_APPLY, self._apply, tuple[str, UpdateBatch])
+        terms.rpc.register_async(calls.REPLICATED, self._progress, str)
+        terms.rpc.register_async(calls.ITEM_SUMS, self._sums, tuple[str, bytes])
 
     async def _apply(self, sender: str, params: tuple[str, UpdateBatch]) -> list[bytes]:
         """Apply updates from another region; return the keys of those committed or superseded by a local version."""

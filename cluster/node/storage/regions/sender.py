@@ -16,6 +16,7 @@ from cluster.core.keys import local_number
 from cluster.core.regions.versions import VERSION, ItemUpdate, UpdateBatch, owed, version_of
 from cluster.core.shape import RegionLink
 from cluster.core.side import END, META, bounds, is_side, rest
+from cluster.node import calls
 from cluster.node.replicas.term import RETRY_S, Found, Term, TermOver
 from cluster.node.rpc import RpcError
 
@@ -149,7 +150,7 @@ class RegionSender:
         router, taken = self._routers[0], []
         if delivery.updates:
             with suppress(RpcError):
-                taken = await self._term.rpc.call(router, "replicate", delivery, self._timeout_s)
+                taken = await self._term.rpc.call(router, calls.REPLICATE, delivery, self._timeout_s)
         if len(taken) < len(delivery.updates) and self._routers[0] == router:
             self._routers.rotate(-1)
         return frozenset(taken)

@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.routing import Route
+from cluster.node import calls
 from cluster.node.replicas.term import Term
 from cluster.node.rpc import RpcError
 from cluster.store.digest import Digest
@@ -55,11 +56,11 @@ async def _differences(term: Term, region: str, start: bytes) -> tuple[dict[byte
     rpc, spec = term.rpc, term.spec
     nodes = term.config.abroad(region, "memds")
     memds = nodes[term.world.rng.randrange(0, len(nodes))]
-    _, routes = await rpc.start(memds, "lookup", [(spec.table, start)], CALL_TIMEOUT_S, _routes)
+    _, routes = await rpc.start(memds, calls.LOOKUP, [(spec.table, start)], CALL_TIMEOUT_S, _routes)
     if not routes or not (route := routes[0][1]).leader:
         raise RpcError("no-leader", region)
-    ours, our_next = await rpc.call(term.config.name, "item-sums", (spec.group, start), CALL_TIMEOUT_S)
-    theirs, their_next = await rpc.call(route.leader, "item-sums", (route.group, start), CALL_TIMEOUT_S)
+    ours, our_next = await rpc.call(term.config.name, calls.ITEM_SUMS, (spec.group, start), CALL_TIMEOUT_S)
+    theirs, their_next = await rpc.call(route.leader, calls.ITEM_SUMS, (route.group, start), CALL_TIMEOUT_S)
     await term.sleep(PAGE_PAUSE_S)
     end = min(filter(None, (our_next, their_next, route.end, spec.end)), default=b"")
     pairs = {key: (ours.get(key), theirs.get(key)) for key in ours | theirs if not end or key < end}

@@ -15,6 +15,7 @@ from cluster.core.side import END
 from cluster.core.splits import choice
 from cluster.core.splits.choice import Advice, Weights
 from cluster.core.splits.lineage import Range
+from cluster.node import calls
 from cluster.node.replicas.answers import replica_of
 from cluster.node.rpc import RpcError
 from cluster.node.storage.splits.copy import PAGE_PAUSE_S
@@ -66,11 +67,11 @@ class SplitAdvisor:
         host.trees.on_written = self._on_written
         host.on_change.append(self._changed)
         host.on_gone.append(lambda group: self._weighed.pop(group, None))
-        host.rpc.register_async("split-key", self._key, str)
+        host.rpc.register_async(calls.SPLIT_KEY, self._key, str)
 
     def _advise(self, group: str, advice: Advice) -> None:
         for admin in self._admins if self._host.format >= formats.SPLITS else ():
-            self._host.rpc.notify(admin, "split-advice", (group, advice))
+            self._host.rpc.notify(admin, calls.SPLIT_ADVICE, (group, advice))
 
     # --- consumption ---
 

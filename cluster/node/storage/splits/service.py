@@ -25,6 +25,7 @@ from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.side import CLOCK
 from cluster.core.splits.lineage import BIRTH, FENCE, SPLIT, Split, SplitProgress
 from cluster.core.transactions import is_homeless, unpack_pending
+from cluster.node import calls
 from cluster.node.replicas import payload
 from cluster.node.replicas.answers import not_leader, replica_of
 from cluster.node.replicas.hand_over import HELD_S, NOT_READY, SETTLED_WITHIN_S
@@ -71,11 +72,11 @@ class SplitService:
         host.on_birth = self._born
         host.on_change.append(self._changed)
         host.on_gone.append(lambda group: (self._copies.pop(group, None), self._proposed.pop(group, None)))
-        host.rpc.register_async("split-prepare", self._prepare, Split)
-        host.rpc.register_async("split-now", self._split, Split)
-        host.rpc.register_async("split-give-up", self._give_up, Split)
-        host.rpc.register_async("split-decided", self._decided, Split)
-        host.rpc.register_async("split-secure", self._secure, Split)
+        host.rpc.register_async(calls.SPLIT_PREPARE, self._prepare, Split)
+        host.rpc.register_async(calls.SPLIT_NOW, self._split, Split)
+        host.rpc.register_async(calls.SPLIT_GIVE_UP, self._give_up, Split)
+        host.rpc.register_async(calls.SPLIT_DECIDED, self._decided, Split)
+        host.rpc.register_async(calls.SPLIT_SECURE, self._secure, Split)
 
     def _children(self, split: Split) -> list[Replica]:
         return [self._host.replicas[name] for name in (split.left, split.right) if name in self._host.replicas]

@@ -16,6 +16,7 @@ from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.side import META
 from cluster.core.streams.records import ELSEWHERE, LOST, TRIMMED, Notes, Page, Paging, Position, Read
+from cluster.node import calls
 from cluster.node.archive.spool import Spool
 from cluster.node.replicas import payload
 from cluster.node.replicas.answers import not_leader, replica_of
@@ -46,10 +47,10 @@ class StreamService:
         self._page_entries = host.config.limits.stream_page_entries
         store = host.world.objects if host.config.archive is not None else None
         self._archive = SegmentReader(host.world, store) if store is not None else None
-        host.rpc.register_async("stream-read", lambda sender, read: self.read(read), Read)
-        host.rpc.register_async("stream-read-led", self._read_led, tuple[str, Read])
-        host.rpc.register_async("stream-end", self._end, tuple[str])
-        host.rpc.register("stream-archived", self._archived, tuple[str, int])
+        host.rpc.register_async(calls.STREAM_READ, lambda sender, read: self.read(read), Read)
+        host.rpc.register_async(calls.STREAM_READ_LED, self._read_led, tuple[str, Read])
+        host.rpc.register_async(calls.STREAM_END, self._end, tuple[str])
+        host.rpc.register(calls.STREAM_ARCHIVED, self._archived, tuple[str, int])
         self._streamed: dict[str, None] = {}
         if store is None:
             host.trees.trim = self._trim

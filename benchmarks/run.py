@@ -33,6 +33,7 @@ from benchmarks import (
 from benchmarks.cell import closed_loop, say, spoken
 from benchmarks.checkers import checking, large_histories
 from benchmarks.cpu import cpu_s, resident_mb
+from benchmarks.subjects import goals
 from benchmarks.targets import Blackstart, Etcd, Moto, Running, Target
 from cluster.runtime import RuntimeFailed
 from loadgen.table import Admin
@@ -53,6 +54,7 @@ PARTS = (
     "groups",
     *(name for name in subjects.NAMES if name not in ON_REQUEST),
 )
+TARGETS = "blackstart,moto,etcd"
 CONCURRENCIES = (1, 32, 128)
 IDLE_S = 5.0
 COLLECTIONS = 4
@@ -163,7 +165,8 @@ def skipped_peers(report: dict[str, Any]) -> dict[str, str]:
 def parse(argv: list[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.run", description=__doc__)
     parser.add_argument("--only", help=f"parts to run, comma-separated, of {', '.join(PARTS + ON_REQUEST)}")
-    parser.add_argument("--targets", default="blackstart,moto,etcd", help="for operations, comma-separated")
+    parser.add_argument("--all", action="store_true", help="all usual parts, instead of one table against etcd")
+    parser.add_argument("--targets", default=TARGETS, help="for operations, comma-separated")
     parser.add_argument("--runtime", choices=("docker", "local"), help="where our cluster runs")
     parser.add_argument("--seconds", type=float, default=4.0, help="per cell of the table")
     parser.add_argument("--history", type=int, default=1_000_000, help="operations for the checkers")
@@ -180,6 +183,9 @@ def parse(argv: list[str] | None) -> argparse.Namespace:
 
 def main(argv: list[str] | None = None) -> None:
     arguments = parse(argv)
+    if not (arguments.all or arguments.only or arguments.json) and arguments.targets == TARGETS:
+        print(goals.summary(arguments.runtime))
+        return
     targets: dict[str, Target] = {"blackstart": Blackstart(arguments.runtime), "moto": Moto(), "etcd": Etcd()}
     report: dict[str, Any] = {"schema": 1, "cores": os.cpu_count(), "seconds": arguments.seconds}
     jobs: dict[str, Callable[[], Any]] = {

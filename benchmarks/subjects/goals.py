@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import time
 from collections import Counter
+from operator import truediv
 from statistics import median
 from typing import NamedTuple
 
@@ -150,6 +151,21 @@ def against_etcd(ours: Running) -> dict[str, str]:
         for load in LOADS:
             rows |= compared(load, "etcd", *in_turns(load, ours, theirs))
         return rows | hollow_against_etcd(Hollow(ours.cluster), theirs)
+
+
+def summary(runtime: str | None) -> str:
+    """One short table: our rate, etcd's, and the ratio."""
+    if reason := Etcd().missing():
+        raise SystemExit(f"benchmarks: {reason}; --all measures the rest without it")
+    lines = [f"{'requests a second':34} {'Blackstart':>10} {'etcd':>7} {'ratio':>6}"]
+    with Blackstart(runtime).running() as ours, Etcd().running() as theirs:
+        make_tables(ours)
+        fill(ours)
+        fill(theirs)
+        for load in LOADS:
+            a, b = ([turn.rate for turn in turns] for turns in in_turns(load, ours, theirs))
+            lines.append(f"{load.name:34} {median(a):10,.0f} {median(b):7,.0f} {median(map(truediv, a, b)):6.2f}")
+    return "\n".join(lines)
 
 
 def hollow_against_etcd(target: Hollow, theirs: Running) -> dict[str, str]:

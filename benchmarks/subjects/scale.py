@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import argparse
+import shutil
+import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
+from functools import partial
+from math import inf
 from pathlib import Path
-from random import Random
+from random import Random, choice
 from statistics import quantiles
 from threading import Event
 from typing import Any, NamedTuple
@@ -43,6 +47,8 @@ class Scale:
         self._control = Control(api.cluster.peers, api.cluster.key)
         self._storage = [name for name in api.cluster.nodes if name.startswith("storage")]
         self._samples: list[Sample] = []
+        self._top_rate = 0.0
+        self._remark = ""
 
     def after_restore(self) -> None:
         """Checkpoints and archiving go on after the table serves, and would distort the baseline."""
@@ -56,10 +62,51 @@ class Scale:
         self._control.call(node, "rebuild-replica", {"group": group, "why": "benchmark", "sources": self._storage})
         until(lambda: not any(replica["damaged"] for _, replica in self._replicas()))
 
+    def top_rate(self) -> None:
+        """Puts as fast as they are answered, to find the rate for the next phase."""
+        samples: list[Sample] = []
+        with self.load(inf, 1.0, samples):
+            self.quiet()
+        self._top_rate = sum(sample.ok for sample in samples) / QUIET_S
+        self._remark = f"{self._top_rate:,.0f} puts a second"
+
+    def replace(self) -> None:
+        """A follower loses its disk while a third of the top write rate goes on."""
+        (node, _), before = self._follower(), self._events("snapshot-installed")
+        lost = {(it["group"], it["replica"]) for holder, it in self._replicas() if holder == node}
+        replaced = self._events("replacement-done") + len(self._control.call(node, "status")["replicas"])
+        with self.load(max(1.0, self._top_rate / 3 - self._options.rate / 2), 1.0):
+            self._wipe(node)
+            until(lambda: self._events("replacement-done") >= replaced)
+        self._remark = f"replicas lost: {len(lost)}, copies: {self._events('snapshot-installed') - before}"
+
+    def _wipe(self, node: str) -> None:
+        for replica in self._control.call(node, "status")["replicas"]:
+            if replica["leader"]:  # requests would wait for its lease, which is not what is measured here
+                self._control.call(node, "transfer", {"group": replica["group"]})
+        time.sleep(2)  # until routers know
+        volume = self._cluster.nodes[node].data_mount()  # it can be reached only while the process exists
+        assert volume is not None
+        self._cluster.signal([node], signal.SIGSTOP)
+        for directory in ("log", "pages"):
+            shutil.rmtree(Path(volume, directory))
+        self._cluster.kill([node])
+        self._cluster.boot([node])
+
+    def _events(self, event: str) -> int:
+        files = (node.events for node in self._cluster.nodes.values() if node.events.exists())
+        return sum(file.read_text().count(f'"event":"{event}"') for file in files)
+
     def drain(self) -> None:
         node, _ = self._follower()
-        self._ask_control_plane("drain", {"nodes": [node]})  # the command does not wait for so long a copy
+        self._command("cluster", "drain", node)
         until(lambda: not self._control.call(node, "status")["replicas"])
+
+    def move(self) -> None:
+        """The drained node gets its share back."""
+        (node,), done = self._ask_control_plane("drain", {})["drained"], self._events("replacement-done")
+        self._command("cluster", "undrain", node)
+        until(lambda: done < self._events("replacement-done") == self._events("replacement-began"))
 
     def scrub(self) -> None:
         self._command("scrub")
@@ -69,10 +116,10 @@ class Scale:
         self._ask_control_plane("split", {"group": group})
         until(lambda: all(replica["group"] != group for _, replica in self._replicas()))
 
-    def _ask_control_plane(self, method: str, params: object) -> None:
+    def _ask_control_plane(self, method: str, params: object) -> Any:
         admins = (name for name in self._cluster.nodes if name.startswith("autoadmin"))
         acting = next(name for name in admins if self._control.call(name, "status")["acting"])
-        self._control.call(acting, method, params, LIMIT_S)
+        return self._control.call(acting, method, params, LIMIT_S)
 
     def tables(self) -> None:
         for name in map("further-{}".format, range(self._options.tables)):
@@ -81,6 +128,24 @@ class Scale:
     def memds_paused(self) -> None:
         self._command("fault", "inject", "pause", "--select=role=memds", f"--for={QUIET_S}s", "--unsafe")
         self.quiet()
+
+    def faults(self) -> None:
+        """Repeat this phase to see whether the nodes' use of resources levels off."""
+        end, cpu_s = time.monotonic() + 60 * self._options.minutes, self._total("cpu_s")
+        while time.monotonic() < end:
+            fault, node = choice(("partition", "pause", "latency")), choice(self._storage)  # a restart would hide leaks
+            self._command("fault", "inject", fault, f"--select=node={node}", "--for=5s", "--unsafe")
+            self.quiet()
+        files = sum(len(list((process / "fd").iterdir())) for process in self._processes())
+        disk, cpu_s = self._total("disk_bytes") - self._total("disk_free_bytes"), self._total("cpu_s") - cpu_s
+        self._remark = f"all storage nodes: {files:,} descriptors, {disk / 1e9:.2f} GB, {cpu_s:.0f} s of CPU"
+
+    def _total(self, figure: str) -> float:
+        return float(sum(self._control.call(node, "status")[figure] for node in self._storage))
+
+    def recover(self) -> None:
+        """All storage is filled from the archive again. No request can succeed meanwhile."""
+        self._command("cluster", "recover", "--despite-living")
 
     def _command(self, *arguments: str) -> None:
         command = [sys.executable, "-m", "blackstart", *arguments, "--cluster", self._cluster.id, "--force"]
@@ -93,14 +158,26 @@ class Scale:
     def _follower(self) -> tuple[str, str]:
         return next((node, replica["group"]) for node, replica in self._replicas() if not replica["leader"])
 
-    def send(self, number: int, began: float, over: Event) -> None:
+    @contextmanager
+    def load(self, rate: float, puts: float, samples: list[Sample] | None = None) -> Iterator[None]:
+        """Send ``rate`` requests a second, of which ``puts`` is the share of puts."""
+        over, kept = Event(), self._samples if samples is None else samples
+        with ThreadPoolExecutor(CLIENTS) as threads:
+            clients = threads.map(partial(self._send, rate, puts, kept, time.monotonic(), over), range(CLIENTS))
+            try:
+                yield
+            finally:
+                over.set()
+            list(clients)
+
+    def _send(self, rate: float, puts: float, samples: list[Sample], began: float, over: Event, number: int) -> None:
         """One client's share of an open-loop load: latency counts from when a request was due."""
-        cluster, rng = self._cluster, Random(number)
+        cluster, rng = self._cluster, Random(f"{rate}/{number}")
         router = Address.of(rng.choice(list(cluster.endpoints.values())))
         (signer,) = signers_for((router,), cluster.access_key, cluster.secret_key, cluster.region)
         with closing(Connection(router, TIMEOUTS)) as connection:
-            while not over.wait((due := began + number / self._options.rate) - time.monotonic()):
-                item, put = item_of(rng.randrange(self._options.megabytes * 10**6 // ITEM_BYTES)), rng.random() < 0.5
+            while not over.wait((due := began + number / rate) - time.monotonic()):
+                item, put = item_of(rng.randrange(self._options.megabytes * 10**6 // ITEM_BYTES)), rng.random() < puts
                 body = {"Item": item} if put else {"Key": {"pk": item["pk"]}, "ConsistentRead": True}
                 request = signer.request(
                     "PutItem" if put else "GetItem", encode({"TableName": TABLE, **body}), time.time()
@@ -108,23 +185,30 @@ class Scale:
                 ok = False
                 with suppress(MaybeSent, NotSent):
                     ok = connection.exchange(request).status == 200
-                self._samples.append(Sample(due, time.monotonic() - due, put, ok))
+                samples.append(Sample(due, time.monotonic() - due, put, ok))
                 number += CLIENTS
+
+    def _processes(self) -> list[Path]:
+        return [Path(f"/proc/{self._cluster.nodes[name].pid()}") for name in self._storage]
+
+    def peak_mib(self) -> int:
+        """The most memory that a storage node has had since the last call."""
+        peak = max(int((it / "status").read_text().split("VmHWM:")[1].split()[0]) for it in self._processes())
+        for process in self._processes():
+            (process / "clear_refs").write_text("5")
+        return peak >> 10
 
     def measure(self, phase: str) -> str:
         """Run a phase, and return its row of the table."""
-        processes = [Path(f"/proc/{self._cluster.nodes[name].pid()}") for name in self._storage]
-        for process in processes:
-            (process / "clear_refs").write_text("5")  # resets the peak
-        began = time.monotonic()
+        began, self._remark = time.monotonic(), ""
         getattr(self, phase)()
         ended = time.monotonic()
         until(lambda: all(sample.due > ended for sample in self._samples[-4 * CLIENTS :]))
         samples = [sample for sample in self._samples if began <= sample.due < ended]
         gets, puts = (quantiles([1000 * it.seconds for it in samples if it.put == put], n=100)[98] for put in (0, 1))
-        peak = max(int((process / "status").read_text().split("VmHWM:")[1].split()[0]) for process in processes)
-        failed = f"{sum(not sample.ok for sample in samples)} of {len(samples):,}"
-        return f"| {phase} | {ended - began:.0f} s | {gets:.0f} ms | {puts:.0f} ms | {failed} | {peak >> 10} MiB |"
+        failed = f"{sum(not sample.ok for sample in samples):,} of {len(samples):,}"
+        cells = phase, f"{ended - began:.0f} s", f"{gets:.0f} ms", f"{puts:.0f} ms", failed, f"{self.peak_mib()} MiB"
+        return f"| {' | '.join(cells)} | {self._remark} |"
 
 
 def until(condition: Callable[[], bool]) -> None:
@@ -138,27 +222,25 @@ def until(condition: Callable[[], bool]) -> None:
 
 
 def main() -> None:
-    phases = ["after_restore", "quiet", "rebuild", "drain", "scrub", "split", "tables", "memds_paused"]
+    phases = ["after_restore", "quiet", "rebuild", "drain", "move", "scrub", "top_rate", "replace", "split"]
+    phases += "tables", "memds_paused", *["faults"] * 6, "recover"
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--megabytes", type=int, default=2000, help="of the table")
     parser.add_argument("--partitions", type=int, default=2)
     parser.add_argument("--tables", type=int, default=1000, help="further, empty ones")
     parser.add_argument("--rate", type=float, default=200, help="requests a second, half of them puts of 4 KB")
-    parser.add_argument("--phases", nargs="+", choices=phases, default=phases)
+    parser.add_argument("--minutes", type=float, default=10, help="of each phase with faults")
+    parser.add_argument("--phases", nargs="+", choices=dict.fromkeys(phases), default=phases)
     options = parser.parse_args()
-    with started("local", options.megabytes) as api, ThreadPoolExecutor(CLIENTS) as threads:
+    with started("local", options.megabytes) as api:
         for what, value in restore_figures(api, options.megabytes, options.partitions).items():
             print(f"{what}: {value}", flush=True)
-        scale, over, began = Scale(api, options), Event(), time.monotonic()
-        clients = [threads.submit(scale.send, number, began, over) for number in range(CLIENTS)]
-        print("\n| Phase | Took | p99 of gets | p99 of puts | Failed | Largest node |\n" + "| --- " * 6 + "|")
-        try:
+        scale = Scale(api, options)
+        print(f"largest node during the restore: {scale.peak_mib()} MiB")
+        print("\n| Phase | Took | p99 of gets | p99 of puts | Failed | Largest node | |\n" + "| --- " * 7 + "|")
+        with scale.load(options.rate, 0.5):
             for phase in options.phases:
                 print(scale.measure(phase), flush=True)
-        finally:
-            over.set()
-        for client in clients:
-            client.result()
 
 
 if __name__ == "__main__":

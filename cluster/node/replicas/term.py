@@ -13,6 +13,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
+from functools import partial
 from typing import Any, Generic, TypeVar
 
 from cluster.core.partition.machine import NOT_LEADER, Done
@@ -132,16 +133,16 @@ class Term:
     async def try_decide(self, keys: Sequence[bytes], act: Callable[[Found], T]) -> T:
         """Run ``act`` as an atomic read-modify-write over uncommitted state. Return its result once all writes to
         ``keys`` up to its own are committed."""
-        machine = self.machine
-
-        def step(done: Done) -> None:
-            if not self.lasts:  # reading the rows took time
-                done(NOT_LEADER, None)
-            elif machine.admits(done) and (found := machine.gather(keys, lambda: step(done))) is not None:
-                machine.after_proposals(keys, act(dict(zip(keys, found, strict=True))), done)
-
-        result: T = await self.try_run(step)
+        result: T = await self.try_run(partial(self._decide, keys, act))
         return result
+
+    def _decide(self, keys: Sequence[bytes], act: Callable[[Found], object], done: Done) -> None:
+        # Not a closure that names itself: that cycle would keep the rows of ``act`` until the next collection.
+        machine, again = self.machine, partial(self._decide, keys, act, done)
+        if not self.lasts:  # reading the rows took time
+            done(NOT_LEADER, None)
+        elif machine.admits(done) and (found := machine.gather(keys, again)) is not None:
+            machine.after_proposals(keys, act(dict(zip(keys, found, strict=True))), done)
 
     async def decide(self, keys: Sequence[bytes], act: Callable[[Found], T]) -> T:
         return await self._retry(lambda: self.try_decide(keys, act))

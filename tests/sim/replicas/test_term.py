@@ -1,9 +1,12 @@
 """A leader's tasks and state survive a pause in serving, and end with its ballot."""
 
+import weakref
+
 import pytest
 
 from cluster.core.side import META
 from cluster.node.replicas.term import NotServing, TermLocal, TermOver
+from cluster.sim.collector import rare_collections
 from tests.helpers.database import SimDatabase
 
 ROWS = [(META + b"test-%d" % number, b"x") for number in range(5)]
@@ -44,3 +47,15 @@ def test_the_same_replica_leads_again_in_another_term(db):
     assert (ended, local.of(term_of(db))) == ([True], [])
     with pytest.raises(TermOver):
         db.sim.run(term.write(ROWS))
+
+
+def test_a_decision_lets_go_of_its_rows_without_the_garbage_collector(db):
+    def act(found):
+        return found
+
+    alive = weakref.ref(act)
+    with rare_collections():
+        assert db.sim.run(term_of(db).decide([META + b"absent"], act)) == {META + b"absent": None}
+        db.sim.run_for(0.1)
+        del act
+        assert alive() is None

@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from cluster.node.control.regions.lifecycle import GlobalTables
 
 LOOP_S = 0.5
+FEW_GROUPS = 100
 
 
 class AutoAdmin:
@@ -82,7 +83,7 @@ class AutoAdmin:
         self._throughput = Throughput(state, self.splits)
         self._balancer = Balancer(state, self._repair)
         self._introductions = Introductions(world, config, rpc)
-        self._acting_since = 0.0
+        self._acting_since = self._placed_at = 0.0
         self._turn = asyncio.Lock()
         """Held for each step of the loop."""
         host.on_change.append(lambda replica: state.kick())
@@ -172,10 +173,18 @@ class AutoAdmin:
             await self._global.step()
         await self.splits.step()
         await self._throughput.step()
-        await self._leaders.step()
-        await self._repair.step()
-        await self._balancer.step()
+        if self._is_placement_due(catalog):
+            self._placed_at = self._world.now()
+            await self._leaders.step()
+            await self._repair.step()
+            await self._balancer.step()
         await self.state.push_map_if_due()
+
+    def _is_placement_due(self, catalog: Catalog) -> bool:
+        """Placement looks at every group, so in a large catalog it does not follow each change of a table."""
+        if len(catalog.groups) <= FEW_GROUPS or self._world.now() >= self._placed_at + LOOP_S:
+            return True
+        return any(group.swap for group in catalog.groups.values())
 
     async def _record_system_group(self) -> None:
         """Record the system group's members in the catalog, once each has reported which disk it is on."""

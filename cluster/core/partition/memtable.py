@@ -95,6 +95,11 @@ class Rows:
         return sum(len(g.rows) for g in self._memtables)
 
     @property
+    def sealed(self) -> int:
+        """The number of memtables that wait for the B-tree."""
+        return len(self._memtables) - 1
+
+    @property
     def newest_rows(self) -> int:
         """The number of rows in the active memtable."""
         return len(self._memtables[-1].rows)

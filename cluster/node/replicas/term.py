@@ -27,6 +27,7 @@ from cluster.node.rpc import Rpc, RpcError
 from cluster.world import World
 
 RETRY_S = 0.1
+SEALED_MAX = 2
 
 T = TypeVar("T")
 Found = dict[bytes, bytes | None]
@@ -73,6 +74,10 @@ class Term:
     @property
     def shape(self) -> Shape | None:
         return self.replica.shape
+
+    def keeps_up(self) -> bool:
+        """Whether the B-tree keeps up with the log. Bulk writers wait for it, or their rows would fill the memory."""
+        return self.replica.rows.sealed <= SEALED_MAX
 
     def as_long_as(self, condition: Callable[[], bool]) -> Term:
         """A view of this term that also ends when ``condition`` becomes false."""

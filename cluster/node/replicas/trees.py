@@ -131,7 +131,7 @@ class Trees:
         await world.offload(tree.apply, memtable.upto, list(memtable.rows.items()))
         replica.wrote(memtable)
         self._flushed_bytes += size_of(memtable.rows.items())
-        if self._flushed_bytes > self._limits.memory_bytes * UNCHECKPOINTED_SHARE:
+        if self._is_behind():
             self._checkpoint_due.set()
         self.on_written(replica)
         if memtable.barrier:
@@ -268,6 +268,9 @@ class Trees:
 
     # --- checkpoints ---
 
+    def _is_behind(self) -> bool:
+        return self._flushed_bytes > self._limits.memory_bytes * UNCHECKPOINTED_SHARE
+
     async def _checkpoint_forever(self) -> None:
         limits, segment = self._limits, self._wal.segments()[-1].number
         while True:
@@ -287,6 +290,9 @@ class Trees:
             for replica in list(self._replicas.values()):
                 replica.retention.limit_tail(tail)
                 await self.checkpoint(replica)
+                if self._is_behind() and self._replicas:  # a round over hundreds of B-trees takes seconds
+                    self._flushed_bytes = 0
+                    await self.checkpoint(max(self._replicas.values(), key=lambda it: it.retention.bytes))
             # Every segment begins with a statement of each replica in full: nothing older is needed.
             await self._wal.trim(lambda group: None)
 

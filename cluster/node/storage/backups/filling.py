@@ -103,4 +103,4 @@ class _Filling:
         archived = self._bench.host.archived(self._task.group) or 0
         self._slots = [slot for slot in self._slots if slot > archived]
         outbox = self._term.machine.outbox
-        return len(self._slots) < UNARCHIVED_MAX and (outbox is None or not outbox.full)
+        return len(self._slots) < UNARCHIVED_MAX and self._term.keeps_up() and (outbox is None or not outbox.full)

@@ -37,6 +37,7 @@ CONNECTIONS_MAX = 128
 SCAN_ITEMS_MAX = 10_000
 FILLED_BYTES_MAX = 4 << 20
 """A B-tree that is being filled is checkpointed after so much: the log's syncs wait behind a large one."""
+OVERGROWN_BYTES = 1 << 20
 NAME = re.compile(r"[A-Za-z0-9._-]{1,128}")
 
 GET = "SELECT value FROM items WHERE key = ?"
@@ -144,6 +145,9 @@ class Tree:
         self.name = name
         self.used = 0
         """The pool's clock at the last call."""
+        self.overgrown = False
+        """Whether the -wal was mostly old versions of a few pages after the last write. A trickle of writes does that
+        long before its log calls for a checkpoint."""
         self._pool = pool
         self._lock = threading.RLock()
         self._image: Image | None = None
@@ -325,6 +329,7 @@ class Tree:
                     cursor.execute(PUT_META, (name, value))
             cursor.execute(PUT_META, (POSITION, position))
         self._position = image.position = position
+        self.overgrown = image.wal_bytes > max(OVERGROWN_BYTES, 4 * image.main_bytes)
 
     def fill(self, position: int, writes: Iterable[Write]) -> None:
         """Apply one of many batches to a B-tree that nobody else checkpoints."""

@@ -137,6 +137,8 @@ class Trees:
         if memtable.barrier:
             view = await world.offload(tree.snapshot)
             world.spawn(self._digest(replica, view), "digest")
+        if tree.overgrown:
+            await world.offload(tree.checkpoint)
 
     async def _digest(self, replica: Replica, view: TreeView) -> None:
         """Compute the digest of the rows at a scrub barrier, in chunks so that other B-tree work is not blocked."""

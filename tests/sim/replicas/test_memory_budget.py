@@ -4,6 +4,7 @@ import pytest
 
 from cluster.core.partition.budget import CACHE_SHARE, TAIL_SHARE
 from cluster.node.config import Limits
+from cluster.store.btree import OVERGROWN_BYTES
 from tests.helpers.database import SimDatabase
 
 SMALL = 16_000
@@ -19,3 +20,11 @@ def test_caches_and_logs_share_one_budget(memory, within):
     cached = sum(replica.rows._cache_bytes for replica in replicas)
     logged = sum(len(entry.payload) for it in replicas for entry in it.group.decided(it.group.first_slot, it.applied))
     assert (cached <= SMALL * CACHE_SHARE, logged <= SMALL * TAIL_SHARE) == (within, within)
+
+
+def test_a_trickle_of_writes_does_not_fill_the_disk_with_old_pages():
+    db = SimDatabase(1, partitions=1, limits=Limits(flush_after_s=0.01))
+    db.rate = 60
+    db.sim.run_for(12)
+    assert db.leaders()[0].tree.checkpointed > 0
+    assert db.leaders()[0].tree.wal_bytes < 1.1 * OVERGROWN_BYTES

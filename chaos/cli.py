@@ -48,7 +48,7 @@ SECTIONS: dict[str, dict[str, Registered]] = {
         "schema": Registered("chaos.commands.schema", "Print the format of target files, playbooks and other files."),
         "fault": Registered("chaos.commands.fault", "List, inject and revert faults without a playbook."),
         "experiment": Registered("chaos.commands.operating.experiment", "Run a Chaos Toolkit experiment."),
-        "convert": Registered("chaos.commands.operating.convert", "Convert Chaos Mesh manifests to playbooks."),
+        "convert": Registered("chaos.kubernetes.convert", "Convert Chaos Mesh manifests to playbooks."),
         "check": Registered("chaos.commands.check", "Check a recorded history against a consistency model."),
         "isolation": Registered("chaos.commands.isolation", "Show the anomalies of a SQL database's isolation levels."),
         "serve": Registered("chaos.commands.serve", "Serve a local DynamoDB for testing your application."),

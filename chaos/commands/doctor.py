@@ -87,6 +87,7 @@ def runtimes() -> Iterator[Diagnosis]:
     yield Diagnosis("a runtime", bool(usable), ", ".join(usable) or neither)
 
 
+ROLES = "\nWith --print-rbac, this command prints the namespaces, accounts and roles for an administrator to apply."
 ANYWHERE = """
 The docker and local runtimes do not work here yet. The embedded runtime needs no setup:
   blackstart run az-power-off --runtime embedded
@@ -182,15 +183,12 @@ def doctor(
     ] = False,
 ) -> None:
     """Check what works on this machine, or in a Kubernetes cluster. Exit code 4 if game days on real nodes do not."""
-    advice = ""
-    if context or namespace or targets or database or print_rbac:
-        from chaos.kubernetes.doctor import ADVICE, Examination
-
-        examination, advice = Examination(context, namespace, targets, database=database), ADVICE
-        if print_rbac:
-            print(examination.rbac())
-            return
-        findings = [Diagnosis(what, not problem, problem or "yes") for what, problem in examination.requirements()]
+    flags = remote.flags_of(context, namespace, targets=targets, database=database)
+    if print_rbac:
+        print(remote.runtime().roles(flags))
+        return
+    if flags:
+        findings = [Diagnosis(what, not why, why or "yes") for what, why in remote.runtime().requirements(flags)]
     else:
         findings = examine()
     well = all(f.good for f in findings if f.needed)
@@ -207,6 +205,6 @@ def doctor(
         if line is not None:
             out.print(f"\nInstall what is missing:\n  [bold]{escape(line)}[/]", soft_wrap=True)
         remembered = all(f.good for f in findings if f.what == RECORDS)
-        out.print("\nGame days can run here." if well else advice or (ANYWHERE if remembered else SIMULATED))
+        out.print("\nGame days can run here." if well else ROLES if flags else ANYWHERE if remembered else SIMULATED)
     if not well:
         raise typer.Exit(4)

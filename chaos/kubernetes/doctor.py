@@ -3,37 +3,24 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Mapping
 from pathlib import Path
-
-import yaml
 
 from blackstart.errors import InputError
 from chaos.kubernetes import permissions
-from chaos.kubernetes.api import Api, pinned
-from chaos.kubernetes.settings import from_flags
+from chaos.kubernetes.api import pinned
+from chaos.kubernetes.settings import Kubernetes, from_flags
 from chaos.systems.external import file
 from cluster.documents.variables import Variables
 
-ADVICE = "\nWith --print-rbac, this command prints the namespaces, accounts and roles for an administrator to apply."
 
-
-class Examination:
-    def __init__(self, context: str | None, namespace: str | None, targets: Path | None, *, database: bool) -> None:
-        self._rules = permissions.TARGETS if targets or (namespace and not database) else permissions.DATABASE
-        if context and not targets:
-            self._settings = from_flags(context, namespace, "blackstart")  # a trial pod pulls no image
-        elif not targets or context or namespace or database:
-            raise InputError("give either --context or --targets", hint="The current context is never assumed.")
-        elif written := file.load(targets, Variables(os.environ, settable=False)).kubernetes:
-            self._settings = pinned(written, targets.parent)
-        else:
-            raise InputError(f"{targets} has no 'kubernetes'", hint="'blackstart plan' checks other target files.")
-
-    def requirements(self) -> Iterator[permissions.Requirement]:
-        return permissions.requirements(Api(self._settings), self._settings, self._rules)
-
-    def rbac(self) -> str:
-        return str(
-            yaml.safe_dump_all(permissions.rbac(self._settings, self._rules), sort_keys=False, default_flow_style=None)
-        )
+def subject(flags: Mapping[str, str]) -> tuple[Kubernetes, permissions.Rules]:
+    if "context" in flags and "targets" not in flags:
+        rules = permissions.TARGETS if "namespace" in flags and "database" not in flags else permissions.DATABASE
+        return from_flags(flags["context"], flags.get("namespace"), "blackstart"), rules  # a trial pod pulls no image
+    if flags.keys() != {"targets"}:
+        raise InputError("give either --context or --targets", hint="The current context is never assumed.")
+    targets = Path(flags["targets"])
+    if not (written := file.load(targets, Variables(os.environ, settable=False)).kubernetes):
+        raise InputError(f"{targets} has no 'kubernetes'", hint="'blackstart plan' checks other target files.")
+    return pinned(written, targets.parent), permissions.TARGETS

@@ -6,7 +6,10 @@ from typing import Annotated
 
 import typer
 
-PANEL = "Kubernetes"
+from cluster.runtime import runtime_of_kind
+from cluster.runtime.base import RemoteRuntime
+
+KIND, PANEL = "kubernetes", "Kubernetes"
 Context = Annotated[
     str | None, typer.Option(help="The context; the current one is never assumed.", rich_help_panel=PANEL)
 ]
@@ -21,6 +24,15 @@ StorageClass = Annotated[
 ]
 
 
-def flags_of(context: Context, namespace: Namespace, image: Image, storage_class: StorageClass) -> dict[str, str]:
-    flags = {"context": context, "namespace": namespace, "image": image, "storage-class": storage_class}
-    return {name: value for name, value in flags.items() if value}
+def flags_of(
+    context: Context, namespace: Namespace, image: Image = None, storage_class: StorageClass = None, **more: object
+) -> dict[str, str]:
+    flags = {"context": context, "namespace": namespace, "image": image, "storage-class": storage_class, **more}
+    return {name: str(value) for name, value in flags.items() if value}
+
+
+def runtime() -> RemoteRuntime:
+    """The one that takes these flags in a command without ``--runtime``."""
+    found = runtime_of_kind(KIND)
+    assert isinstance(found, RemoteRuntime)
+    return found

@@ -25,7 +25,6 @@ from chaos.commands.compose.options import (
     Urls,
     make_directory,
 )
-from chaos.kubernetes.settings import Kubernetes, from_flags
 
 app = typer.Typer(add_completion=False)
 
@@ -46,10 +45,11 @@ def init(
 ) -> None:
     """Write target files and playbooks for a Compose project, from a look at a private copy, or for a Kubernetes
     namespace. Overwrites nothing."""
-    if context or namespace or image:
-        if not (context and namespace) or any((files, urls, openapi, locustfile, profiles, skipped, allowed)):
-            raise InputError("for Kubernetes, give --context and --namespace, and none of the options for Compose")
-        _for_namespace(from_flags(context, namespace, image), out)
+    if flags := remote.flags_of(context, namespace, image):
+        if any((files, urls, openapi, locustfile, profiles, skipped, allowed)):
+            raise InputError(f"--{min(flags)} goes with none of the options for Compose")
+        targets, playbook = write_new(remote.runtime().first_files(flags), out)
+        print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
         return
     subject = Subject(files, profiles, skipped, allowed)
     traffic, left_out = traffic_of(subject.project, urls or (), openapi, locustfile)
@@ -60,13 +60,6 @@ def init(
     for it in (*left_out, *runner.discovery.untested):
         typer.echo(f"note: {it.why}", err=True)
     print(f"To play one on a private copy: {subject.command} --play {playbook} --targets {targets}")
-
-
-def _for_namespace(settings: Kubernetes, out: Path) -> None:
-    from chaos.kubernetes.scaffold import files
-
-    targets, playbook = write_new(dict(files(settings)), out)
-    print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
 
 
 def write_new(texts: dict[str, str], out: Path) -> list[Path]:

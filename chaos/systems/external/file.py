@@ -34,6 +34,8 @@ EXAMPLE = Path(__file__).with_name("example.yaml")
 WORD_PATTERN = r"^[a-z0-9][a-z0-9_.-]{0,62}$"
 NO_DATA = "none"
 NODES_MAX = 200
+PLATFORMS = {"kubernetes": "workload"}
+"""The sections that put all nodes on a platform, each with the field of a node that only it understands."""
 
 
 def _loss_window(value: object) -> object:
@@ -197,10 +199,11 @@ class TargetFile(Strict):
             raise ValueError("it names nothing: give 'compose', 'labels' or 'nodes'")
         if self.machine and not self.nodes:
             raise ValueError("'machine' needs 'nodes'")
-        if self.kubernetes and (self.compose or self.machine or self.on_hosts or not self.nodes):
-            raise ValueError("'kubernetes' needs 'nodes', and goes with none of 'compose', 'machine' and 'ssh'")
-        if not self.kubernetes and any(node.workload for node in self.nodes.values()):
-            raise ValueError("a 'workload' needs 'kubernetes: {context: NAME, namespace: NAME}'")
+        for section, field in PLATFORMS.items():
+            if getattr(self, section) and (self.compose or self.machine or self.on_hosts or not self.nodes):
+                raise ValueError(f"'{section}' needs 'nodes', and goes with none of 'compose', 'machine' and 'ssh'")
+            if not getattr(self, section) and any(getattr(node, field) for node in self.nodes.values()):
+                raise ValueError(f"a node's '{field}' needs the section '{section}'")
         if self.spare and not self.on_hosts:
             raise ValueError("spare: it belongs to hosts, with 'ssh'")
         for name, node in self.nodes.items():
@@ -259,8 +262,8 @@ class TargetFile(Strict):
         ignored: dict[str, Any] = dict.fromkeys(("system", "spare", "consistency", "durability"), True)
         ignored |= {"roles": {"__all__": {"consistency", "read_only"}}}
         ignored["load"] = {"workload", "settle", "settings", "urls", "ports"}
-        if not self.kubernetes:  # as earlier releases recorded it
-            ignored |= {"kubernetes": True, "nodes": {"__all__": {"workload"}}}
+        unused = [it for it in PLATFORMS if not getattr(self, it)]  # earlier releases recorded it without them
+        ignored |= dict.fromkeys(unused, True) | {"nodes": {"__all__": {PLATFORMS[it] for it in unused}}}
         return hashlib.sha256(self.model_dump_json(exclude=ignored).encode()).hexdigest()
 
     @property

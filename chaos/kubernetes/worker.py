@@ -50,6 +50,12 @@ def version() -> str:
 
 
 @op
+def boot() -> str:
+    """Changes when the node reboots, also if it is a container and shares its kernel."""
+    return f"{Path('/proc/sys/kernel/random/boot_id').read_text().strip()} {start_time(1)}"
+
+
+@op
 def start_program(argv: Sequence[str], env: Mapping[str, str], log: str) -> None:
     Path(log).parent.mkdir(parents=True, exist_ok=True)
     with open(log, "ab") as output:

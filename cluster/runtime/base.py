@@ -301,6 +301,10 @@ class Cluster(ABC):
     def down(self) -> None:
         """Remove everything the cluster has on this machine. Idempotent; works after the controller was killed."""
 
+    def rebooted(self) -> list[str]:
+        """The nodes whose machines are known to have rebooted since the last call. Waits for one that is silent."""
+        return []
+
     def runnable(self, release: Release) -> Release:
         """Return the release, completed with what this runtime needs to run it, such as an image."""
         return release

@@ -1,8 +1,11 @@
 """Our own cluster across the Kubernetes nodes."""
 
+import json
+
 import pytest
 
 from cluster.runtime.victimops.disks import try_abort
+from tests.helpers.blackstart import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
 TOPOLOGY = """name: least
@@ -65,3 +68,16 @@ def test_every_fault_is_reverted_when_its_controller_is_killed(namespace, flags)
     _, result = namespace.blackstart.call("fault", "selftest", "--json", *flags, timeout_s=1100)
     others = {it["kind"]: it["result"] for it in result["outcomes"] if it["result"] != "passed"}
     assert others == ({} if try_abort() == "EROFS" else {"disk-read-only": "unavailable"})
+
+
+def test_the_self_test_repeats_the_faults_that_a_reboot_has_disturbed(namespace, flags):
+    """The filler comes last, and outlasts the reboot."""
+    kinds = ["cpu-pressure", "disk-error", "latency", "pause", "crash", "disk-full"]
+    fillers = ("sh", "-c", "echo /var/lib/kubelet/pods/*/volumes/*/*/filler-*")
+    selftest = namespace.blackstart.start("fault", "selftest", *kinds, "--json", *flags)
+    wait_until(lambda: "*" not in namespace.cluster.on("node-a", *fillers), 240, every_s=0.3)
+    namespace.cluster.reboot("node-a")
+    outcomes = json.loads(selftest.communicate(timeout=600)[0])["outcomes"]
+    assert [(it["kind"], it["result"]) for it in outcomes] == [(it, "passed") for it in (*kinds, "host")]
+    assert selftest.returncode == 0
+    assert f"has rebooted: repeating {', '.join(kinds)}" in " ".join(namespace.blackstart.said().split())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from http import HTTPStatus
@@ -19,12 +20,13 @@ from chaos.kubernetes.workers import PodProgram, Worker
 from chaos.machines.linux import for_each
 from cluster.node.metrics import METRICS_PORT
 from cluster.runtime.base import HTTP_PORT, PEER_PORT, READY_TIMEOUT_S, NodeFailed, Process, Progress, RuntimeFailed
-from cluster.runtime.host import Several
+from cluster.runtime.host import HostError, Several
 from cluster.runtime.state import ARCHIVE_PORT, ClusterState, NodeRecord
 from cluster.runtime.swarm import link
 from cluster.runtime.swarm.cluster import LinkedCluster
 
 RESOURCES = ("services", "secrets", "persistentvolumeclaims")
+REBOOT_S = 300.0
 PORTS = {"peer": PEER_PORT, "http": HTTP_PORT, "metrics": METRICS_PORT, "archive": ARCHIVE_PORT}
 
 
@@ -40,6 +42,7 @@ class PodCluster(LinkedCluster):
         super().__init__(record, Several({}))
         self.site = Site(settings_of(record.remote["flags"]), record.id)
         self._hosts: dict[str, str] = {}
+        self._boots: dict[str, str] = {}
 
     def pod(self, name: str) -> Pod | None:
         pod = next(iter(self.site.watch().labelled(self.site.labels(name))), None)
@@ -63,6 +66,21 @@ class PodCluster(LinkedCluster):
 
     def process(self, name: str) -> Process | None:
         return self.site.process(self.pod(name))
+
+    def rebooted(self) -> list[str]:
+        hosts = {name: self.host_name(name) for name in self.nodes}
+        before, self._boots = self._boots, for_each(set(hosts.values()), self._boot_of)
+        return [name for name, host in hosts.items() if host in before and before[host] != self._boots[host]]
+
+    def _boot_of(self, host: str) -> str:
+        deadline = time.monotonic() + REBOOT_S
+        while True:
+            try:
+                return str(self.site.agent(host).call("boot"))
+            except HostError as error:
+                if time.monotonic() > deadline:
+                    raise RuntimeFailed(f"{host} has not answered for {REBOOT_S:g} s: {error.reason}") from None
+            time.sleep(link.REDIAL_S)
 
     def _create(self, kind: str, node: str, suffix: str = "", **fields: object) -> str:
         """Create an object unless it exists, and return its name."""

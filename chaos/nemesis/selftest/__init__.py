@@ -2,6 +2,7 @@
 
 Several storage nodes each get a different fault at the same time, and only the reaper reverts them. The targets and the
 host are compared with their earlier state while the cluster still runs, because teardown would hide most leftovers.
+A round in which a machine reboots proves nothing about its faults, so it is played again.
 """
 
 from __future__ import annotations
@@ -11,7 +12,8 @@ import re
 import secrets
 import subprocess
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from blackstart.change import Lease
@@ -23,12 +25,11 @@ from chaos.machines.database import Database
 from chaos.machines.linux import for_each
 from chaos.machines.registry import machine_of
 from chaos.nemesis import reaper
-from chaos.nemesis.healing import heal_all
+from chaos.nemesis.healing import heal_all, holders
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect, difference
 from chaos.nemesis.lockout import refuse_if_locked
 from cluster.runtime.base import Cluster, RemoteRuntime, Runtime
-from cluster.runtime.victimops.inside import wait_until
 from cluster.topology import parse
 
 TOPOLOGY = """
@@ -40,6 +41,8 @@ WITNESS = "storage-b1"
 """The peer of all targets; it gets no fault."""
 REAPED_WITHIN_S = 45.0
 REMOTE_START_S = 20.0
+POLL_S = 0.2
+ATTEMPTS = 3
 HOST = "host"
 INSTANCE = re.compile(r"[0-9a-f_-]{36,}")
 """The id of a container or pod, which a restart may replace."""
@@ -79,9 +82,7 @@ def selftest(runtime: Runtime, wanted: Sequence[str], progress: Callable[[str], 
     watching = None
     try:
         watching = reaper.start(cluster.id, cluster.state_dir)
-        victims = [name for name in cluster.nodes if name != WITNESS]
-        for first in range(0, len(wanted), len(victims)):
-            yield from play_round(cluster, dict(zip(victims, wanted[first:], strict=False)))
+        yield from Rounds(cluster, progress).play(wanted)
     finally:
         heal_all(machine_of(cluster), Journal(cluster.state_dir))
         if watching is not None:
@@ -94,9 +95,85 @@ def selftest(runtime: Runtime, wanted: Sequence[str], progress: Callable[[str], 
     )
 
 
-def play_round(cluster: Cluster, faults: Mapping[str, str]) -> Iterator[SelftestOutcome]:
-    """Test one fault per node. ``faults`` maps node to fault."""
-    before, made_before = for_each(faults, lambda name: condition(cluster, name)), made_by_faults(cluster)
+class Rounds:
+    """Tests faults in rounds of one for each node. ``faults`` always maps node to fault."""
+
+    def __init__(self, cluster: Cluster, progress: Callable[[str], object]) -> None:
+        self._cluster, self._progress, self._journal = cluster, progress, Journal(cluster.state_dir)
+        self._victims = [name for name in cluster.nodes if name != WITNESS]
+        self._rebooted = set(cluster.rebooted())
+        self._state = self._look()
+
+    def play(self, wanted: Sequence[str]) -> Iterator[SelftestOutcome]:
+        for first in range(0, len(wanted), len(self._victims)):
+            yield from self._until_undisturbed(dict(zip(self._victims, wanted[first:], strict=False)))
+
+    def _until_undisturbed(self, faults: Mapping[str, str]) -> Iterator[SelftestOutcome]:
+        kinds, down = ", ".join(faults.values()), set[str]()
+        for _ in range(ATTEMPTS):
+            try:
+                if down:  # judged now, since the next undo could remove what this one has left
+                    self._progress(f"the machine of {', '.join(sorted(down))} has rebooted: repeating {kinds}")
+                    for kind, traces in self._traces(faults, down).items():
+                        yield SelftestOutcome(kind, "failed", f"after a reboot: {traces}")
+                        faults = {name: it for name, it in faults.items() if it != kind}
+                yield from self._round(faults)
+                return
+            except Exception:  # a reboot can make any step fail
+                if not self._disturbed():
+                    raise
+            down, self._rebooted = down | self._rebooted, set()
+        raise PlatformError(f"a machine rebooted in each of {ATTEMPTS} attempts at {kinds}")
+
+    def _round(self, faults: Mapping[str, str]) -> Iterator[SelftestOutcome]:
+        effects = inject_and_die(self._cluster, faults)
+        traces = self._traces(faults)
+        for name, kind in faults.items():
+            state, detail = effects[name]
+            if kind in traces or state not in ("confirmed", "unavailable"):
+                yield SelftestOutcome(kind, "failed", traces.get(kind, f"{state}: {detail}"))
+            else:
+                result = "passed" if state == "confirmed" else state
+                yield SelftestOutcome(kind, result, detail.removeprefix(f"{name}: "))
+        if HOST in traces:
+            yield SelftestOutcome(HOST, "failed", f"after {', '.join(faults.values())}: {traces[HOST]}")
+
+    def _traces(self, faults: Mapping[str, str], down: Collection[str] = ()) -> dict[str, str]:
+        """Wait for the reaper, and say what is left, by fault. Meanwhile start the nodes that a reboot has taken
+        ``down``, since an undo may need their disks; but none that the reaper may be about to start."""
+        deadline = time.monotonic() + REAPED_WITHIN_S + len(faults) * REMOTE_START_S * bool(self._cluster.state.remote)
+        while True:
+            self._raise_if_disturbed()
+            stuck = {entry.kind for entry in self._journal.entries()}
+            if down:
+                self._cluster.boot(sorted(set(down) - holders(self._journal, "process").keys()))
+            if not stuck or time.monotonic() > deadline:
+                break
+            time.sleep(POLL_S)
+        before, self._state = self._state, self._look()
+        found = {
+            kind: difference(before[name], self._state[name]) + ["the reaper did not revert it"] * (kind in stuck)
+            for name, kind in {**faults, HOST: HOST}.items()
+        }
+        return {kind: "; ".join(traces) for kind, traces in found.items() if traces}
+
+    def _look(self) -> dict[str, Snapshot]:
+        state = for_each(self._victims, lambda name: condition(self._cluster, name))
+        state[HOST] = made_by_faults(self._cluster)
+        self._raise_if_disturbed()
+        return state
+
+    def _disturbed(self) -> bool:
+        self._rebooted.update(self._cluster.rebooted())
+        return bool(self._rebooted)
+
+    def _raise_if_disturbed(self) -> None:
+        if self._disturbed():
+            raise PlatformError(f"the machine of {', '.join(sorted(self._rebooted))} has rebooted")
+
+
+def inject_and_die(cluster: Cluster, faults: Mapping[str, str]) -> dict[str, tuple[str, str]]:
+    """Have a controller inject the faults, and kill it. Returns their effects, by node."""
     argv = [sys.executable, "-P", "-m", "chaos.nemesis.selftest", cluster.id, json.dumps(faults)]
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as controller:
         assert controller.stdout is not None
@@ -106,22 +183,7 @@ def play_round(cluster: Cluster, faults: Mapping[str, str]) -> Iterator[Selftest
             controller.kill()
     if not told:
         raise PlatformError(f"the controller ended before {', '.join(faults.values())} were injected")
-    journal = Journal(cluster.state_dir)
-    wait_until(
-        lambda: not journal.entries(), REAPED_WITHIN_S + len(faults) * REMOTE_START_S * bool(cluster.state.remote)
-    )
-    stuck = {entry.kind for entry in journal.entries()}
-    after = for_each(faults, lambda name: condition(cluster, name))
-    for name, (state, detail) in json.loads(told).items():
-        wrong = difference(before[name], after[name]) + ["the reaper did not revert it"] * (faults[name] in stuck)
-        if wrong or state not in ("confirmed", "unavailable"):
-            yield SelftestOutcome(faults[name], "failed", "; ".join(wrong) or f"{state}: {detail}")
-        else:
-            yield SelftestOutcome(
-                faults[name], "passed" if state == "confirmed" else state, detail.removeprefix(f"{name}: ")
-            )
-    if left := difference(made_before, made_by_faults(cluster)):
-        yield SelftestOutcome(HOST, "failed", f"after {', '.join(faults.values())}: {'; '.join(left)}")
+    return dict(json.loads(told))
 
 
 def made_by_faults(cluster: Cluster) -> Snapshot:

@@ -7,7 +7,7 @@ RUN pip wheel --no-cache-dir --no-deps --wheel-dir /dist /src
 
 # For game days on Kubernetes: agents, load, canaries and our nodes. docs/kubernetes.md says how to push it.
 FROM python:3.12-slim AS kubernetes
-RUN apt-get update && apt-get install -y --no-install-recommends nftables iproute2 iptables && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends nftables iproute2 iptables e2fsprogs && rm -rf /var/lib/apt/lists/*
 RUN --mount=type=bind,from=build,source=/dist,target=/dist pip install --no-cache-dir "$(echo /dist/*.whl)[load,audit]"
 # The base has no bytecode, and pods that are not root could not save it.
 RUN python -c "import compileall, sysconfig; compileall.compile_dir(sysconfig.get_path('stdlib'), quiet=2)"

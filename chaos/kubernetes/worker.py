@@ -10,7 +10,6 @@ import http.client
 import importlib.metadata
 import json
 import os
-import re
 import signal
 import socket
 import ssl
@@ -21,6 +20,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
+from functools import cache, partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
@@ -31,6 +31,7 @@ from cluster.runtime.victimops import agent
 from cluster.runtime.victimops.disks import mounts, own_disk, write_and_sync
 from cluster.runtime.victimops.inside import Process, alive, enter, pids, wait_until
 from cluster.runtime.victimops.limits import groups_of
+from cluster.runtime.victimops.programs import apart
 from cluster.runtime.victimops.services import take_file
 
 SOCKET = "/run/worker.sock"
@@ -152,12 +153,6 @@ def remount_by_scaling(volume: str, scale: str, path: str, body: Any) -> None:
         api_request("PATCH", scale, {"spec": {"replicas": 1}})
 
 
-def abort_error(release: str) -> str:
-    """The error of writes to an aborted ext4, by the kernel's release."""
-    major, minor = map(int, re.findall(r"\d+", release)[:2])
-    return "EIO" if (6, 6) <= (major, minor) < (6, 15) else "EROFS"
-
-
 @op
 def process_limit(process: Process, uid: str) -> tuple[str, str]:
     """The file that limits the number of a pod's processes, and its content."""
@@ -220,8 +215,9 @@ class Server:
 
 
 def main() -> None:
-    # The trial needs a loop device, which only a privileged pod may open. The fault is read back all the same.
-    OPS["try_abort"] = lambda: abort_error(os.uname().release)
+    for name in ("try_abort", "loop_status", "limit_loop"):  # a pod that is not privileged has no loop devices
+        OPS[name] = partial(apart, "with_devices", name=name)
+    OPS["try_abort"] = cache(OPS["try_abort"])
     if os.geteuid() == 0:  # from its own namespace, other pods' control groups have no path
         enter([1, start_time(1) or 0], "cgroup")
     server, terminated = Server(), threading.Event()

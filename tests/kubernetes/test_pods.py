@@ -60,6 +60,13 @@ def ask(_):
     with contextlib.suppress(OSError):
         return urllib.request.urlopen("http://web/hostname", timeout=2).read().decode()
 print(*filter(None, concurrent.futures.ThreadPoolExecutor(20).map(ask, range(60))))"""
+OWN_CLIENT = """import os
+from redis_client import Redis
+class InPod(Redis):
+    def open(self, node):
+        assert "KUBERNETES_SERVICE_HOST" in os.environ
+        super().open(node)
+"""
 TARGETS = "--targets=targets.yaml"
 
 
@@ -115,6 +122,18 @@ def test_a_disk_that_turned_read_only_can_be_written_afterwards(namespace, kind)
     name_targets(namespace, "nodes: {redis: {health: {command: \"sh -c 'date > /data/probe'\", timeout: 10s}}}")
     assert namespace.play(playbook(namespace, {"action": "disk-read-only", "for": 3}), TARGETS) == (0, set())
     assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
+
+
+def test_a_client_of_your_own_runs_in_a_pod_while_syncs_fail(namespace):
+    """Redis exits at the first failed sync, so it loses nothing."""
+    namespace.deploy(REDIS.replace("no --requirepass sesame", "always --protected-mode no"), "statefulset/redis")
+    namespace.write("redis_client.py", (ROOT / "tests/e2e/systems/redis/redis_client.py").read_text())
+    namespace.write("mine.py", OWN_CLIENT)
+    name_targets(namespace, "nodes: {redis: {health: {tcp: 6379}}}\nload: {client: 'mine.py:InPod'}")
+    fault = {"action": "disk-error", "for": 3, "with": {"fails": "syncs"}}
+    assert namespace.play(playbook(namespace, fault, load={"rate": 50, "users": 4}), TARGETS) == (0, set())
+    assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
+    assert ("durability", "ok") in {(it["name"], it["result"]) for it in namespace.verdict["checks"]}
 
 
 def test_with_the_api_alone_pods_are_replaced_within_their_budget(namespace, web):

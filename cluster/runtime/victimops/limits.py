@@ -15,9 +15,9 @@ import time
 from pathlib import Path
 from typing import Any
 
-from cluster.runtime.hostops import CGROUPS, OpFailed, boot_clock, cgroup_pids, op
-from cluster.runtime.victimops.disks import write_and_sync
-from cluster.runtime.victimops.inside import Process, family, pid_of, status, wait_until
+from cluster.runtime.hostops import CGROUPS, OPS, OpFailed, boot_clock, cgroup_pids, op, start_time
+from cluster.runtime.victimops.disks import CLONE_NEWNS, MS_PRIVATE_TREE, write_and_sync
+from cluster.runtime.victimops.inside import Process, family, libc, pid_of, status, wait_until
 
 
 def groups_of(pid: int) -> dict[str, str]:
@@ -178,3 +178,14 @@ def limit_descriptors(process: Process, limits: dict[str, int]) -> None:
             hard = resource.prlimit(pid, resource.RLIMIT_NOFILE)[1]
             soft = limits.get(str(pid), limits[str(process[0])])
             resource.prlimit(pid, resource.RLIMIT_NOFILE, (min(soft, hard), hard))
+
+
+@op
+def with_devices(name: str, **args: Any) -> Any:
+    """For ``apart``, in a container that has the host's processes but not its devices: carry out an operation with the
+    devices that the host's first process may open."""
+    join([1, start_time(1) or 0], "devices")
+    libc("unshare", CLONE_NEWNS)
+    libc("mount", None, b"/", None, MS_PRIVATE_TREE, None)
+    libc("mount", b"devtmpfs", b"/dev", b"devtmpfs", 0, None)
+    return OPS[name](**args)

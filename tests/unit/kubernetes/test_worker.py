@@ -21,7 +21,3 @@ def test_a_deployment_gets_its_replica_back_even_if_its_volume_stays_mounted(mon
     with pytest.raises(OpFailed, match="not unmounted") if 0 in replicas else nullcontext():
         worker.remount_by_scaling("local/disk", "scale", "pod", None)
     assert [it["spec"]["replicas"] for it in sent if it] == replicas
-
-
-def test_a_kernel_is_judged_by_the_numbers_of_its_release():
-    assert [*map(worker.abort_error, ("6.1.0-18-amd64", "6.12.38+deb13", "7.3-rc1"))] == ["EROFS", "EIO", "EROFS"]

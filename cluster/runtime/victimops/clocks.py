@@ -15,7 +15,17 @@ from pathlib import Path
 from typing import Any
 
 from cluster.runtime.hostops import boot_clock, kill, op
-from cluster.runtime.victimops.inside import Process, alive, enter, family, in_files, libc, status, wait_until
+from cluster.runtime.victimops.inside import (
+    Process,
+    alive,
+    enter,
+    family,
+    in_files,
+    libc,
+    read_inside,
+    status,
+    wait_until,
+)
 from cluster.runtime.victimops.programs import detach
 
 DRIFT_STEP_S = 0.05
@@ -51,7 +61,8 @@ def set_clock(process: Process, file: str, ours: bool, offset_s: float) -> None:
     if ours and os.path.isdir(os.path.dirname(file)):  # a pod's goes with it
         write_offset(file, offset_s)
         kill([process], signal.SIGURG)
-    elif alive(process):
+    # A clock that is right is left alone, or the undo would fail for ever where the file cannot be written.
+    elif alive(process) and (offset_s or read_inside(process, file).strip() not in ("", "+0")):
         in_files(process, lambda: write_offset(file, offset_s))
 
 

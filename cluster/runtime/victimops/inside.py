@@ -129,13 +129,18 @@ def in_network(network: Process | None, work: Callable[[], T]) -> T:
 def in_files(process: Process, work: Callable[[], T]) -> T:
     """Run ``work`` in a process's mount namespace and as its user, so that its symlinks cannot lead outside."""
     pid = pid_of(process)
-    uid, gid = int(status(pid, "Uid")[3]), int(status(pid, "Gid")[3])
+    uid, groups = int(status(pid, "Uid")[3]), [status(pid, "Gid")[3], *status(pid, "Groups")]
 
     def entered() -> T:
         enter(process, "mnt")
-        libc("setfsgid", gid)
         libc("setfsuid", uid)
-        return work()
+        while True:  # one group at a time, because setgroups would change all our threads
+            libc("setfsgid", int(groups.pop(0)))
+            try:
+                return work()
+            except PermissionError:
+                if not groups:
+                    raise
 
     return in_thread(entered)
 

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from pathlib import Path
 
-from cluster.runtime.victimops.clocks import write_offset
+import pytest
+
+from cluster.runtime.hostops import start_time
+from cluster.runtime.victimops.clocks import set_clock, write_offset
 
 
 def test_a_victim_never_finds_its_file_empty(tmp_path: Path) -> None:
@@ -32,3 +36,16 @@ def test_a_file_that_is_there_stays_the_same_file(tmp_path: Path) -> None:
     mounted.hardlink_to(file)
     write_offset(str(file), 60)
     assert float(mounted.read_text()) == 60
+
+
+@pytest.mark.root
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_a_fault_that_could_not_write_the_file_can_be_undone(tmp_path: Path) -> None:
+    clock = [os.getpid(), start_time(os.getpid())], str(file := tmp_path / "later/faketime"), False
+    with pytest.raises(FileNotFoundError):
+        set_clock(*clock, 60)
+    set_clock(*clock, 0)
+    file.parent.mkdir()
+    for offset_s in (60, 0):
+        set_clock(*clock, offset_s)
+        assert float(file.read_text()) == offset_s

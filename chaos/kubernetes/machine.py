@@ -12,10 +12,11 @@ import threading
 import time
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
+from dataclasses import replace
 from pathlib import Path
 
 from blackstart.capabilities import Clients, Kill, Power, Program
-from blackstart.change import Change, Step, step
+from blackstart.change import Change, Lease, Step, step
 from blackstart.errors import FaultRefused, Unobservable
 from blackstart.machine import HealthCheck, MachineNode, Resource
 from blackstart.nodes import Pair, zones_within
@@ -26,7 +27,7 @@ from chaos.kubernetes.on_agents import OnAgents, Sides
 from chaos.kubernetes.pods import OWNER, Pod, selects
 from chaos.kubernetes.settings import Kubernetes
 from chaos.kubernetes.site import NoAgent, Site
-from chaos.machines.linux import for_each
+from chaos.machines.linux import Victim, for_each
 from cluster.runtime.base import Process, RuntimeFailed
 from cluster.runtime.host import HostError
 from cluster.runtime.state import write_private
@@ -221,6 +222,11 @@ class PodsWithAgents(Pods, OnAgents):
             self.kill(self.running([node], grace_s))
 
         for_each(self.running(nodes), stop)
+
+    def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
+        written = self._existing(node).container(self.container(node)).get("env", ())
+        env = {it["name"]: it["value"] for it in written if it["name"].startswith("FAKETIME") and "value" in it}
+        return replace(super().victim(lease, node, peers, everybody=everybody), env=env)
 
     def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
         hold, release = {}, {}

@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -31,6 +32,13 @@ spec:
           image: IMAGE
           command: [sh, -c, exec redis-server --dir /data --appendonly yes --appendfsync no --requirepass sesame]
           volumeMounts: [{name: data, mountPath: /data}]
+"""
+FAKETIME = """
+          env:
+            - {name: LD_PRELOAD, value: "/faketime/libfaketimeMT.so.1:libc.so.6"}
+            - {name: FAKETIME_TIMESTAMP_FILE, value: /data/faketime}
+            - {name: FAKETIME_NO_CACHE, value: "1"}
+            - {name: FAKETIME_DONT_FAKE_MONOTONIC, value: "1"}
 """
 WEB = """
 {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}
@@ -134,6 +142,22 @@ def test_a_client_of_your_own_runs_in_a_pod_while_syncs_fail(namespace):
     assert namespace.play(playbook(namespace, fault, load={"rate": 50, "users": 4}), TARGETS) == (0, set())
     assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
     assert ("durability", "ok") in {(it["name"], it["result"]) for it in namespace.verdict["checks"]}
+
+
+def test_the_clock_and_the_files_of_a_pod_go_wrong(namespace):
+    """The self-test has neither libfaketime nor bit rot. Redis hides its environment from the agent."""
+    if not (library := next(Path("/usr/lib").glob("*/faketime"), None)):
+        pytest.skip("needs libfaketime")
+    text = REDIS.replace("volumes: [", f"volumes: [{{name: lib, hostPath: {{path: {library}}}}}, ")
+    text = text.replace("volumeMounts: [", "volumeMounts: [{name: lib, mountPath: /faketime, readOnly: true}, ")
+    namespace.deploy(text + FAKETIME, "statefulset/redis")
+    namespace.kubectl("exec", "redis-0", "--", "sh", "-c", "cat /usr/bin/env > /data/copy")
+    name_targets(namespace, "nodes: {redis: {health: {tcp: 6379}, files: {btree: copy}}}")
+    method = [{"action": "clock-skew", "for": 2}, {"action": "bit-rot", "at": 4}]
+    assert namespace.play(playbook(namespace, *method), TARGETS) == (0, set())
+    assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"] * 2
+    same = "print(open('/usr/bin/env', 'rb').read() == open('/data/copy', 'rb').read())"
+    assert namespace.kubectl("exec", "redis-0", "--", "python", "-c", same) == "False\n"
 
 
 def test_with_the_api_alone_pods_are_replaced_within_their_budget(namespace, web):

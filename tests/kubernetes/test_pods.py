@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster.runtime.victimops.disks import try_abort
+from reports.rundir.history import read_records
 from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT
 
@@ -108,7 +109,8 @@ def test_etcd_survives_the_partition_and_the_power_off_of_its_leader(namespace):
     namespace.grant(targets := f"--targets={EXAMPLE / 'targets.yaml'}")
     assert namespace.play(EXAMPLE / "leader.yaml", targets) == (0, set())
     assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"] * 2
-    assert len(list(namespace.folder.glob("runs/2*/history/load-?.log"))) == 3
+    histories = namespace.folder.glob("runs/2*/history/load-?.log")
+    assert [next(read_records(it.read_bytes(), it.name, [])).offset.error_ns > 0 for it in histories] == [True] * 3
 
 
 @pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])

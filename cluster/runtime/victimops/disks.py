@@ -144,8 +144,24 @@ def write_and_sync(directory: str, times: int = 1) -> str:
                 os.pwrite(file.fileno(), bytes(4096), 0)
                 os.fdatasync(file.fileno())
     except OSError as error:
-        return errno.errorcode[error.errno or errno.EIO]
+        # ext4 also says ENOSPC if it cannot read which inodes are free.
+        cause = (error.errno == errno.ENOSPC and touch_and_sync(directory)) or error.errno
+        return errno.errorcode[cause or errno.EIO]
     return ""
+
+
+def touch_and_sync(directory: str) -> int | None:
+    """Sync a change that needs no space; return the errno if that fails."""
+    try:
+        descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        try:
+            os.utime(descriptor)
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)
+    except OSError as error:
+        return error.errno
+    return None
 
 
 @op

@@ -76,6 +76,7 @@ class InPod(Redis):
         assert "KUBERNETES_SERVICE_HOST" in os.environ
         super().open(node)
 """
+WRITABLE = "nodes: {redis: {health: {command: \"sh -c 'date > /data/probe'\", timeout: 10s}}}"
 TARGETS = "--targets=targets.yaml"
 
 
@@ -129,18 +130,26 @@ def test_a_disk_that_turned_read_only_can_be_written_afterwards(namespace, kind)
     if try_abort() != "EROFS":
         pytest.skip("this kernel's ext4 does not turn read-only")
     namespace.deploy(REDIS.replace("StatefulSet", kind), f"{kind}/redis")
-    name_targets(namespace, "nodes: {redis: {health: {command: \"sh -c 'date > /data/probe'\", timeout: 10s}}}")
+    name_targets(namespace, WRITABLE)
     assert namespace.play(playbook(namespace, {"action": "disk-read-only", "for": 3}), TARGETS) == (0, set())
     assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
 
 
-def test_a_client_of_your_own_runs_in_a_pod_while_syncs_fail(namespace):
-    """Redis exits at the first failed sync, so it loses nothing."""
+def test_a_disk_whose_syncs_failed_can_be_written_afterwards(namespace):
+    """Without load: Redis does not start if a failed sync has damaged the end of its log."""
+    namespace.deploy(REDIS, "statefulset/redis")
+    name_targets(namespace, WRITABLE)
+    fault = {"action": "disk-error", "for": 3, "with": {"fails": "syncs"}}
+    assert namespace.play(playbook(namespace, fault), TARGETS) == (0, set())
+    assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
+
+
+def test_a_client_of_your_own_runs_in_a_pod(namespace):
     namespace.deploy(REDIS.replace("no --requirepass sesame", "always --protected-mode no"), "statefulset/redis")
     namespace.write("redis_client.py", (ROOT / "tests/e2e/systems/redis/redis_client.py").read_text())
     namespace.write("mine.py", OWN_CLIENT)
     name_targets(namespace, "nodes: {redis: {health: {tcp: 6379}}}\nload: {client: 'mine.py:InPod'}")
-    fault = {"action": "disk-error", "for": 3, "with": {"fails": "syncs"}}
+    fault = {"action": "crash", "for": 3}
     assert namespace.play(playbook(namespace, fault, load={"rate": 50, "users": 4}), TARGETS) == (0, set())
     assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
     assert ("durability", "ok") in {(it["name"], it["result"]) for it in namespace.verdict["checks"]}

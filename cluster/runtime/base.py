@@ -301,6 +301,10 @@ class Cluster(ABC):
     def down(self) -> None:
         """Remove everything the cluster has on this machine. Idempotent; works after the controller was killed."""
 
+    def rebooted(self) -> list[str]:
+        """The nodes whose machines are known to have rebooted since the last call. Waits for one that is silent."""
+        return []
+
     def runnable(self, release: Release) -> Release:
         """Return the release, completed with what this runtime needs to run it, such as an image."""
         return release
@@ -484,6 +488,18 @@ class RemoteRuntime(Runtime):
     @abstractmethod
     def resources(self, cluster_id: str) -> list[str]:
         """All that exists of a cluster."""
+
+    @abstractmethod
+    def requirements(self, flags: Mapping[str, str]) -> Iterable[tuple[str, str]]:
+        """For ``doctor``: what game days need at the place that its flags name, each with its problem, if any."""
+
+    @abstractmethod
+    def roles(self, flags: Mapping[str, str]) -> str:
+        """For ``doctor``: a document that grants the least permissions that they need."""
+
+    @abstractmethod
+    def first_files(self, flags: Mapping[str, str]) -> dict[str, str]:
+        """For ``init``: a target file and then playbooks for what others have deployed there, by file name."""
 
 
 def says_ready(path: Path, offset: int) -> bool:

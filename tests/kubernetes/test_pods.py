@@ -3,10 +3,12 @@
 import json
 import os
 import signal
+from pathlib import Path
 
 import pytest
 
 from cluster.runtime.victimops.disks import try_abort
+from reports.rundir.history import read_records
 from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT
 
@@ -31,6 +33,13 @@ spec:
           image: IMAGE
           command: [sh, -c, exec redis-server --dir /data --appendonly yes --appendfsync no --requirepass sesame]
           volumeMounts: [{name: data, mountPath: /data}]
+"""
+FAKETIME = """
+          env:
+            - {name: LD_PRELOAD, value: "/faketime/libfaketimeMT.so.1:libc.so.6"}
+            - {name: FAKETIME_TIMESTAMP_FILE, value: /data/faketime}
+            - {name: FAKETIME_NO_CACHE, value: "1"}
+            - {name: FAKETIME_DONT_FAKE_MONOTONIC, value: "1"}
 """
 WEB = """
 {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}
@@ -60,6 +69,14 @@ def ask(_):
     with contextlib.suppress(OSError):
         return urllib.request.urlopen("http://web/hostname", timeout=2).read().decode()
 print(*filter(None, concurrent.futures.ThreadPoolExecutor(20).map(ask, range(60))))"""
+OWN_CLIENT = """import os
+from redis_client import Redis
+class InPod(Redis):
+    def open(self, node):
+        assert "KUBERNETES_SERVICE_HOST" in os.environ
+        super().open(node)
+"""
+WRITABLE = "nodes: {redis: {health: {command: \"sh -c 'date > /data/probe'\", timeout: 10s}}}"
 TARGETS = "--targets=targets.yaml"
 
 
@@ -93,7 +110,8 @@ def test_etcd_survives_the_partition_and_the_power_off_of_its_leader(namespace):
     namespace.grant(targets := f"--targets={EXAMPLE / 'targets.yaml'}")
     assert namespace.play(EXAMPLE / "leader.yaml", targets) == (0, set())
     assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"] * 2
-    assert len(list(namespace.folder.glob("runs/2*/history/load-?.log"))) == 3
+    histories = namespace.folder.glob("runs/2*/history/load-?.log")
+    assert [next(read_records(it.read_bytes(), it.name, [])).offset.error_ns > 0 for it in histories] == [True] * 3
 
 
 @pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])
@@ -112,9 +130,45 @@ def test_a_disk_that_turned_read_only_can_be_written_afterwards(namespace, kind)
     if try_abort() != "EROFS":
         pytest.skip("this kernel's ext4 does not turn read-only")
     namespace.deploy(REDIS.replace("StatefulSet", kind), f"{kind}/redis")
-    name_targets(namespace, "nodes: {redis: {health: {command: \"sh -c 'date > /data/probe'\", timeout: 10s}}}")
+    name_targets(namespace, WRITABLE)
     assert namespace.play(playbook(namespace, {"action": "disk-read-only", "for": 3}), TARGETS) == (0, set())
     assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
+
+
+def test_a_disk_whose_syncs_failed_can_be_written_afterwards(namespace):
+    """Without load: Redis does not start if a failed sync has damaged the end of its log."""
+    namespace.deploy(REDIS, "statefulset/redis")
+    name_targets(namespace, WRITABLE)
+    fault = {"action": "disk-error", "for": 3, "with": {"fails": "syncs"}}
+    assert namespace.play(playbook(namespace, fault), TARGETS) == (0, set())
+    assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
+
+
+def test_a_client_of_your_own_runs_in_a_pod(namespace):
+    namespace.deploy(REDIS.replace("no --requirepass sesame", "always --protected-mode no"), "statefulset/redis")
+    namespace.write("redis_client.py", (ROOT / "tests/e2e/systems/redis/redis_client.py").read_text())
+    namespace.write("mine.py", OWN_CLIENT)
+    name_targets(namespace, "nodes: {redis: {health: {tcp: 6379}}}\nload: {client: 'mine.py:InPod'}")
+    fault = {"action": "crash", "for": 3}
+    assert namespace.play(playbook(namespace, fault, load={"rate": 50, "users": 4}), TARGETS) == (0, set())
+    assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
+    assert ("durability", "ok") in {(it["name"], it["result"]) for it in namespace.verdict["checks"]}
+
+
+def test_the_clock_and_the_files_of_a_pod_go_wrong(namespace):
+    """The self-test has neither libfaketime nor bit rot. Redis hides its environment from the agent."""
+    if not (library := next(Path("/usr/lib").glob("*/faketime"), None)):
+        pytest.skip("needs libfaketime")
+    text = REDIS.replace("volumes: [", f"volumes: [{{name: lib, hostPath: {{path: {library}}}}}, ")
+    text = text.replace("volumeMounts: [", "volumeMounts: [{name: lib, mountPath: /faketime, readOnly: true}, ")
+    namespace.deploy(text + FAKETIME, "statefulset/redis")
+    namespace.kubectl("exec", "redis-0", "--", "sh", "-c", "cat /usr/bin/env > /data/copy")
+    name_targets(namespace, "nodes: {redis: {health: {tcp: 6379}, files: {btree: copy}}}")
+    method = [{"action": "clock-skew", "for": 2}, {"action": "bit-rot", "at": 4}]
+    assert namespace.play(playbook(namespace, *method), TARGETS) == (0, set())
+    assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"] * 2
+    same = "print(open('/usr/bin/env', 'rb').read() == open('/data/copy', 'rb').read())"
+    assert namespace.kubectl("exec", "redis-0", "--", "python", "-c", same) == "False\n"
 
 
 def test_with_the_api_alone_pods_are_replaced_within_their_budget(namespace, web):

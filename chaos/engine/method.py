@@ -247,7 +247,7 @@ class Method:
         if not self.explain:
             return
         lost = f"; {len(impact.quorum_lost)} of {len(view.groups)} groups lose their write quorum" * bool(view.groups)
-        zones = named("zone", impact.zones) if impact.zones else "no zone"
+        zones = named("zone", impact.zones) if impact.zones else "no zone enough to count against the budget"
         if impact.zones and set(impact.zones) <= by_name.keys():  # a node without a declared zone is its own
             zones = ", ".join(impact.zones)
         elif len(action.targets) == 1 and (only := by_name.get(action.targets[0])) and impact.zones == (only.az,):

@@ -165,7 +165,9 @@ class Conversion:
             latency_s, jitter_s = fields.seconds("latency"), fields.seconds("jitter", 0.0)
             if not jitter_s:
                 fields.take("correlation", Number, 0)  # it has no effect
-            least_s = max(0.001, latency_s - jitter_s)  # their jitter goes both ways
+            else:
+                self.notes.append("jitter only adds, so delay is the low end of the same range")
+            least_s = max(0.001, latency_s - jitter_s)
             return {"delay": f"{least_s * 1000:g}ms", "jitter": f"{max(0, latency_s + jitter_s - least_s) * 1000:g}ms"}
         if name != "bandwidth":
             return {"percent": fields.take(name, float)}

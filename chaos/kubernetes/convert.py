@@ -37,6 +37,8 @@ def convert(
         texts[f"{it.name}.targets.yaml"] = as_yaml({"kubernetes": where, "nodes": it.nodes})
         texts[f"{it.name}.yaml"] = notes + as_yaml(it.playbook)
         parse(texts[f"{it.name}.yaml"], f"the playbook for {it.name}")
+        if not image and any(not action["action"].startswith("pod-") for action in it.playbook["method"]):
+            typer.echo(f"{it.name}: it needs agents, so add 'image' to its target file, or give --image", err=True)
         typer.echo(notes.replace("# U", f"{it.name}: u"), err=True, nl=False)
     targets, playbook = write_new(texts, out)
     print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
@@ -56,5 +58,5 @@ def _conversions(path: Path) -> list[Conversion]:
         except Unconvertible as error:
             problems.append(f"{path}{f', manifest {number}' * (len(documents) > 1)}: {error}")
     if problems:
-        raise InputError("\n".join(problems), hint="Nothing was written.")
+        raise InputError("\n".join(problems), hint="Nothing was written. Change or remove these fields, and try again.")
     return done

@@ -8,7 +8,8 @@ from pathlib import Path
 
 from blackstart.errors import InputError
 from chaos.kubernetes import permissions
-from chaos.kubernetes.api import pinned
+from chaos.kubernetes.api import Api, pinned
+from chaos.kubernetes.discovery import discover
 from chaos.kubernetes.settings import Kubernetes, from_flags
 from chaos.systems.external import file
 from cluster.documents.variables import Variables
@@ -24,3 +25,13 @@ def subject(flags: Mapping[str, str]) -> tuple[Kubernetes, permissions.Rules]:
     if not (written := file.load(targets, Variables(os.environ, settable=False)).kubernetes):
         raise InputError(f"{targets} has no 'kubernetes'", hint="'blackstart plan' checks other target files.")
     return pinned(written, targets.parent), permissions.TARGETS
+
+
+def requirements(flags: Mapping[str, str]) -> list[permissions.Requirement]:
+    settings, rules = subject(flags)
+    found = list(permissions.requirements(Api(settings), settings, rules))
+    if "targets" in flags and not any(it.problem for it in found):
+        path = Path(flags["targets"])
+        discover(file.load(path, Variables(os.environ, settable=False)), path, "")  # raises for a mistake in the file
+        found.append(permissions.Requirement("the pods that the target file names", ""))
+    return found

@@ -133,7 +133,10 @@ class Pods(Clients):
             hit = [pod.name for pod in pods if selects(budget["spec"].get("selector"), pod.labels)]
             if len(hit) > (allowed := budget["status"]["disruptionsAllowed"]):
                 name = budget["metadata"]["name"]
-                return f"it takes down {', '.join(hit)}, and the PodDisruptionBudget {name} allows {allowed} at present"
+                return (
+                    f"it takes down {', '.join(hit)}, and the PodDisruptionBudget {name} allows {allowed} at present. "
+                    "Even an unsafe pod-evict stops at that limit; pod-delete does not"
+                )
         return ""
 
     def health_check(self, node: str) -> HealthCheck | None:

@@ -138,6 +138,8 @@ def require(api: Api, settings: Kubernetes, own: Rules, flags: str) -> None:
     """Raise :class:`InputError` with all that is missing. ``flags`` tell ``doctor`` the same settings."""
     if unmet := {it.what: it.problem for it in requirements(api, settings, own) if it.problem}:
         hint = f"'blackstart doctor {flags} --print-rbac' prints what an administrator has to apply."
+        if own is TARGETS and all("agents" in what for what in unmet):
+            hint += " To delete and evict pods, 'agents: false' under 'kubernetes' is enough."
         raise InputError(
             "\n".join(f"{what}: {why}" for what, why in unmet.items()), hint=None if "the API server" in unmet else hint
         )

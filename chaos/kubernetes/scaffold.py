@@ -26,11 +26,12 @@ nodes:
 # load: {{urls: ["http://{role}/"]}}
 """
 PLAYBOOK = """title: A pod of {role} is evicted
-load: {{rate: 30}}
+load: {{rate: 30}}  # sent only if the target file has a load
 steady-state-hypothesis:
   within: 2m
   probes:
     - {{name: healthy, query: redundancy, tolerance: ">= 1"}}
+    # With a load: - {{name: served, query: availability, tolerance: ">= 0.99", mode: during}}
 targets:
   victim: {{select: role={role}, mode: one}}  # or a zone (az={zone}), or a Kubernetes node (rack={host})
 method:

@@ -49,6 +49,7 @@ KIND = DocumentKind(
         "steady-state-hypothesis: {probes: [{name: available, query: availability, tolerance: '>= 0.95'}]}",
     },
     others={
+        "apiVersion": "a Kubernetes manifest ('blackstart convert' makes a playbook of one from Chaos Mesh)",
         "zones": "a topology ('blackstart cluster up' takes it, or a playbook's 'topology')",
         "explore": "a scenario of 'blackstart explore' ('blackstart run FILE' plays it)",
     },

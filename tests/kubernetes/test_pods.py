@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 from pathlib import Path
 
@@ -283,3 +284,19 @@ def test_doctor_and_plan_miss_no_role_of_the_agents(namespace, web):
     said = " ".join(namespace.blackstart.said().split())
     assert "blackstart-agent may not delete pods" in said
     assert "blackstart-agent may not patch nodes" in said
+
+
+def test_mistakes_are_named(namespace, web):
+    def said():
+        return " ".join(namespace.blackstart.said().split())
+
+    name_targets(namespace, "nodes: {web: {workload: deployment/wbe}}", "agents: false")
+    assert namespace.blackstart.start("doctor", TARGETS).wait() == 2
+    assert "'deployment/wbe' is not one workload" in said()
+    name_targets(namespace, "nodes: {web: {}}\nload: {urls: ['http://web/nope']}", "agents: false")
+    evict = {"action": "pod-evict", "for": 3}
+    assert namespace.play(playbook(namespace, evict, select="az=a", load={"rate": 10}), TARGETS)[0] == 3
+    assert "HTTP 404" in str(namespace.verdict["why"])
+    name_targets(namespace, "nodes: {web: {}}", "agents: false")
+    namespace.play(playbook(namespace, evict, select="all", safety={"unsafe": True}), TARGETS)
+    assert re.search(r"web-\S+ was evicted; web-\S+ was not evicted", str(namespace.verdict["why"]))

@@ -65,8 +65,7 @@ class KubernetesRuntime(RemoteRuntime):
         return Site(self._settings, cluster_id).created(*RESOURCES)
 
     def requirements(self, flags: Mapping[str, str]) -> Iterable[tuple[str, str]]:
-        settings, rules = doctor.subject(flags)
-        return permissions.requirements(Api(settings), settings, rules)
+        return doctor.requirements(flags)
 
     def roles(self, flags: Mapping[str, str]) -> str:
         objects = permissions.rbac(*doctor.subject(flags))

@@ -51,14 +51,23 @@ class Removal(Fault[RemovalOptions, Pods]):
         return round(self.options.grace or pod.spec["terminationGracePeriodSeconds"])
 
     def prepare(self, machine: Pods, spec: Spec, lease: Lease) -> Change:
+        removed: list[str] = []
+
         def remove(node: str) -> None:
             pod = self._pods[node]
             self.remove(
                 machine.site.api, pod, {"preconditions": {"uid": pod.uid}, "gracePeriodSeconds": self._grace_s(pod)}
             )
+            removed.append(pod.name)
+
+        def remove_all() -> None:
+            try:
+                for_each(self._pods, remove)
+            except FaultRefused as error:
+                raise FaultRefused("".join(f"{it} {self.verb}; " for it in sorted(removed)) + str(error)) from None
 
         self.check(machine, spec)
-        return Change(lambda: for_each(self._pods, remove), [step("revive", nodes=spec.targets)])
+        return Change(remove_all, [step("revive", nodes=spec.targets)])
 
     def verify(self, machine: Pods, spec: Spec, lease: Lease) -> Effect:
         def gone(node: str) -> Effect:

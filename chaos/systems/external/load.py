@@ -12,7 +12,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from pathlib import Path
@@ -248,9 +248,16 @@ class CustomLoad:
     def in_vain(self) -> str | None:
         """A message if no operation of the load succeeded; None otherwise, or without a load."""
         told = (line["ok"] for lines in self._lines.values() for line in lines)  # lacks the last second
-        if not self._drivers or any(told) or any(it.outcome == "ok" for it in read_history(self._history)[0]):
+        if not self._drivers or any(told):
             return None
-        return f"no operation of the load succeeded; see {self._log(self._orders.zones[0])}"
+        operations = read_history(self._history)[0]
+        if any(it.outcome == "ok" for it in operations):
+            return None
+        errors = Counter(it.error for it in operations if it.error).most_common(1)
+        cause = f" (most often: {errors[0][0]})" if errors else ""
+        zone = self._orders.zones[0]
+        has_log = self._log(zone).exists() and self._log(zone).stat().st_size > 0
+        return f"no operation of the load succeeded{cause}" + f"; see {self._log(zone)}" * (has_log or not cause)
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
         nothing = {"keys": 0, "answered": 0}

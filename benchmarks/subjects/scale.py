@@ -50,12 +50,9 @@ class Scale:
         self._top_rate = 0.0
         self._remark = ""
 
-    def after_restore(self) -> None:
-        """Checkpoints and archiving go on after the table serves, and would distort the baseline."""
-        time.sleep(2 * QUIET_S)
-
-    def quiet(self) -> None:
-        time.sleep(QUIET_S)
+    def baseline(self) -> None:
+        """Long enough to include the periodic work of nodes."""
+        time.sleep(4 * QUIET_S)
 
     def rebuild(self) -> None:
         node, group = self._follower()
@@ -66,7 +63,7 @@ class Scale:
         """Puts as fast as they are answered, to find the rate for the next phase."""
         samples: list[Sample] = []
         with self.load(inf, 1.0, samples):
-            self.quiet()
+            time.sleep(QUIET_S)
         self._top_rate = sum(sample.ok for sample in samples) / QUIET_S
         self._remark = f"{self._top_rate:,.0f} puts a second"
 
@@ -127,7 +124,7 @@ class Scale:
 
     def memds_paused(self) -> None:
         self._command("fault", "inject", "pause", "--select=role=memds", f"--for={QUIET_S}s", "--unsafe")
-        self.quiet()
+        time.sleep(QUIET_S)
 
     def faults(self) -> None:
         """Repeat this phase to see whether the nodes' use of resources levels off."""
@@ -135,7 +132,7 @@ class Scale:
         while time.monotonic() < end:
             fault, node = choice(("partition", "pause", "latency")), choice(self._storage)  # a restart would hide leaks
             self._command("fault", "inject", fault, f"--select=node={node}", "--for=5s", "--unsafe")
-            self.quiet()
+            time.sleep(QUIET_S)
         files = sum(len(list((process / "fd").iterdir())) for process in self._processes())
         disk, cpu_s = self._total("disk_bytes") - self._total("disk_free_bytes"), self._total("cpu_s") - cpu_s
         self._remark = f"all storage nodes: {files:,} descriptors, {disk / 1e9:.2f} GB, {cpu_s:.0f} s of CPU"
@@ -222,7 +219,7 @@ def until(condition: Callable[[], bool]) -> None:
 
 
 def main() -> None:
-    phases = ["after_restore", "quiet", "rebuild", "drain", "move", "scrub", "top_rate", "replace", "split"]
+    phases = ["baseline", "rebuild", "drain", "move", "scrub", "top_rate", "replace", "split"]
     phases += "tables", "memds_paused", *["faults"] * 6, "recover"
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--megabytes", type=int, default=2000, help="of the table")

@@ -38,6 +38,7 @@ SCAN_ITEMS_MAX = 10_000
 FILLED_BYTES_MAX = 4 << 20
 """A B-tree that is being filled is checkpointed after so much: the log's syncs wait behind a large one."""
 OVERGROWN_BYTES = 1 << 20
+LARGE_BYTES = 32 << 20
 NAME = re.compile(r"[A-Za-z0-9._-]{1,128}")
 
 GET = "SELECT value FROM items WHERE key = ?"
@@ -146,8 +147,9 @@ class Tree:
         self.used = 0
         """The pool's clock at the last call."""
         self.overgrown = False
-        """Whether the -wal was mostly old versions of a few pages after the last write. A trickle of writes does that
-        long before its log calls for a checkpoint."""
+        """Whether the last write calls for a checkpoint, whatever the size of the log. In a small tree, the -wal is
+        mostly old versions of a few pages. In a large one hardly a page is written twice, so waiting saves nothing, and
+        reads would wait for one long checkpoint."""
         self._pool = pool
         self._lock = threading.RLock()
         self._image: Image | None = None
@@ -329,7 +331,8 @@ class Tree:
                     cursor.execute(PUT_META, (name, value))
             cursor.execute(PUT_META, (POSITION, position))
         self._position = image.position = position
-        self.overgrown = image.wal_bytes > max(OVERGROWN_BYTES, 4 * image.main_bytes)
+        wal, main = image.wal_bytes, image.main_bytes
+        self.overgrown = wal > OVERGROWN_BYTES and (wal > 4 * main or main > LARGE_BYTES)
 
     def fill(self, position: int, writes: Iterable[Write]) -> None:
         """Apply one of many batches to a B-tree that nobody else checkpoints."""

@@ -314,6 +314,11 @@ class RealPageFile(_RealFile):
         except OSError as error:
             raise DiskFailed(f"{self._path}: read at {offset} failed: {error.strerror or error}") from error
 
+    def prefetch(self, offset: int, length: int) -> None:
+        """Start reading a range from the disk, without waiting for it."""
+        with contextlib.suppress(OSError):
+            os.posix_fadvise(self._fd, offset, length, os.POSIX_FADV_WILLNEED)
+
     def write(self, offset: int, data: bytes) -> None:
         self._check()
         try:

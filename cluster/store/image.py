@@ -10,11 +10,12 @@ new one; :func:`settle` tells the two by the new one's label, and cleans up.
 from __future__ import annotations
 
 from contextlib import closing
+from itertools import groupby
 
 import apsw
 import google_crc32c
 
-from cluster.store.files import Uncached
+from cluster.store.files import RealPageFile, Uncached
 from cluster.store.label import LabelFile, Phase
 from cluster.store.page_vfs import (
     LOCK_PAGE,
@@ -268,6 +269,10 @@ class Image:
         """Compare every page that the checkpoint wrote with what the disk has."""
         main = self._main
         drop_cache(main.file)
+        if isinstance(main.file, RealPageFile):  # one at a time, scattered pages would each wait for the disk
+            for _, run in groupby(enumerate(sorted(main.written)), lambda it: it[1] - it[0]):
+                pages = [page for _, page in run]
+                main.file.prefetch((pages[0] - 1) * PAGE_BYTES, len(pages) * PAGE_BYTES)
         for page, trailer in main.written.items():
             data = main.read_page(page)
             check_page(page, data, main.name)

@@ -350,3 +350,13 @@ def test_a_checkpoint_does_not_open_a_closed_tree(pool):
     tree.apply(7, items(3))
     tree.close()
     assert (tree.checkpoint(), pool.connections) == (7, 0)
+
+
+@pytest.mark.parametrize(("large", "due"), [(1 << 20, True), (32 << 20, False)])
+def test_a_large_tree_asks_for_small_checkpoints(pool, monkeypatch, large, due):
+    monkeypatch.setattr("cluster.store.btree.LARGE_BYTES", large)
+    tree = Tree.open(pool, "g")
+    tree.apply(1, [(b"a", bytes(2 << 20))])
+    tree.checkpoint()
+    tree.apply(2, [(b"b", bytes(2 << 20))])
+    assert tree.overgrown == due

@@ -4,11 +4,21 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from math import ceil
 from typing import TypeVar
 
 AT_ONCE = 8
+PORTION = 32
 
 T = TypeVar("T")
+
+
+def portion(items: Sequence[T], turn: int) -> list[T]:
+    """A bounded part of a backlog for one pass: the first items, so that some finish soon, and others in rotation, so
+    that none waits for those that are stuck."""
+    rest = items[PORTION:]
+    start = turn % ceil(len(rest) / PORTION) * PORTION if rest else 0
+    return [*items[:PORTION], *rest[start : start + PORTION]]
 
 
 async def for_each(items: Sequence[T], work: Callable[[T], Awaitable[object]]) -> None:

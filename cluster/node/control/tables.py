@@ -42,7 +42,7 @@ from cluster.node.control.access.resource_policies import POLICY_ANSWERS, first_
 from cluster.node.control.backups.requests import BackupRequests
 from cluster.node.control.backups.supervisor import JobSupervisor
 from cluster.node.control.catalog import CREATING, FILLING, Catalog, GroupRecord, Placed, TableRecord
-from cluster.node.control.concurrency import for_each
+from cluster.node.control.concurrency import for_each, portion
 from cluster.node.control.counts import described
 from cluster.node.control.fleet import SILENT_AFTER_S
 from cluster.node.control.index_lifecycle import IndexLifecycle, activated, entries, first_shape
@@ -85,6 +85,7 @@ class TableWork:
         self._restoration = restoration
         self._indexes = indexes
         self._attempts: dict[str, int] = {}  # how often a group's first election was asked for
+        self._turn = 0
         self._creating = asyncio.Lock()
         self._lost_votes: set[str] = set()
         """Groups of which a node lost a replica again before their table was ACTIVE."""
@@ -243,11 +244,13 @@ class TableWork:
     # --- work ---
 
     async def step(self) -> None:
-        """Take every table in transition one step further."""
+        """Take tables in transition one step further."""
         catalog = self._state.acting()
-        await for_each([it for it in catalog.tables.values() if it.status in (CREATING, RESTORING)], self._make)
+        self._turn += 1
+        new = [it for it in catalog.tables.values() if it.status in (CREATING, RESTORING)]
+        await for_each(portion(new, self._turn), self._make)
         doomed = [it for it in catalog.tables.values() if it.status == "DELETING" and stream_settled(catalog, it)]
-        await for_each(doomed, self._unmake)
+        await for_each(portion(doomed, self._turn), self._unmake)
         await self._changes.step()
         await self._jobs.step()
 

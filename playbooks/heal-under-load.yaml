@@ -24,5 +24,6 @@ method:
 expect:
   recovery: {writes: 10s, whole: 75s}   # from the power cut: while the link is still narrow
   data: {lost: 0}
-  quiet: []
+  alarms: []
+  quiet: [cfa-zone-a, cfa-zone-c]
 report: {before: 5s, after: 6s}

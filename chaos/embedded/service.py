@@ -57,7 +57,7 @@ RESTART_S: Final = 1.0
 IN_FLIGHT_S: Final = 0.001
 """Delay before a fault, so that even the first finds syncs in flight."""
 SEED_BITS: Final = 32
-DROPS_PER_COLLECTION: Final = 200
+DROPS_PER_COLLECTION: Final = 192
 """A removed replica leaves tens of kilobytes of cyclic garbage, and automatic collections are rare here
 (:mod:`cluster.sim.collector`)."""
 LIMITS: Final = Limits(

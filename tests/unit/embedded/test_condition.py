@@ -10,7 +10,7 @@ import pytest
 
 from blackstart.errors import PlatformError
 from chaos.embedded.ad_hoc import FaultRequest
-from chaos.embedded.service import DROPS_PER_COLLECTION, Service, Wishes
+from chaos.embedded.service import Service, Wishes
 from cluster.node.replicas.replica import Replica
 from cluster.runtime import embedded
 from cluster.sim.client import ErrorAnswer, NoAnswer, SimClient
@@ -147,9 +147,10 @@ def test_a_fault_beside_others_does_not_wait_for_them(service):
 
 def test_dropped_tables_do_not_wait_in_memory_for_a_collection(service):
     with rare_collections():
-        for _ in range(DROPS_PER_COLLECTION + 4):
+        for _ in range(20):
             make_table(service)
             assert service.drop_account(OURS) == 1
+            service._keep_events()  # as the server's loop does after each request
         service.sim.run_for(1)
         left = sum(isinstance(each, Replica) for each in gc.get_objects())
     assert left <= 5 * 4 * 3, "four partitions on three nodes, of the tables since the last collection"

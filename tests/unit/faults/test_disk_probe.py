@@ -33,3 +33,17 @@ def test_a_full_disk_is_not_taken_for_a_failing_one(device, tmp_path):
         return write_and_sync(str(tmp_path))
 
     assert while_mounted(device, str(tmp_path), probe) == "ENOSPC"
+
+
+def test_a_failing_disk_is_not_taken_for_a_lack_of_memory(device, tmp_path):
+    def probe():
+        for number in range(64):  # until the next inode is the first of a block, which is then not cached
+            (file := tmp_path / str(number)).touch()
+            if file.stat().st_ino == 32:
+                break
+        with open(device, "rb") as disk:
+            os.posix_fadvise(disk.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        limit_loop(device, loop_status(device)["file"], 4096)
+        return write_and_sync(str(tmp_path))
+
+    assert while_mounted(device, str(tmp_path), probe) in ("EIO", "EROFS")

@@ -144,8 +144,10 @@ def write_and_sync(directory: str, times: int = 1) -> str:
                 os.pwrite(file.fileno(), bytes(4096), 0)
                 os.fdatasync(file.fileno())
     except OSError as error:
-        # ext4 also says ENOSPC if it cannot read which inodes are free, and ENOMEM if it cannot reach the new one.
+        # ext4 also says ENOSPC if it cannot read which inodes are free, and ENOMEM if it cannot reach a block.
         cause = (error.errno in (errno.ENOSPC, errno.ENOMEM) and touch_and_sync(directory)) or error.errno
+        if cause == errno.ENOMEM:  # on a failing disk, that has aborted the journal
+            cause = touch_and_sync(directory) or cause
         return errno.errorcode[cause or errno.EIO]
     return ""
 

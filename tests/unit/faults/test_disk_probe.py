@@ -2,6 +2,8 @@
 
 import os
 from contextlib import suppress
+from errno import ENOMEM, ENOSPC, EROFS
+from unittest.mock import patch
 
 import pytest
 
@@ -35,15 +37,11 @@ def test_a_full_disk_is_not_taken_for_a_failing_one(device, tmp_path):
     assert while_mounted(device, str(tmp_path), probe) == "ENOSPC"
 
 
-def test_a_failing_disk_is_not_taken_for_a_lack_of_memory(device, tmp_path):
-    def probe():
-        for number in range(64):  # until the next inode is the first of a block, which is then not cached
-            (file := tmp_path / str(number)).touch()
-            if file.stat().st_ino == 32:
-                break
-        with open(device, "rb") as disk:
-            os.posix_fadvise(disk.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        limit_loop(device, loop_status(device)["file"], 4096)
-        return write_and_sync(str(tmp_path))
-
-    assert while_mounted(device, str(tmp_path), probe) in ("EIO", "EROFS")
+@pytest.mark.parametrize(
+    ("errors", "result"),
+    [([ENOMEM, EROFS], "EROFS"), ([ENOSPC, ENOMEM, EROFS], "EROFS"), ([ENOMEM, ENOMEM, ENOMEM], "ENOMEM")],
+)
+def test_a_failing_disk_is_not_taken_for_a_lack_of_memory(tmp_path, errors, result):
+    """The errors are made up, since the real ones depend on which blocks are cached."""
+    with patch("os.open", side_effect=[OSError(number, "") for number in errors]):
+        assert write_and_sync(str(tmp_path)) == result

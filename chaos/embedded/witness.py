@@ -202,7 +202,7 @@ class Witness:
 
         def watched(command: Command, done: Callable[[str, Any], None]) -> None:
             nonlocal deciding
-            if replica.yielding:
+            if replica.held_requests is not None:
                 execute(command, done)  # resubmitted after the leadership transfer
                 return
             found = replica.proposer.gather((command.key,), lambda: watched(command, done))

@@ -274,8 +274,8 @@ class ExploredCluster(SimulatedDatabase):
         if not groups:
             return None
         group = groups[which % len(groups)]
-        dormant = [replica.host.name for replica in self.by_group()[group] if replica.dormant and replica.leading]
-        return self.leader_of(group) or next(iter(dormant), None)
+        inactive = [replica.host.name for replica in self.by_group()[group] if replica.inactive and replica.leading]
+        return self.leader_of(group) or next(iter(inactive), None)
 
     def leader_of(self, group: str) -> str | None:
         for host in self.hosts():

@@ -234,7 +234,7 @@ class SimulatedDatabase:
         """The digest of every replica of the tables' groups at one barrier each."""
         found: dict[str, list[dict[str, Any]]] = {}
         for group in [name for name, replicas in self.by_group().items() if replicas[0].spec.table]:
-            if all(replica.dormant for replica in self.by_group().get(group, ())):
+            if all(replica.inactive for replica in self.by_group().get(group, ())):
                 continue
             leader, slot = self._barrier(group)
             members = [m.node for m in leader.group.config.voters]
@@ -280,7 +280,7 @@ class SimulatedDatabase:
 
 def is_whole(replicas: list[Replica], voters: int, lag: int = 0) -> bool:
     """Whether a group has one leader and ``voters`` voters, all present, undamaged and at most ``lag`` slots behind."""
-    leaders = [r for r in replicas if r.serving or (r.dormant and r.leading)]
+    leaders = [r for r in replicas if r.serving or (r.inactive and r.leading)]
     if len(leaders) != 1 or leaders[0].group.config.joint:
         return False
     wanted = [m.replica for m in leaders[0].group.config.voters]

@@ -1,5 +1,5 @@
 ------------------------------- MODULE Split -------------------------------
-(* A group is split under writes, or the plan is aborted.  The code is cluster/node/storage/splits/ and
+(* A group is split under writes, or the plan is aborted.  The code is cluster/node/replicas/splits/ and
    cluster/node/control/splits/work.py.
 
    The two children are alike, so one is modelled.  Each group's log is what the model Group shows it to be, and rows

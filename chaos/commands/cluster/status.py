@@ -252,11 +252,11 @@ def who_leads(rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()) 
     tables = {r["group"]: str(r.get("table") or "") for row in rows for r in row["replicas"]}
     standing = {r["group"]: r.get("log_replicas") for row in rows for r in row["replicas"] if r.get("leader")}
     known = {part["group"]: part for part in parts}
-    dormant = {r["group"] for row in rows for r in row["replicas"] if r.get("children") or r.get("unborn")}
+    inactive = {r["group"] for row in rows for r in row["replicas"] if r.get("children") or r.get("unborn")}
     verified = {group: checks for row in rows for group, checks in (row.get("verified") or {}).items()}
     lines = []
     for table, _, name in sorted((table, known.get(name, {}).get("start", ""), name) for name, table in tables.items()):
-        if name in dormant and name not in known:
+        if name in inactive and name not in known:
             continue
         of = "" if table in ("", name) else f"  of {escape(table)}"
         lines.append(f"{name}{of}  led by {leaders[name]}" if name in leaders else f"{name}{of}  [red]has no leader[/]")

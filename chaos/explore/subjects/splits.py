@@ -58,7 +58,7 @@ def split(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
 
 
 def _stopped(cluster: ExploredCluster, group: str) -> list[str]:
-    return [host.name for host in cluster.hosts() if group in host.replicas and host.replicas[group].dormant]
+    return [host.name for host in cluster.hosts() if group in host.replicas and host.replicas[group].inactive]
 
 
 def unfinished(cluster: ExploredCluster) -> str:

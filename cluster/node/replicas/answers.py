@@ -22,8 +22,8 @@ def replica_of(host: ReplicaHost, group: str) -> Replica:
 def pass_on(host: ReplicaHost, parent: Replica, key: bytes, again: Callable[[str], None], *, eventual: bool) -> bool:
     """Hold a request for an inactive replica until its split ends, or forward it to the child with its key, by calling
     ``again(group)``. False if the replica must answer, as for eventual reads until the child can."""
-    if parent.yielding and not eventual:
-        parent.hold_back(lambda: again(parent.spec.group))
+    if parent.held_requests is not None and not eventual:
+        parent.held_requests.append(lambda: again(parent.spec.group))
         return True
     if parent.split is None:
         return False

@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.formats import NEWEST
+from cluster.core.partition.lifecycle import ReplicaState
 from cluster.core.paxos.configuration import AddLearner, Change, ChangeVoters, Member, RemoveLearner
 from cluster.core.paxos.errors import Busy, ChangeRefused, NotLeader
 from cluster.core.paxos.group import Role
@@ -89,8 +90,8 @@ class GroupServices:
         """The status of each replica on this node, for the controller."""
         found = []
         for report in self.replicas():
-            group = self._host.replicas[report.group].group
-            config = group.config
+            replica = self._host.replicas[report.group]
+            group, config = replica.group, replica.group.config
             found.append(
                 {"group": report.group, "replica": report.replica, "leader": report.leading, "ballot":
                 list(group.ballot),
@@ -98,10 +99,10 @@ class GroupServices:
                  "voters": [m.node for m in config.voters if not m.log_only],
                  "log_replicas": [m.node for m in config.voters if m.log_only],
                  "learners": [m.node for m in config.learners if not m.log_only],
-                 "joint": config.joint, "table": self._host.replicas[report.group].spec.table,
+                 "joint": config.joint, "table": replica.spec.table,
                  "acked": self._acked(group), "first": group.first_slot,
-                 "copied_bytes": self._host.replicas[report.group].copied_bytes,
-                 "damaged": self._host.replicas[report.group].damaged, **_kin(self._host.replicas[report.group])}
+                 "copied_bytes": replica.copied_bytes,
+                 "damaged": replica.damaged, **_split_status(replica)}
             )  # fmt: skip
         return found
 
@@ -161,7 +162,7 @@ class GroupServices:
         replica.campaign()
 
         def elected() -> bool:
-            return replica.serving or (replica.leading and replica.dormant)
+            return replica.serving or (replica.leading and replica.inactive)
 
         def decided() -> bool:
             return elected() or replica.group.leader_node not in ("", self._host.name)
@@ -288,11 +289,11 @@ class GroupServices:
         return host.disk
 
 
-def _kin(replica: Replica) -> dict[str, Any]:
+def _split_status(replica: Replica) -> dict[str, Any]:
     """Status fields that mark a group as already split, or as a split's child that is not initialised yet."""
     if replica.split is not None:
         return {"children": [replica.split.left, replica.split.right]}
-    return {"unborn": True} if replica.unborn else {}
+    return {"unborn": True} if replica.lifecycle.phase is ReplicaState.UNINITIALISED else {}
 
 
 def _report(replica: Replica, leading: bool) -> ReplicaReport:

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from cluster.core.partition.lifecycle import ReplicaState
 from cluster.core.paxos import causes
 from cluster.core.paxos.configuration import Member
 from cluster.node import calls
@@ -69,8 +70,8 @@ class HandOvers:
                 raise
         if not replica.serving:
             raise not_leader(replica)
-        began, replica.yielding = now(), True
-        try:
+        began = now()
+        with replica.paused(ReplicaState.TRANSFERRING):
             await replica.wait_for(lambda: self._settled(replica, successor), SETTLED_WITHIN_S)
             if not self._settled(replica, successor):
                 raise RpcError(NOT_READY, f"{group.name}: {successor.node} does not keep up")
@@ -82,8 +83,6 @@ class HandOvers:
                 return group.commit > last and group.leader_node not in ("", self._host.name)
 
             await replica.wait_for(taken, HELD_S)
-        finally:
-            replica.take_again()
         if not await replica.wait_for(taken, TAKEN_WITHIN_S):
             raise RpcError("not-taken", f"{group.name}: nobody is known to lead")
         return now() - began

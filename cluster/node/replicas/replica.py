@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Protocol
 
 from cluster.core.census import Census, Counted
@@ -18,6 +19,7 @@ from cluster.core.commands import Command, Outcome, evaluate
 from cluster.core.items import Encrypted
 from cluster.core.partition import entry_kinds
 from cluster.core.partition.budget import SNAPSHOT_SHARE
+from cluster.core.partition.lifecycle import INACTIVE, READABLE, Lifecycle, Pause, ReplicaState
 from cluster.core.partition.machine import Done, Proposer
 from cluster.core.partition.memtable import MISS, CacheBudget, Memtable, Rows, Write
 from cluster.core.partition.retention import Hold, LogRetention, SnapshotHolds
@@ -48,6 +50,7 @@ if TYPE_CHECKING:
 
 DIGESTS_KEPT = 4
 ENTRY_OVERHEAD_BYTES = 64
+_ACTIVE = ReplicaState.ACTIVE  # for the hot path: looking up a member of an enum is slow
 
 
 class HostServices(Carrier, Protocol):
@@ -100,22 +103,14 @@ class Replica(GroupDriver):
         """Bytes of entries applied in this life."""
         self.leading = False
         """Leads, and has applied an entry of its own ballot. The lease is checked where an answer is given."""
-        self.yielding = False
-        """Is about to hand over: commands wait until somebody leads."""
-        self._waiting: list[Callable[[], None]] = []
-        self.caught_up = applied > 0 or spec.initial is not None
-        self.birth: Split | None = None
-        self.split: Split | None = None
-        """The splits with which its group began and ended, as of what is applied here."""
-        self.dormant = is_child(spec.group)
-        """Votes and may lead, but serves nothing: its group is not born yet, or has ended, or is about to."""
+        self.lifecycle = Lifecycle(child=is_child(spec.group), empty=applied == 0 and spec.initial is None)
+        self.held_requests: list[Callable[[], None]] | None = None
+        """Requests that wait for the end of a pause; None while requests are not held."""
         self.tap: dict[bytes, bytes | None] | None = None
         """Gathers what is applied, while the rows are copied for a split."""
         self._birth_slot = 0
         self.shape: Shape | None = None
         """The table's, as of what is applied here; None for a table that needs none."""
-        self.damaged = ""
-        """Why the B-tree cannot be read, while it is being rebuilt; nothing is served from it."""
         self.digests: dict[int, Digest] = {}
         """What it held at the last barriers."""
         self.digesting: Counter[int] = Counter()
@@ -189,25 +184,44 @@ class Replica(GroupDriver):
         self.host.world.probe("leadership-relinquished")
         self.host.touch(self)
 
-    def take_again(self) -> None:
-        """Resume the requests held during a leadership transfer. They are refused if another replica now leads."""
-        self.yielding = False
-        waiting, self._waiting = self._waiting, []
-        for again in waiting:
-            again()
+    @contextmanager
+    def paused(self, pause: Pause) -> Iterator[None]:
+        """Stop serving, and hold new requests until the end of the block or :meth:`release_requests`."""
+        self.lifecycle.pause(pause)
+        self.held_requests = []
+        try:
+            yield
+        finally:
+            self.lifecycle.resume(pause)
+            self.release_requests()
 
-    def hold_back(self, again: Callable[[], None]) -> None:
-        """Queue a request during a leadership transfer or a split, while :attr:`yielding` is set."""
-        self._waiting.append(again)
+    def release_requests(self) -> None:
+        """Run the held requests again. They are refused unless this replica serves."""
+        held, self.held_requests = self.held_requests, None
+        for again in held or ():
+            again()
 
     @property
     def readable(self) -> bool:
-        """Whether this replica can serve eventual reads: its rows are a valid, if stale, state of the partition."""
-        return self.caught_up and not self.damaged and not (self.dormant and self.unborn)
+        """Whether this replica can serve eventual reads and snapshots."""
+        return self.lifecycle.state in READABLE
 
     @property
-    def unborn(self) -> bool:
-        return self.birth is None and is_child(self.spec.group)
+    def inactive(self) -> bool:
+        """Whether its group has not begun yet, has ended, or is about to."""
+        return self.lifecycle.phase in INACTIVE
+
+    @property
+    def damaged(self) -> str:
+        return self.lifecycle.damage
+
+    @property
+    def birth(self) -> Split | None:
+        return self.lifecycle.birth
+
+    @property
+    def split(self) -> Split | None:
+        return self.lifecycle.split
 
     @property
     def ever_used(self) -> bool:
@@ -218,11 +232,8 @@ class Replica(GroupDriver):
 
     def execute(self, command: Command, done: Done) -> None:
         """Carry out a command that needs the leader."""
-        if self.damaged:
-            done("not-leader", "")
-            return
-        if self.yielding:
-            self.hold_back(lambda: self.execute(command, done))
+        if self.held_requests is not None and not self.damaged:
+            self.held_requests.append(lambda: self.execute(command, done))
             return
         self.proposer.execute(command, done)
         if command.kind != "get" and not self.queued and self.proposer.batch_due:
@@ -280,7 +291,7 @@ class Replica(GroupDriver):
         """Propose an entry that says nothing but the time; its slot. Raises NotLeader and Busy."""
         return self._propose_alone(entry_kinds.WRITES, [], at_least_ms)
 
-    def propose_kin(self, kind: int, writes: list[Write], wall_ms: int) -> None:
+    def propose_lineage(self, kind: int, writes: list[Write], wall_ms: int) -> None:
         """Propose a split or a child's first entry; both carry the split's time. Raises NotLeader and Busy."""
         self.time.date_entry(wall_ms)
         self.group.propose([payload.encode((kind, wall_ms, writes))], self.host.world.now())
@@ -288,7 +299,7 @@ class Replica(GroupDriver):
 
     def _propose_alone(self, kind: int, writes: list[Write], at_least_ms: int = 0) -> int:
         """Propose a separate log entry, after the current write batch if that is due, and return its slot."""
-        if self.dormant or self.damaged:  # one that is damaged may not know that its group has ended
+        if self.inactive or self.damaged:  # one that is damaged may not know that its group has ended
             raise NotLeader("")
         self._propose(self.host.world.now())
         body = payload.encode((kind, self.time.date_entry(at_least_ms), writes))
@@ -364,7 +375,7 @@ class Replica(GroupDriver):
                 if body.kind:
                     self._apply_special(slot, body)
             self._note_bytes(slot, len(entry.payload) + ENTRY_OVERHEAD_BYTES)
-        self.caught_up = True
+        self.lifecycle.filled()
         if self._unsealed_bytes >= self._limits.flush_bytes:
             self.seal()
         elif rows.newest_rows and self._seal_timer is None:
@@ -389,19 +400,18 @@ class Replica(GroupDriver):
             self.host.changed(self)
 
     def _note_splits(self, rows: Mapping[bytes, bytes | None]) -> None:
-        if self.birth is None and (row := rows.get(BIRTH)):
-            self.birth, self.dormant = payload.decode_split(row), False
+        if row := rows.get(BIRTH):
+            self.lifecycle.initialised(payload.decode_split(row))
         if row := rows.get(SPLIT):
-            self.split = payload.decode_split(row)
+            self.lifecycle.ended(payload.decode_split(row))
         if self.split is not None:
-            self.dormant = True
             outbox, self.proposer.outbox = self.proposer.outbox, None
             if outbox is not None:
                 outbox.reset()  # the children send what is left
 
     def learned(self, slot: int, rows: Mapping[bytes, bytes]) -> None:
         """Load the schema, clock, transaction intents and split state from the system keys as of ``slot``."""
-        if self.unborn and BIRTH not in rows:
+        if self.lifecycle.phase is ReplicaState.UNINITIALISED and BIRTH not in rows:
             return  # left by a copy of its parent's rows that a restart cut short
         shape = self.shape
         self.reshaped(slot, rows.get(SHAPE))
@@ -477,7 +487,7 @@ class Replica(GroupDriver):
     @property
     def serving(self) -> bool:
         """Leads, has applied an entry of its own ballot, and holds its lease at this moment."""
-        if not self.leading or self.damaged or self.yielding or self.dormant:
+        if not self.leading or self.lifecycle.state is not _ACTIVE:
             return False
         now = self.host.world.now()
         return self.group.lease_until(now) > now
@@ -532,9 +542,9 @@ class Replica(GroupDriver):
         else:
             self.rows.covered(slot)
         self.tree_position = slot
-        self.caught_up = True
+        self.lifecycle.filled()
         if slot >= self._birth_slot:  # or the inherited rows are missing
-            self.damaged = ""
+            self.lifecycle.repaired()
         self.host.needs_flush(self)
 
     def census(self) -> Census | None:
@@ -568,9 +578,10 @@ class Replica(GroupDriver):
 
     def close(self) -> None:
         super().close()
+        self.lifecycle.close()
         if self._seal_timer is not None:
             self._seal_timer.cancel()
         self.proposer.deposed()
         self.rows.close()
         self.leading = False
-        self.take_again()
+        self.release_requests()

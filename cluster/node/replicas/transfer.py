@@ -10,7 +10,7 @@ reads, and needs no snapshot any more. One whose B-tree is not to be trusted ser
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from typing import Any
 
@@ -27,7 +27,7 @@ from cluster.node.replicas import codec, payload
 from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.trees import SNAPSHOT, Trees, own_rows
 from cluster.node.rpc import TIMEOUT, Rpc, RpcError
-from cluster.store.btree import Tree, Write
+from cluster.store.btree import Tree
 from cluster.store.page_vfs import ImageDamaged
 from cluster.store.snapshot import SnapshotExpired, TreeView
 from cluster.world import World
@@ -198,7 +198,7 @@ class Transfer:
         """Replace a B-tree that cannot be trusted by a peer's, one of ``sources`` if these are given. Until then the
         replica serves nothing."""
         if not replica.damaged:
-            replica.damaged = why or "damaged"
+            replica.lifecycle.damaged(why)
             replica.relinquish(why=causes.DAMAGED)
             self._world.event("rebuild-began", group=replica.spec.group, why=why)
         elif sources is None:
@@ -275,7 +275,7 @@ class Transfer:
                     last = min(first + REPLAY_ENTRIES - 1, upto)
                     entries = replica.group.decided(first, last)
                     writes = [w for e in entries if e.kind == DATA for w in payload.decode(e.payload).writes]
-                    await self._put(tree, last, writes)
+                    await self._world.offload(tree.fill, last, writes)
                 own = await self._world.offload(own_rows, tree)
                 async with replica.tree_lock:
                     if not self._here(replica):
@@ -299,7 +299,7 @@ class Transfer:
                 rows = await self._trees.scan(parent, after)
             if not rows:
                 return not parent.damaged
-            await self._put(tree, 0, inherited(birth.child(child), rows))
+            await self._world.offload(tree.fill, 0, inherited(birth.child(child), rows))
             self._world.probe("split-child-rebuilding")
             after = rows[-1][0]
         return False
@@ -356,16 +356,13 @@ class Transfer:
         number, count = 1, 0
         try:
             while rows := await self._chunk(source, session, number):
-                await self._put(tree, 0, rows)
+                await self._world.offload(tree.fill, 0, rows)
                 number += 1
                 count += len(rows)
                 replica.copied_bytes += size_of(rows)
         finally:
             replica.copied_bytes = 0
         return count
-
-    async def _put(self, tree: Tree, position: int, writes: Iterable[Write]) -> None:
-        await self._world.offload(tree.fill, position, writes)
 
     async def _chunk(self, source: str, session: int, number: int) -> list[tuple[bytes, bytes]]:
         for attempt in range(ATTEMPTS_PER_CHUNK):

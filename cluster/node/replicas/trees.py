@@ -256,7 +256,7 @@ class Trees:
     def give_up(self, replica: Replica, error: ImageDamaged, by: str) -> None:
         """Report damage to a replica's B-tree, with the operation that found it, and start a rebuild."""
         if replica.closed:  # its B-tree was removed with it, under whoever still worked there
-            replica.damaged = str(error)
+            replica.lifecycle.damaged(str(error))
             return
         self.tell_damage(replica.spec.group, error, by)
         self.rebuild(replica, str(error))

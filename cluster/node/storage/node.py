@@ -13,6 +13,7 @@ from cluster.node.replicas.answers import pass_on, replying
 from cluster.node.replicas.groups import GroupServices
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.splits.service import SplitService
 from cluster.node.rpc import Responder, Rpc
 from cluster.node.storage.backups.verifying import ArchiveCheck
 from cluster.node.storage.backups.worker import BackupWorker
@@ -29,8 +30,7 @@ from cluster.node.storage.regions.verifying import RegionCheck
 from cluster.node.storage.restore import Restorer
 from cluster.node.storage.scrub_service import ScrubService
 from cluster.node.storage.shapes import ShapeServices
-from cluster.node.storage.splits.advisor import SplitAdvisor
-from cluster.node.storage.splits.service import SplitService
+from cluster.node.storage.split_advisor import SplitAdvisor
 from cluster.node.storage.streams.service import StreamService
 from cluster.node.storage.transaction_participant import TransactionParticipant
 from cluster.node.storage.ttl import Expirer
@@ -112,7 +112,7 @@ class StorageNode:
         if replica is None or not replica.spec.holds(command.key):
             responder.refuse("no-replica", group)
             return
-        if replica.dormant and self._passed_on(sender, replica, command, responder):
+        if replica.inactive and self._passed_on(sender, replica, command, responder):
             return
 
         done = admit_command(self.admission, replica, command, replying(replica, responder))

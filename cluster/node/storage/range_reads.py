@@ -47,7 +47,7 @@ class RangeReads:
             self._on_range(sender, (group, read), responder)
 
         replica = self._host.replicas.get(group)
-        if replica is not None and replica.dormant:
+        if replica is not None and replica.inactive:
             key = below(read.end) if read.reverse else read.start
             if pass_on(self._host, replica, key, again, eventual=not read.consistent):
                 return

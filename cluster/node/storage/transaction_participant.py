@@ -107,7 +107,7 @@ class TransactionParticipant:
         def again(group: str) -> None:
             self._carry_out(group, keys, responder, act, write=write)
 
-        if replica.dormant and pass_on(self._host, replica, keys[0], again, eventual=False):
+        if replica.inactive and pass_on(self._host, replica, keys[0], again, eventual=False):
             return
         if not all(replica.spec.holds(key) for key in keys):
             responder.refuse(PARTED, group)
@@ -134,7 +134,7 @@ class TransactionParticipant:
     def _look(self) -> None:
         self._look_due = False
         for replica in self._host.replicas.values():
-            for key in replica.proposer.intents if replica.leading and not replica.dormant else ():
+            for key in replica.proposer.intents if replica.leading and not replica.inactive else ():
                 if not is_side(key):
                     self._look_later()
                     self._met(replica, key)

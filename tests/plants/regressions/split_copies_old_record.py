@@ -11,8 +11,8 @@ from rebinding import rebound
 
 from cluster.core.splits.lineage import Split
 from cluster.node.process import Node
+from cluster.node.replicas.splits.service import SplitService
 from cluster.node.storage.node import StorageNode
-from cluster.node.storage.splits.service import SplitService
 
 _split = rebound(SplitService._split, _awaits_ledger=lambda parent: False)
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from cluster.core.partition.memtable import Write
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.splits.copy import SplitCopy
 from cluster.node.storage.node import StorageNode
-from cluster.node.storage.splits.copy import SplitCopy
 
 
 class WithoutBorder(SplitCopy):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cluster.core.partition.lifecycle import ReplicaState
 from cluster.core.splits.lineage import Split
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
@@ -16,10 +17,12 @@ def install(node: Node) -> None:
     service, decide = node.role.splits, node.role.splits.decide
 
     async def planted(parent: Replica, plan: Split) -> Split:
-        service.bear(plan._replace(slot=parent.applied, clock=parent.proposer.clock))
-        parent.dormant = parent.yielding = False
+        service.initialise(plan._replace(slot=parent.applied, clock=parent.proposer.clock))
+        parent.lifecycle.resume(ReplicaState.SPLITTING)
+        parent.release_requests()
         await parent.host.world.sleep(HEAD_START_S)
-        parent.dormant = parent.yielding = True
+        if parent.lifecycle.phase is ReplicaState.ACTIVE:
+            parent.lifecycle.pause(ReplicaState.SPLITTING)
         return await decide(parent, plan)
 
     service.decide = planted  # type: ignore[method-assign]

@@ -6,8 +6,8 @@ from cluster.core.partition.memtable import Write
 from cluster.core.side import OUTBOX
 from cluster.node.process import Node
 from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.splits.copy import SplitCopy
 from cluster.node.storage.node import StorageNode
-from cluster.node.storage.splits.copy import SplitCopy
 
 
 class WithoutOutbox(SplitCopy):

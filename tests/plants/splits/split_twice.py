@@ -19,7 +19,7 @@ def install(node: Node) -> None:
         def ended(parent: Replica, plan: Split) -> Split | None:
             if parent.split is None or parent.split.version == plan.version:
                 return parent.split
-            role.splits.bear(plan._replace(slot=parent.split.slot, clock=parent.split.clock))
+            role.splits.initialise(plan._replace(slot=parent.split.slot, clock=parent.split.clock))
             return None
 
         role.splits.ended = ended  # type: ignore[method-assign]

@@ -84,14 +84,14 @@ class Play:
 def test_a_follower_that_is_behind_takes_the_rows_whole(monkeypatch: pytest.MonkeyPatch, filled_bytes: int) -> None:
     monkeypatch.setattr(btree, "FILLED_BYTES_MAX", filled_bytes)
     largest = 0
-    put = Transfer._put
+    fill = Tree.fill
 
-    async def watched(self: Transfer, tree: Tree, position: int, writes: Any) -> None:
+    def watched(tree: Tree, position: int, writes: Any) -> None:
         nonlocal largest
-        await put(self, tree, position, writes)
+        fill(tree, position, writes)
         largest = max(largest, tree.wal_bytes)
 
-    monkeypatch.setattr(Transfer, "_put", watched)
+    monkeypatch.setattr(Tree, "fill", watched)
     play = Play(monkeypatch)
     play.fall_behind()
     old = play.follower.tree

@@ -4,6 +4,7 @@ import weakref
 
 import pytest
 
+from cluster.core.partition.lifecycle import ReplicaState
 from cluster.core.side import META
 from cluster.node.replicas.term import NotServing, TermLocal, TermOver
 from cluster.sim.collector import rare_collections
@@ -28,10 +29,10 @@ def test_a_write_waits_for_a_failed_transfer_and_can_be_read_in_pages(db):
         return [page async for page in term.walk(META + b"test-", META + b"test.", 2)]
 
     term = term_of(db)
-    term.replica.yielding = True
+    term.replica.lifecycle.pause(ReplicaState.TRANSFERRING)
     with pytest.raises(NotServing):
         db.sim.run(term.try_write(ROWS))
-    term.world.call_at(term.world.now() + 1, term.replica.take_again)
+    term.world.call_at(term.world.now() + 1, lambda: term.replica.lifecycle.resume(ReplicaState.TRANSFERRING))
     assert db.sim.run(write_and_walk()) == [ROWS[:2], ROWS[2:4], ROWS[4:]]
 
 

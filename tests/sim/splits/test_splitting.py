@@ -62,7 +62,7 @@ def test_writes_pause_no_longer_than_for_a_hand_over_even_without_a_control_plan
     hand_over_s = writers.longest_s()
     parent = db.leaders()[0]
     plan(db)
-    db.sim.run_until(lambda: parent.dormant, 10)
+    db.sim.run_until(lambda: parent.inactive, 10)
     db.power_off(["autoadmin-a", "autoadmin-b", "autoadmin-c"])
     db.sim.run_for(1.0)
     assert parent.split is not None
@@ -79,7 +79,7 @@ def test_a_power_cut_at_any_step_loses_nothing(step: str, victims: str) -> None:
     left = plan(db)["left"]
     reached = {
         "copying": lambda: parent.tap is not None,
-        "proposed": lambda: parent.dormant and parent.proposer.idle and parent.group.last_slot > parent.applied,
+        "proposed": lambda: parent.inactive and parent.proposer.idle and parent.group.last_slot > parent.applied,
         "decided": lambda: parent.split is not None,
         "born": lambda: parent.split is not None and parent.host.replicas[left].serving,
     }

@@ -1,6 +1,6 @@
 """Says which partitions are split: those that their replicas find too hot or too large, and those that somebody names.
 
-Replicas give advice (:mod:`cluster.node.storage.splits.advisor`), and repeat it for as long as it holds. So nothing of
+Replicas give advice (:mod:`cluster.node.storage.split_advisor`), and repeat it for as long as it holds. So nothing of
 it is kept but in memory.
 """
 

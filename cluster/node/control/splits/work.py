@@ -6,7 +6,7 @@ decided   the table has the children in the parent's place; the parent's replica
 retired   the parent is archived, and the children have their rows on disk: only the lineage is left
 ========  ===============================================================================================
 
-The parent's log decides (:mod:`cluster.node.storage.splits.service`), and the catalog follows it. So a successor of
+The parent's log decides (:mod:`cluster.node.replicas.splits.service`), and the catalog follows it. So a successor of
 this node asks again, and gets the same answer.
 """
 

@@ -17,8 +17,8 @@ from cluster.core.splits.choice import Advice, Weights
 from cluster.core.splits.lineage import Range
 from cluster.node import calls
 from cluster.node.replicas.answers import replica_of
+from cluster.node.replicas.splits.copy import PAGE_PAUSE_S
 from cluster.node.rpc import RpcError
-from cluster.node.storage.splits.copy import PAGE_PAUSE_S
 from cluster.store.page_vfs import ImageDamaged
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ class SplitAdvisor:
             reads = (heat.reads + heat.throttled_reads) / self._cap.reads
             writes = (heat.writes + heat.throttled_writes) / self._cap.writes
             replica = self._host.replicas.get(group)
-            if replica is None or replica.dormant or max(reads, writes) < WARM:
+            if replica is None or replica.inactive or max(reads, writes) < WARM:
                 continue
             sample = self._samples[group] = before.get(group) or _Sample()
             self._admission.watchers[group] = sample.saw
@@ -99,7 +99,7 @@ class SplitAdvisor:
 
     def _on_written(self, replica: Replica) -> None:
         group = replica.spec.group
-        if not replica.leading or replica.dormant or group in self._weighing:
+        if not replica.leading or replica.inactive or group in self._weighing:
             return
         last = self._weighed.get(group)
         if last is None or replica.log_bytes - last >= self._cap.bytes // WEIGHINGS:

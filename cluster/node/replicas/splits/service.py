@@ -1,10 +1,10 @@
 """Splitting a group without losing a write, and with a pause of two log entries.
 
-1. The control plane makes both children on the parent's nodes, and has them elect leaders. They are *dormant*: they
-   vote, and serve nothing. Each node copies its replica's rows to them (:mod:`cluster.node.storage.splits.copy`).
+1. The control plane makes both children on the parent's nodes, and has them elect leaders. They are inactive: they
+   vote, and serve nothing. Each node copies its replica's rows to them (:mod:`cluster.node.replicas.splits.copy`).
 2. The parent's leader lets the writes under way commit, and proposes the split. New requests wait. That entry decides:
-   whoever applies it is dormant for good.
-3. A child's leader that knows of this decision proposes the child's birth. Whoever applies that takes over its node's
+   whoever applies it is inactive for good.
+3. A child's leader that knows of this decision proposes its first entry. Whoever applies that takes over its node's
    copy. Without one, as after a restart, its B-tree is rebuilt from a peer or the parent, like a damaged one.
 4. Requests for the parent are passed on to the children (:func:`cluster.node.replicas.answers.pass_on`), so nobody
    waits for the control plane or a new map.
@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING
 
 from cluster.core import formats
 from cluster.core.partition import entry_kinds
+from cluster.core.partition.lifecycle import ReplicaState
 from cluster.core.partition.memtable import Write
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.side import CLOCK
@@ -29,8 +30,8 @@ from cluster.node import calls
 from cluster.node.replicas import payload
 from cluster.node.replicas.answers import not_leader, replica_of
 from cluster.node.replicas.hand_over import HELD_S, NOT_READY, SETTLED_WITHIN_S
+from cluster.node.replicas.splits.copy import SplitCopy
 from cluster.node.rpc import RpcError
-from cluster.node.storage.splits.copy import SplitCopy
 from cluster.store.page_vfs import ImageDamaged
 
 if TYPE_CHECKING:
@@ -40,8 +41,8 @@ if TYPE_CHECKING:
 
 INHERITING = "it has yet to inherit its parent's rows"
 PARENT_WAIT_S = 1.0
-"""How long a child that is born waits for the parent's replica beside it to hear of the split."""
-BORN_WAIT_S = 1.0
+"""How long an initialised child waits for the parent's replica beside it to hear of the split."""
+CHILD_WAIT_S = 1.0
 SPARE_SHARE = 0.1
 """Of a disk: what must stay free beside the copies."""
 SMALL_COPY_S = 0.1
@@ -69,7 +70,7 @@ class SplitService:
         """By parent."""
         self._proposed: dict[str, Ballot] = {}
         """By child: the ballot under which its birth was proposed here."""
-        host.on_birth = self._born
+        host.on_birth = self._initialised
         host.on_change.append(self._changed)
         host.on_gone.append(lambda group: (self._copies.pop(group, None), self._proposed.pop(group, None)))
         host.rpc.register_async(calls.SPLIT_PREPARE, self._prepare, Split)
@@ -96,7 +97,7 @@ class SplitService:
         size, children = await self._size(parent), self._children(plan)
         if ended := self.ended(parent, plan):
             return SplitProgress(ended)
-        if parent.damaged or not parent.caught_up or len(children) < 2 or any(c.damaged or c.birth for c in children):
+        if not parent.readable or len(children) < 2 or any(c.damaged or c.birth for c in children):
             raise RpcError(NOT_READY, f"{plan.parent.group} and its children are not all sound on {self._host.name}")
         copy = self._copies.get(plan.parent.group)
         if copy is None or copy.plan != plan or not all(copy.serves(child) for child in children):
@@ -137,17 +138,15 @@ class SplitService:
         if _awaits_ledger(parent):
             raise RpcError(NOT_READY, f"{plan.parent.group} has a transaction from before the activation to finish")
         began = self._world.now()
-        parent.dormant = parent.yielding = True
-        self._world.probe("split-holding-writes")
-        timer = self._world.call_at(began + SETTLED_WITHIN_S + HELD_S, parent.take_again)
-        try:
-            split = await self.decide(parent, plan)
-            for child in self._children(split):
-                await child.wait_for(lambda: not child.dormant, BORN_WAIT_S)  # noqa: B023
-        finally:
-            timer.cancel()
-            parent.dormant = parent.split is not None
-            parent.take_again()
+        with parent.paused(ReplicaState.SPLITTING):
+            self._world.probe("split-holding-writes")
+            timer = self._world.call_at(began + SETTLED_WITHIN_S + HELD_S, parent.release_requests)
+            try:
+                split = await self.decide(parent, plan)
+                for child in self._children(split):
+                    await child.wait_for(lambda: not child.inactive, CHILD_WAIT_S)  # noqa: B023
+            finally:
+                timer.cancel()
         pause_s = round(self._world.now() - began, 6)
         self._world.event("split-decided", group=plan.parent.group, slot=split.slot, pause_s=pause_s)
         return split
@@ -164,14 +163,14 @@ class SplitService:
             raise RpcError(NOT_READY, f"the writes of {group.name} did not settle")
         split = plan._replace(slot=group.last_slot + 1, clock=parent.proposer.clock, wall_ms=parent.time.now_ms())
         try:
-            parent.propose_kin(entry_kinds.SPLIT, [(SPLIT, payload.encode(split))], split.wall_ms)
+            parent.propose_lineage(entry_kinds.SPLIT, [(SPLIT, payload.encode(split))], split.wall_ms)
         except (NotLeader, Busy) as error:
             raise not_leader(parent) from error
         self._world.probe("split-proposed")
         while parent.split is None:
             if deposed():
                 raise not_leader(parent)
-            await parent.wait_for(lambda: parent.split is not None or deposed(), BORN_WAIT_S)
+            await parent.wait_for(lambda: parent.split is not None or deposed(), CHILD_WAIT_S)
         return parent.split
 
     async def _fence(self, parent: Replica) -> int:
@@ -199,34 +198,34 @@ class SplitService:
 
     def _changed(self, replica: Replica) -> None:
         """Schedule the initialisation of a split's children when a parent stops or a child may have been elected."""
-        if replica.dormant:
-            self._world.soon(self._bear_all)
+        if replica.inactive:
+            self._world.soon(self._initialise_all)
 
-    def _bear_all(self) -> None:
+    def _initialise_all(self) -> None:
         for replica in list(self._host.replicas.values()):
             if replica.split is not None:
-                self.bear(replica.split)
+                self.initialise(replica.split)
 
-    def bear(self, split: Split) -> None:
+    def initialise(self, split: Split) -> None:
         """Propose the initial log entry of each child of a split that this node leads. Once per ballot prevents
         duplicates, since a leader has applied all that its predecessors committed."""
         writes: list[Write] = [(BIRTH, payload.encode(split)), (CLOCK, split.clock.to_bytes(8, "big"))]
         for child in self._children(split):
             name, ballot = child.spec.group, child.group.ballot
-            unborn = child.birth is None and not child.damaged
-            if unborn and child.leading and child.group.ready_to_serve and self._proposed.get(name) != ballot:
+            uninitialised = child.birth is None and not child.damaged
+            if uninitialised and child.leading and child.group.ready_to_serve and self._proposed.get(name) != ballot:
                 with suppress(NotLeader, Busy):
-                    child.propose_kin(entry_kinds.BIRTH, writes, split.wall_ms)
+                    child.propose_lineage(entry_kinds.BIRTH, writes, split.wall_ms)
                     self._proposed[name] = ballot
                     self._world.probe("split-child-proposed")
 
-    def _born(self, child: Replica, slot: int, body: payload.Payload) -> None:
+    def _initialised(self, child: Replica, slot: int, body: payload.Payload) -> None:
         """Give a split's child the rows inherited from its parent, when it applies its first log entry."""
         if child.damaged:
             return  # the rebuild that is under way goes on until it has the inherited rows
         copy = self._copies.get(payload.split_of(body).parent.group)
         if not self._inherit(copy, child, slot, body):
-            child.damaged = INHERITING
+            child.lifecycle.damaged(INHERITING)
             self._world.probe("split-child-without-copy")
             self._world.spawn(self._inherit_later(copy, child, slot, body), "split-inherit")
 
@@ -246,7 +245,7 @@ class SplitService:
         if child.closed or child.damaged != INHERITING:
             return  # a snapshot came first
         if not self._inherit(copy, child, slot, body):
-            child.damaged = ""  # or the rebuild would pass for one that is under way
+            child.lifecycle.repaired()  # or the rebuild would pass for one that is under way
             self._host.transfer.rebuild(child, INHERITING)
         self._host.touch(child)
 
@@ -254,14 +253,14 @@ class SplitService:
         """Initialise the children of a committed split, which their leaders may not otherwise learn of. Return whether
         the parent's log is known to be archived, or there is no archive."""
         self._allow(sender)
-        self.bear(split)
+        self.initialise(split)
         archived = self._host.archived(split.parent.group)
         return archived is None or archived >= split.slot
 
     async def _secure(self, sender: str, split: Split) -> list[tuple[str, int]]:
         """Make the rows inherited in a split durable; return the local children that no longer need their parent."""
         self._allow(sender)
-        born = [child for child in self._children(split) if child.birth is not None and not child.damaged]
-        for child in born:
+        sound = [child for child in self._children(split) if child.birth is not None and not child.damaged]
+        for child in sound:
             await self._host.trees.checkpoint(child)
-        return [(child.spec.group, child.spec.replica) for child in born if not child.damaged]
+        return [(child.spec.group, child.spec.replica) for child in sound if not child.damaged]

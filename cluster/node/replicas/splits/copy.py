@@ -92,7 +92,7 @@ class SplitCopy:
         last = [*self._writing, *self._changed.items()]
         self._note(last)
         child.rows.underlay(slot, dict([*self.share(child, last), *birth]))
-        child.damaged = ""
+        child.lifecycle.repaired()
         child.learned(slot, {key: row for key, row in self.share(child, [*self._own.items()]) if row is not None})
         self._host.needs_flush(child)
 

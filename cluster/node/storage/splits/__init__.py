@@ -1,1 +1,0 @@
-"""A storage node's part in splits. Begin with :mod:`cluster.node.storage.splits.service`."""

@@ -82,7 +82,7 @@ class ExploredCluster(SimulatedDatabase):
         self.scenario = scenario
         self.planted = planted
         self.probes = self.sim.probes = Probes()
-        self.scrub_rate = ScrubRate(self.sim)
+        self.scrub_rate = ScrubRate(self.sim, scenario.scrub_bytes_per_s)
         if scenario.scrub_bytes_per_s:
             self.probes.listeners.append(self.scrub_rate)
         self.older = set(scenario.older if scenario.upgrade else ())

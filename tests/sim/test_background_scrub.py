@@ -55,7 +55,7 @@ def test_nothing_is_kept_of_a_replica_that_is_removed_during_its_comparison():
     with db.sim:
         leader = db.leaders()[0]
         host, scrubber = leader.host, db.nodes[leader.host.name].role.scrubber
-        comparison = host.world.spawn(scrubber._compare(leader), "compare")
+        comparison = host.world.spawn(scrubber._compare(scrubber._partitions.of(leader.spec.group)), "compare")
         host.world.spawn(host.destroy(leader.spec.group, leader.spec.replica), "destroy")
         db.sim.run_until(comparison.done)
         assert (scrubber._compared, scrubber._retries) == ({}, {})

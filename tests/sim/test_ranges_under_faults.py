@@ -15,8 +15,8 @@ import pytest
 
 from cluster.node.config import NodeConfig
 from cluster.node.process import Node
+from cluster.node.replicas.partitions import Partition
 from cluster.node.router.node import Router
-from cluster.node.storage import range_reads
 from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
 from cluster.sim.deploy import deploy, zone_of
 from cluster.sim.network import LinkProfile
@@ -220,7 +220,7 @@ def test_the_test_above_notices_a_deposed_leader_that_goes_on_serving(monkeypatc
     honest.run(leaders_cut_off)
     assert honest.wrong == []
     honest.sim.close()
-    monkeypatch.setattr(range_reads, "_check", lambda replica, read: None)
+    monkeypatch.setattr(Partition, "check_read", lambda partition, consistent: None)
     planted = Scene(3, sticky=True)
     planted.run(leaders_cut_off)
     assert any("after" in what for what in planted.wrong)

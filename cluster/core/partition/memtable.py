@@ -17,11 +17,14 @@ from math import inf
 
 from cluster.core.partition.budget import fair_limit
 from cluster.core.probes import probe
+from cluster.core.ranges import Row, overlay
 
 ROW_OVERHEAD_BYTES = 120
 
 Write = tuple[bytes, bytes | None]
 """A key and its new row, or None for a deletion."""
+MergedRange = tuple[Iterable[Row], tuple[bytes, bytes] | None]
+"""Rows, to be consumed before anything more is applied, and the part of the range that is still to be read."""
 
 
 class Miss:
@@ -111,9 +114,19 @@ class Rows:
                 return memtable.rows[key]
         return self._cache.get(key, MISS)
 
-    def layers(self, start: bytes, end: bytes, reverse: bool) -> list[Iterator[tuple[bytes, bytes | None]]]:
+    def _layers(self, start: bytes, end: bytes, reverse: bool) -> list[Iterator[tuple[bytes, bytes | None]]]:
         """One iterator over a key range for each non-empty memtable, newest first."""
         return [g.between(start, end, reverse) for g in reversed(self._memtables) if g.rows]
+
+    def merge(self, stored: list[Row], complete: bool, start: bytes, end: bytes, reverse: bool) -> MergedRange:
+        """Lay the memtables over rows that were just read from the B-tree, as far as those reach."""
+        rest = None
+        if not complete and reverse:
+            rest, start = (start, stored[-1][0]), stored[-1][0]
+        elif not complete:
+            rest, end = (stored[-1][0] + b"\0", end), stored[-1][0] + b"\0"
+        layers = self._layers(start, end, reverse)
+        return overlay([*layers, stored], reverse=reverse) if layers else stored, rest
 
     @probe("row-apply")
     def apply(self, position: int, key: bytes, image: bytes | None) -> None:

@@ -18,6 +18,7 @@ from typing import Any, Generic, TypeVar
 
 from cluster.core.partition.machine import NOT_LEADER, Done
 from cluster.core.partition.memtable import Write
+from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.ranges import Row
 from cluster.core.shape import Shape
 from cluster.node.config import NodeConfig
@@ -51,10 +52,10 @@ class Term:
 
     def __init__(self, node: Terms, replica: Replica) -> None:
         self.world, self.config, self.rpc = node.world, node.config, node.rpc
-        self.replica = replica
+        self._replica = replica
         self.spec = replica.spec
         self.machine = replica.proposer
-        self.wall = replica.time.wall
+        self.wall, self.now_ms = replica.time.wall, replica.time.now_ms
         self.locals: dict[object, Any] = {}
         self.on_end: list[Callable[[], object]] = []
         self._trees = node.trees
@@ -63,21 +64,25 @@ class Term:
 
     @property
     def lasts(self) -> bool:
-        replica, group = self.replica, self.replica.group
+        replica, group = self._replica, self._replica.group
         leads = replica.leading and group.ready_to_serve and group.ballot == self._ballot
         return leads and replica.split is None and self._condition()
 
     @property
     def serving(self) -> bool:
-        return self.lasts and self.replica.serving
+        return self.lasts and self._replica.serving
 
     @property
     def shape(self) -> Shape | None:
-        return self.replica.shape
+        return self._replica.shape
+
+    @property
+    def applied(self) -> int:
+        return self._replica.applied
 
     def keeps_up(self) -> bool:
         """Whether the B-tree keeps up with the log. Bulk writers wait for it, or their rows would fill the memory."""
-        return self.replica.rows.sealed <= SEALED_MAX
+        return self._replica.rows.sealed <= SEALED_MAX
 
     def as_long_as(self, condition: Callable[[], bool]) -> Term:
         """A view of this term that also ends when ``condition`` becomes false."""
@@ -88,7 +93,7 @@ class Term:
     def check(self) -> None:
         """Raise unless the leader serves now."""
         if not self.serving:
-            raise (NotServing if self.lasts else TermOver)(self.replica.group.leader_node)
+            raise (NotServing if self.lasts else TermOver)(self._replica.group.leader_node)
 
     # --- tasks ---
 
@@ -125,7 +130,7 @@ class Term:
         answer: asyncio.Future[tuple[str, Any]] = asyncio.get_running_loop().create_future()
         step(lambda code, result: None if answer.done() else answer.set_result((code, result)))
         if self.machine.batch_due:
-            self.replica.host.touch(self.replica)
+            self._replica.host.touch(self._replica)
         code, result = await answer
         if code:
             raise NotServing
@@ -160,12 +165,32 @@ class Term:
     async def write(self, rows: list[Write]) -> None:
         await self._retry(lambda: self.try_write(rows))
 
+    def try_set_shape(self, shape: Shape) -> int:
+        """Propose a partition schema, and return its slot."""
+        return self._propose(partial(self._replica.reshape, shape))
+
+    def try_end_segment(self) -> int:
+        """Propose an entry that closes the archive's segment, and return its slot."""
+        return self._propose(self._replica.end_segment)
+
+    def _propose(self, propose: Callable[[], int]) -> int:
+        self.check()
+        try:
+            return propose()
+        except (NotLeader, Busy) as error:
+            raise NotServing from error
+
+    async def committed(self, slot: int, timeout_s: float) -> bool:
+        """Wait for an entry that was proposed in this term. False if its outcome is still unknown."""
+        applied = await self._replica.wait_for(lambda: self.applied >= slot, timeout_s)
+        return applied and self._replica.group.ballot == self._ballot
+
     # --- reading applied rows, as they are stored ---
 
     async def try_read(self, start: bytes, end: bytes, rows_max: int = 0) -> Page:
         """Read the first page of a key range. The leader serves at the moment of the return."""
         self.check()
-        page = await self._trees.read_rows(self.replica, start, end)
+        page = await self._trees.read_rows(self._replica, start, end)
         self.check()
         assert page is not None, "a replica whose B-tree cannot be read does not serve"
         rows = page[0]

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 
 from cluster.core.partition.budget import TAIL_SHARE, UNCHECKPOINTED_SHARE, fair_limit
-from cluster.core.partition.memtable import Memtable, size_of
+from cluster.core.partition.memtable import Memtable, MergedRange, size_of
 from cluster.core.paxos.messages import Snapshot
-from cluster.core.ranges import Row, overlay
+from cluster.core.ranges import Row
 from cluster.core.side import META, TXN, bounds
 from cluster.node.config import Limits
 from cluster.node.pace import next_turn
@@ -28,6 +28,7 @@ from cluster.store.snapshot import SnapshotExpired, TreeView
 from cluster.store.wal import Wal
 from cluster.world import World
 
+T = TypeVar("T")
 _snapshot = msgspec.msgpack.Decoder(Snapshot)
 
 SNAPSHOT = "snapshot"
@@ -168,23 +169,28 @@ class Trees:
             del replica.digesting[view.position]
             view.close()
 
-    async def read_tree(self, replica: Replica, keys: list[bytes]) -> list[bytes | None] | None:
-        """Rows by key; None where the B-tree cannot be read (it is being rebuilt)."""
+    async def _read(self, replica: Replica, method: Callable[..., T], *args: object) -> T | None:
+        """Call a method of the replica's B-tree under its lock. None if the B-tree cannot be read."""
         async with replica.tree_lock:
             if replica.damaged:
                 return None
-            work = self._world.offload(replica.tree.get_many, keys)
-            images: list[bytes | None] | None = await self._guard(replica, work)
-            return images
+            found: T | None = await self._guard(replica, self._world.offload(method, replica.tree, *args))
+            return found
+
+    async def read_tree(self, replica: Replica, keys: list[bytes]) -> list[bytes | None] | None:
+        return await self._read(replica, Tree.get_many, keys)
+
+    async def bytes_on_disk(self, replica: Replica) -> int | None:
+        return await self._read(replica, Tree.bytes_on_disk)
+
+    async def sample(self, replica: Replica, after: bytes, stride: int, count: int) -> list[tuple[bytes, int]] | None:
+        return await self._read(replica, Tree.sample, after, stride, count)
 
     async def recall(self, replica: Replica) -> None:
         """Load the system keys that a recovered replica keeps in memory. If its B-tree is unreadable, they are loaded
         later from the replacement."""
-        async with replica.tree_lock:
-            if not replica.damaged:
-                rows = await self._guard(replica, self._world.offload(own_rows, replica.tree))
-                if rows is not None:
-                    replica.learned(replica.tree.position, rows)
+        if (rows := await self._read(replica, own_rows)) is not None:
+            replica.learned(replica.tree.position, rows)
 
     async def scrub_some(self, replica: Replica, start: int, count: int) -> tuple[list[PageCorrupt], int | None] | None:
         """Read pages of a B-tree from the disk again: the damaged ones, and the page to go on from (None at the end).
@@ -199,27 +205,17 @@ class Trees:
             return found
 
     async def read_range(
-        self, replica: Replica, start: bytes, end: bytes, reverse: bool, rows_max: int, bytes_max: int
-    ) -> tuple[list[tuple[bytes, bytes]], bool] | None:
-        """Read a key range from the B-tree: the rows and whether they are complete, or None if it is unreadable. No
-        memtable is flushed during the read, so the memtables can be merged over the result."""
-        async with replica.tree_lock:
-            if replica.damaged:
-                return None
-            work = self._world.offload(replica.tree.read_range, start, end, reverse, rows_max, bytes_max)
-            found: tuple[list[tuple[bytes, bytes]], bool] | None = await self._guard(replica, work)
-            return found
+        self, replica: Replica, start: bytes, end: bytes, reverse: bool, rows_max: int
+    ) -> MergedRange | None:
+        """Read the first applied rows of a key range, as of one moment: no memtable is flushed during the read."""
+        stored = await self._read(replica, Tree.read_range, start, end, reverse, rows_max, PIECE_BYTES)
+        return None if stored is None else replica.rows.merge(*stored, start, end, reverse)
 
     async def read_rows(self, replica: Replica, start: bytes, end: bytes) -> tuple[list[Row], bytes | None] | None:
         """Read a page of applied rows as stored, ignoring the partition's key bounds (system keys lie outside them).
         Return the rows and the next key (None at the end), or None if the B-tree cannot be read."""
-        piece = await self.read_range(replica, start, end, False, self._limits.scan_rows, PIECE_BYTES)
-        if piece is None:
-            return None
-        rows, done = piece
-        upper = end if done else rows[-1][0] + b"\0"
-        layers = replica.rows.layers(start, upper, False)
-        return list(overlay([*layers, rows])) if layers else rows, None if done else upper
+        piece = await self.read_range(replica, start, end, False, self._limits.scan_rows)
+        return None if piece is None else (list(piece[0]), piece[1] and piece[1][0])
 
     async def scan(self, replica: Replica, after: bytes | None) -> list[tuple[bytes, bytes]]:
         """Read the next page of rows after a key; the caller holds the tree's lock. Empty at the end, and if the B-tree
@@ -228,15 +224,6 @@ class Trees:
             return []
         page: tuple[list[Row], bool] | None = await self._guard(replica, self._world.offload(replica.tree.page, after))
         return page[0] if page else []
-
-    async def sample(self, replica: Replica, after: bytes, stride: int, count: int) -> list[tuple[bytes, int]] | None:
-        """See :meth:`Tree.sample`. None where the B-tree cannot be read."""
-        async with replica.tree_lock:
-            if replica.damaged:
-                return None
-            work = self._world.offload(replica.tree.sample, after, stride, count)
-            found: list[tuple[bytes, int]] | None = await self._guard(replica, work)
-            return found
 
     async def view(self, replica: Replica) -> TreeView | None:
         """A view of the B-tree as it is; the caller holds its lock. None where it cannot be read."""

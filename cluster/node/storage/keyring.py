@@ -7,15 +7,12 @@ service. Only the service's word that a customer key is disabled takes a data ke
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
 from dataclasses import dataclass
 
 from cluster.core.access.directory import Envelope
 from cluster.node import calls
 from cluster.node.access.client import REFRESH_AFTER_S, IdentityClient, IdentityUnavailable
-from cluster.node.replicas.hand_over import HandOvers
-from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.partitions import Partition, Partitions
 from cluster.node.rpc import RpcError
 from cluster.store.cipher import NO_KEY, ImageCipher
 
@@ -33,17 +30,16 @@ class _Held:
 class Keyring:
     """Caches a node's table ciphers by wrapped data key (envelope). Idle if no table is encrypted."""
 
-    def __init__(self, host: ReplicaHost, hand_overs: HandOvers) -> None:
-        self._host = host
-        self._world = host.world
-        self._hand_overs = hand_overs
-        self._service = IdentityClient(host.config, host.rpc)
+    def __init__(self, partitions: Partitions) -> None:
+        self._partitions = partitions
+        self._world = partitions.world
+        self._service = IdentityClient(partitions.config, partitions.rpc)
         self._held: dict[Envelope, _Held] = {}
-        host.on_replica.append(self._supply)
-        host.rpc.register_async(calls.ACCESS_CHANGED, self._changed, tuple[int, list[str]])
+        partitions.on_added.append(self._supply)
+        partitions.rpc.register_async(calls.ACCESS_CHANGED, self._changed, tuple[int, list[str]])
 
-    def _supply(self, replica: Replica) -> None:
-        replica.proposer.cipher_of = self.cipher_of
+    def _supply(self, partition: Partition) -> None:
+        partition.machine.cipher_of = self.cipher_of
 
     def cipher_of(self, envelope: Envelope) -> ImageCipher:
         """Return a table's cipher at once; its key may arrive later. It is cached while in use or requested."""
@@ -72,13 +68,13 @@ class Keyring:
     async def _keep(self, envelope: Envelope, held: _Held) -> None:
         while self._using(held) or self._world.now() - held.wanted_at <= REFRESH_AFTER_S:
             await self._refresh(envelope, held)
-            for replica in self._using(held) if held.cipher.refusal == NO_KEY else ():
-                await self._step_aside(replica)
+            for partition in self._using(held) if held.cipher.refusal == NO_KEY else ():
+                await self._partitions.transfer_leadership(partition)  # this node may have started during an outage
             await self._world.sleep(RETRY_S if held.cipher.refusal == NO_KEY else REFRESH_AFTER_S)
         self._held.pop(envelope).cipher.lock()
 
-    def _using(self, held: _Held) -> list[Replica]:
-        return [replica for replica in self._host.replicas.values() if replica.proposer.cipher is held.cipher]
+    def _using(self, held: _Held) -> list[Partition]:
+        return [partition for partition in self._partitions if partition.machine.cipher is held.cipher]
 
     async def _refresh(self, envelope: Envelope, held: _Held) -> bool:
         """Fetch a data key, and unlock or lock its cipher accordingly; return whether the key service answered."""
@@ -88,7 +84,7 @@ class Keyring:
         except IdentityUnavailable:
             if (
                 cipher.refusal is None
-                and self._world.now() - held.confirmed_at > self._host.config.limits.keep_secrets_s
+                and self._world.now() - held.confirmed_at > self._partitions.config.limits.keep_secrets_s
             ):
                 self._world.event("data-key-expired", key=envelope.key)
                 cipher.lock()
@@ -99,10 +95,3 @@ class Keyring:
         elif cipher.refusal is not None:
             cipher.unlock(data_key)
         return True
-
-    async def _step_aside(self, replica: Replica) -> None:
-        """Transfer leadership to a member with the data key, which a node started during an outage lacks."""
-        for member in replica.group.config.voters:
-            if replica.serving and member.replica != replica.spec.replica and not member.log_only:
-                with suppress(RpcError):
-                    await self._hand_overs.hand_over(replica, member)

@@ -12,7 +12,9 @@ from cluster.node.config import NodeConfig
 from cluster.node.replicas.answers import pass_on, replying
 from cluster.node.replicas.groups import GroupServices
 from cluster.node.replicas.host import ReplicaHost
+from cluster.node.replicas.partitions import Partitions
 from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.scrub_rows import RowScrub
 from cluster.node.replicas.splits.service import SplitService
 from cluster.node.rpc import Responder, Rpc
 from cluster.node.storage.backups.verifying import ArchiveCheck
@@ -48,27 +50,29 @@ class StorageNode:
         self.host = ReplicaHost(world, config, rpc)
         terms = self.host.terms
         self.services = GroupServices(self.host)
-        self.keyring = Keyring(self.host, self.services.hand_overs)
-        self.admission = Admission(self.host)
+        RowScrub(self.host)
+        self.partitions = partitions = Partitions(self.host, self.services.hand_overs)
+        self.keyring = Keyring(partitions)
+        self.admission = Admission(partitions)
         self.host.trees.load.has_requests = lambda: bool(self.admission.heats)
-        self._usage = UsageWatch(self.host, self.admission)
-        self.ranges = RangeReads(self.host, self.admission)
-        ShapeServices(self.host)
+        self._usage = UsageWatch(partitions, self.admission)
+        self.ranges = RangeReads(partitions, self.admission)
+        ShapeServices(terms)
         LateEncryption(terms)
         self.propagator = IndexSender(terms)
-        self.index_rows = IndexReceiver(terms, self.admission)
+        self.index_rows = IndexReceiver(partitions, self.admission)
         self.backfills = Backfills(terms)
         self.archiver = None if world.objects is None or config.archive is None else Archiver(self.host, world.objects)
         self.restorer = None if world.objects is None or config.archive is None else Restorer(terms, world.objects)
-        self.backup_worker = BackupWorker(self.host, self.keyring)
+        self.backup_worker = BackupWorker(partitions, self.keyring)
         checks: dict[str, Check] = {"archive": ArchiveCheck(self.backup_worker.workbench)} if self.archiver else {}
         self.verification = Verification(terms, checks | {"regions": RegionCheck()})
-        self.scrubber = ScrubService(self.host, self.services.disk_scrub, self.verification)
+        self.scrubber = ScrubService(partitions, self.services.disk_scrub, self.verification)
         self.expirer = Expirer(terms)
-        TransactionParticipant(self.host, self.admission)
-        self.streams = StreamService(self.host, self.keyring, self.archiver.spool if self.archiver else None)
+        TransactionParticipant(partitions, self.admission)
+        self.streams = StreamService(partitions, self.keyring, self.archiver.spool if self.archiver else None)
         self.splits = SplitService(self.host)
-        SplitAdvisor(self.host, self.admission)
+        SplitAdvisor(partitions, self.admission)
         self.replicator: Replicator | None = None
         if config.regions:
             from cluster.node.storage.regions import replicator
@@ -115,7 +119,7 @@ class StorageNode:
         if replica.inactive and self._passed_on(sender, replica, command, responder):
             return
 
-        done = admit_command(self.admission, replica, command, replying(replica, responder))
+        done = admit_command(self.admission, self.partitions.of(group), command, replying(replica, responder))
         if done is None:
             return
         if command.kind == "get" and not command.consistent:

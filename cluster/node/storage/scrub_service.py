@@ -1,4 +1,4 @@
-"""The scrub of a storage node: what it answers to whoever scrubs, and its own, in the background, at a bounded rate.
+"""The background scrub of a storage node, at a bounded rate.
 
 Two things go round for ever. The disk: every page and every batch of the log is read past the caches
 (:mod:`cluster.node.replicas.scrub_disk`). And the rows: of each group that is led here the replicas are compared at a
@@ -14,15 +14,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from cluster.core.probes import probe
-from cluster.node import calls
-from cluster.node.replicas.answers import replica_of
-from cluster.node.rpc import Method, RpcError
+from cluster.node.rpc import Method
 from cluster.node.storage.scrub_group import DIGEST_S, ReplicaDifference, Scrubbed, scrub_group
 from cluster.node.storage.verification import Verification
 
 if TYPE_CHECKING:
-    from cluster.node.replicas.host import ReplicaHost
-    from cluster.node.replicas.replica import Replica
+    from cluster.node.replicas.partitions import Partition, Partitions
     from cluster.node.replicas.scrub_disk import DiskScrub
 
 REST_S = 1.0
@@ -32,13 +29,13 @@ DIGEST_MAX_S = 1200.0
 
 
 class ScrubService:
-    """Runs a node's background scrub and scrub RPCs. Implements :class:`.scrub_group.ScrubCalls`."""
+    """Runs a node's background scrub. Implements :class:`.scrub_group.ScrubCalls`."""
 
-    def __init__(self, host: ReplicaHost, disk: DiskScrub, verification: Verification) -> None:
+    def __init__(self, partitions: Partitions, disk: DiskScrub, verification: Verification) -> None:
         self._verification = verification
-        self._host = host
+        self._partitions = partitions
         self._disk = disk
-        self._config = host.config.scrub
+        self._config = partitions.config.scrub
         self._compared: dict[str, tuple[float, float, int]] = {}
         """By group: when its last comparison ended, the interval until the next, and the slot at that time."""
         self._retries: dict[str, float] = {}
@@ -49,19 +46,14 @@ class ScrubService:
         self.found = 0
         self.incomplete = 0
         """For the node's metrics. It is not in :meth:`status`, which is sent to nodes of other releases."""
-        host.on_gone.append(lambda group: self._compared.pop(group, None))
-        host.on_gone.append(lambda group: self._retries.pop(group, None))
-        host.on_gone.append(verification.forget)
-        rpc = host.rpc
-        rpc.register_async(calls.SCRUB_LEAVES, self._on_leaves, dict[str, Any])
-        rpc.register_async(calls.SCRUB_WATCH, self._on_watch, dict[str, Any])
-        rpc.register_async(calls.SCRUB_ROWS, self._on_rows, dict[str, Any])
-        rpc.register_async(calls.REBUILD_REPLICA, self._on_rebuild, dict[str, Any])
+        partitions.on_gone.append(lambda group: self._compared.pop(group, None))
+        partitions.on_gone.append(lambda group: self._retries.pop(group, None))
+        partitions.on_gone.append(verification.forget)
 
     def start(self) -> None:
         if self._config.bytes_per_s:
-            self._host.world.spawn(self._read_forever(), "scrub-disk")
-            self._host.world.spawn(self._compare_forever(), "scrub-rows")
+            self._partitions.world.spawn(self._read_forever(), "scrub-disk")
+            self._partitions.world.spawn(self._compare_forever(), "scrub-rows")
 
     def status(self) -> dict[str, int]:
         return {
@@ -71,47 +63,16 @@ class ScrubService:
             "found": self.found,
         }
 
-    # --- answering ---
-
-    def _replica(self, params: dict[str, Any]) -> Replica:
-        return replica_of(self._host, str(params["group"]))
-
-    async def _on_leaves(self, sender: str, params: dict[str, Any]) -> list[tuple[int, bytes]]:
-        """The digests of ranges of keys at a barrier, by the number of the range."""
-        digest = self._replica(params).digests.get(int(params["slot"]))
-        if digest is None:
-            raise RpcError("forgotten", params["slot"])
-        return list(digest.leaves.items())
-
-    async def _on_watch(self, sender: str, params: dict[str, Any]) -> bool:
-        """Make a replica keep per-row digests of one key range at the next scrub barriers."""
-        self._replica(params).watched_leaf = int(params["leaf"])
-        return True
-
-    async def _on_rows(self, sender: str, params: dict[str, Any]) -> list[tuple[bytes, bytes]]:
-        """Keys, and digests of values, of the range that was asked for, at a barrier."""
-        replica = self._replica(params)
-        digest = replica.digests.get(int(params["slot"]))
-        if digest is None:
-            raise RpcError("forgotten", params["slot"])
-        replica.watched_leaf = None
-        return digest.rows
-
-    async def _on_rebuild(self, sender: str, params: dict[str, Any]) -> bool:
-        """Replace this replica's B-tree by that of one of ``sources``."""
-        self._host.transfer.rebuild(self._replica(params), str(params["why"]), list(params["sources"]))
-        return True
-
     # --- as the scrubbing procedure calls others ---
 
     async def call(self, node: str, method: Method[Any, Any], params: Any, timeout_s: float) -> Any:
-        return await self._host.rpc.call(node, method, params, timeout_s)
+        return await self._partitions.rpc.call(node, method, params, timeout_s)
 
     async def sleep(self, seconds: float) -> None:
-        await self._host.world.sleep(seconds)
+        await self._partitions.world.sleep(seconds)
 
     def now(self) -> float:
-        return self._host.world.now()
+        return self._partitions.world.now()
 
     # --- in the background ---
 
@@ -120,66 +81,72 @@ class ScrubService:
             read = await self._disk.once(self._config.bytes_per_s)
             self.rounds += 1
             self.bytes_read += read["bytes"]
-            await self._host.world.sleep(REST_S)
+            await self._partitions.world.sleep(REST_S)
 
     async def _compare_forever(self) -> None:
-        world = self._host.world
+        world = self._partitions.world
         # Nodes begin at different moments, or all groups would be digested at once.
         await world.sleep(world.rng.uniform(0.2, 1.0) * self._config.every_s)
         while True:
-            for name, replica in sorted(self._host.replicas.items()):
-                if self._host.replicas.get(name) is replica and self._due(replica):
-                    world.probe("scrub-began", replica)
-                    await self._compare(replica)
-                    world.probe("scrub-ended", replica)
+            for partition in sorted(self._partitions, key=lambda it: it.spec.group):
+                if self._due(partition):
+                    world.probe("scrub-began", partition)
+                    await self._compare(partition)
+                    world.probe("scrub-ended", partition)
             await world.sleep(min(REST_S, self._config.every_s))
 
-    def _due(self, replica: Replica) -> bool:
+    def _due(self, partition: Partition) -> bool:
         """Whether a group is led here and its interval has passed. A large group has a longer one, so that the rate
         holds."""
-        group = replica.spec.group
+        group = partition.spec.group
         if group in self._compared:
             ended, wait_s, slot = self._compared[group]
-            idle = replica.applied <= slot and group not in self._retries
+            idle = partition.applied <= slot and group not in self._retries
             if self.now() < ended + (self._verification.interval_s(group) if idle else wait_s):
                 return False
-        return replica.serving and bool(replica.spec.table) and not replica.group.config.joint
+        return partition.serving and bool(partition.spec.table) and not partition.members.joint
 
     @probe("replicas-compare")
-    async def _compare(self, replica: Replica) -> None:
-        group = replica.spec.group
-        members = [member.node for member in replica.group.config.voting()]
+    async def _compare(self, partition: Partition) -> None:
+        group = partition.spec.group
+        members = [member.node for member in partition.members.voting()]
         digest_s = self._retries.pop(group, DIGEST_S)
         result = await scrub_group(
-            self, group, self._host.name, members, heal=True, found=lambda d: self._tell(group, d), digest_s=digest_s
+            self,
+            group,
+            self._partitions.config.name,
+            members,
+            heal=True,
+            found=lambda d: self._tell(group, d),
+            digest_s=digest_s,
         )
-        if replica.closed:
+        if partition.closed:
             self._conclude(result)
             return
-        size = replica.digests[max(replica.digests)].bytes if replica.digests else 0
+        size = partition.digests[max(partition.digests)].bytes if partition.digests else 0
         wait_s = max(self._config.every_s, size / self._config.bytes_per_s)
-        self._compared[group] = (self._host.world.now(), wait_s, max(result.slot, replica.applied))
+        self._compared[group] = (self._partitions.world.now(), wait_s, max(result.slot, partition.applied))
         if result.error is None and not result.missing:
             self.compared += 1
             if not result.unsettled and all(it.healed_s is not None for it in result.differences):
-                digest = None if result.differences else replica.digests.get(result.slot)
+                digest = None if result.differences else partition.digests.get(result.slot)
                 self._verification.replicas_agree(group, digest)
         else:
             self.incomplete += 1
             busy = any(answer.busy for answer in result.answers)
             self._retries[group] = min(2 * digest_s, DIGEST_MAX_S) if busy else digest_s
             detail = result.error or f"no digest from {', '.join(result.missing)}"
-            self._host.world.event(
+            self._partitions.world.event(
                 "scrub-incomplete", group=group, slot=result.slot, detail=detail, missing=result.missing
             )
         self._conclude(result)
 
     def _tell(self, group: str, difference: ReplicaDifference) -> None:
         self.found += 1
-        self._host.world.event("replica-damage", by="scrub", **as_event(group, difference))
+        self._partitions.world.event("replica-damage", by="scrub", **as_event(group, difference))
 
     def _conclude(self, result: Scrubbed) -> None:
-        event = self._host.world.event
+        event = self._partitions.world.event
         if result.unsettled:
             said = {answer.node: answer.digest or answer.error for answer in result.answers}
             event("scrub-unsettled", group=result.group, slot=result.slot, said=said)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 from dataclasses import dataclass, field
+from math import inf
 from typing import TYPE_CHECKING
 
 from cluster.core import formats
@@ -16,15 +17,12 @@ from cluster.core.splits import choice
 from cluster.core.splits.choice import Advice, Weights
 from cluster.core.splits.lineage import Range
 from cluster.node import calls
-from cluster.node.replicas.answers import replica_of
-from cluster.node.replicas.splits.copy import PAGE_PAUSE_S
+from cluster.node.replicas.term import Term, TermLocal
 from cluster.node.rpc import RpcError
-from cluster.store.page_vfs import ImageDamaged
 
 if TYPE_CHECKING:
     from cluster.core.capacity.heat import Heat
-    from cluster.node.replicas.host import ReplicaHost
-    from cluster.node.replicas.replica import Replica
+    from cluster.node.replicas.partitions import Partition, Partitions
     from cluster.node.storage.capacity.admission import Admission
 
 WARM, HOT = 0.5, 0.8
@@ -35,6 +33,13 @@ WEIGHINGS = 16
 """A partition is weighed again after writes of this fraction of the limit."""
 REPEAT_S = 2.0
 SAMPLE_ROWS = 32
+SAMPLE_PAUSE_S = 0.002
+
+
+@dataclass(slots=True)
+class _SizeCheck:
+    due_at_bytes: float = 0
+    """Of applied log. Infinite while a check runs."""
 
 
 @dataclass(slots=True)
@@ -53,25 +58,22 @@ class _Sample:
 class SplitAdvisor:
     """Advises the control plane to split partitions on this node that are too hot or too large."""
 
-    def __init__(self, host: ReplicaHost, admission: Admission) -> None:
-        self._host = host
+    def __init__(self, partitions: Partitions, admission: Admission) -> None:
+        self._partitions = partitions
         self._admission = admission
-        self._cap = host.config.capacity.partition
-        self._admins = [peer.name for peer in host.config.of_role("autoadmin")]
+        self._cap = partitions.config.capacity.partition
+        self._admins = [peer.name for peer in partitions.config.of_role("autoadmin")]
         self._samples: dict[str, _Sample] = {}
-        self._weighed: dict[str, int] = {}
-        """By group: the bytes of log that it had applied when its size was last looked at."""
-        self._weighing: dict[str, None] = {}
-        if host.config.capacity.enforced:
+        self._size_checks = TermLocal(lambda term: _SizeCheck())
+        if partitions.config.capacity.enforced:
             admission.on_heat.append(self._on_heat)
-        host.trees.on_written = self._on_written
-        host.on_change.append(self._changed)
-        host.on_gone.append(lambda group: self._weighed.pop(group, None))
-        host.rpc.register_async(calls.SPLIT_KEY, self._key, str)
+        partitions.on_flushed.append(self._check_size)
+        partitions.on_change.append(self._check_size)  # a new leader may never see a write
+        partitions.rpc.register_async(calls.SPLIT_KEY, self._key, str)
 
     def _advise(self, group: str, advice: Advice) -> None:
-        for admin in self._admins if self._host.format >= formats.SPLITS else ():
-            self._host.rpc.notify(admin, calls.SPLIT_ADVICE, (group, advice))
+        for admin in self._admins if self._partitions.format >= formats.SPLITS else ():
+            self._partitions.rpc.notify(admin, calls.SPLIT_ADVICE, (group, advice))
 
     # --- consumption ---
 
@@ -81,76 +83,73 @@ class SplitAdvisor:
         for group, heat in heats.items():
             reads = (heat.reads + heat.throttled_reads) / self._cap.reads
             writes = (heat.writes + heat.throttled_writes) / self._cap.writes
-            replica = self._host.replicas.get(group)
-            if replica is None or replica.inactive or max(reads, writes) < WARM:
+            partition = self._partitions.get(group)
+            if partition is None or partition.inactive or max(reads, writes) < WARM:
                 continue
             sample = self._samples[group] = before.get(group) or _Sample()
             self._admission.watchers[group] = sample.saw
             hot, keys = max(reads, writes) >= HOT, sample.keys[writes > reads]
             sample.hot = sample.hot + 1 if hot else max(0, min(sample.hot, HOT_INTERVALS) - 1)
             if sample.hot >= HOT_INTERVALS and len(keys) >= choice.SAMPLE_MIN:
-                self._advise(group, choice.for_consumption(_range(replica), list(keys), collections=_whole(replica)))
+                self._advise(
+                    group, choice.for_consumption(_range(partition), list(keys), collections=_whole(partition))
+                )
 
     # --- size ---
 
-    def _changed(self, replica: Replica) -> None:
-        if replica.tree_position:  # a new leader, which may never see a write
-            self._on_written(replica)
-
-    def _on_written(self, replica: Replica) -> None:
-        group = replica.spec.group
-        if not replica.leading or replica.inactive or group in self._weighing:
+    def _check_size(self, partition: Partition) -> None:
+        term = self._partitions.terms.current.get(partition.spec.group)
+        if term is None or partition.inactive or not partition.flushed:
             return
-        last = self._weighed.get(group)
-        if last is None or replica.log_bytes - last >= self._cap.bytes // WEIGHINGS:
-            self._weighed[group], self._weighing[group] = replica.log_bytes, None
-            self._host.world.spawn(self._watch_size(replica), "split-weigh")
+        check = self._size_checks.of(term)
+        if partition.applied_bytes >= check.due_at_bytes:
+            check.due_at_bytes = inf
+            term.spawn(self._watch_size(term, partition), "split-weigh")
 
-    async def _watch_size(self, replica: Replica) -> None:
-        """Advise a split for as long as a group is led here, and too large as far as is known."""
-        group, world = replica.spec.group, self._host.world
+    async def _watch_size(self, term: Term, partition: Partition) -> None:
+        """Advise a split for the rest of the term if the partition is too large. Otherwise schedule the next check."""
+        due_at_bytes = partition.applied_bytes + self._cap.bytes // WEIGHINGS
         try:
-            if await world.offload(replica.tree.bytes_on_disk) < self._cap.bytes:
-                return
-            weights = await self._weigh(replica)
-            if weights.total < self._cap.bytes:
-                return
-            key, _ = choice.halve(_range(replica), weights.marks, collections=_whole(replica))
-            if not key:
-                self._advise(group, Advice(choice.ONE_COLLECTION))
-                return
-            while replica.leading and replica.split is None:
-                self._advise(group, Advice(choice.SIZE, key))
-                await world.sleep(REPEAT_S)
-            self._weighed.pop(group, None)
-        except (ImageDamaged, RpcError):  # whoever reads it next has it rebuilt
-            self._weighed.pop(group, None)
-        finally:
-            del self._weighing[group]
+            advice = await self._size_advice(partition)
+        except RpcError:  # its B-tree is being rebuilt
+            advice, due_at_bytes = None, 0
+        while advice is not None:
+            self._advise(term.spec.group, advice)
+            if not advice.key:
+                break
+            await term.sleep(REPEAT_S)
+        self._size_checks.of(term).due_at_bytes = due_at_bytes
 
-    async def _weigh(self, replica: Replica) -> Weights:
+    async def _size_advice(self, partition: Partition) -> Advice | None:
+        size = await partition.bytes_on_disk()
+        if size is not None and size < self._cap.bytes:
+            return None
+        weights = await self._weigh(partition)
+        if weights.total < self._cap.bytes:
+            return None
+        key, _ = choice.halve(_range(partition), weights.marks, collections=_whole(partition))
+        return Advice(choice.SIZE, key) if key else Advice(choice.ONE_COLLECTION)
+
+    async def _weigh(self, partition: Partition) -> Weights:
         weights, after = Weights(), END
-        replica.seal()
-        await self._host.flush(replica)
-        while sample := await self._host.trees.sample(replica, after, weights.stride, SAMPLE_ROWS):
+        await partition.flush()
+        while sample := await partition.sample(after, weights.stride, SAMPLE_ROWS):
             weights.add(sample)
             after = sample[-1][0]
-            await self._host.world.sleep(PAGE_PAUSE_S)
-        if sample is None:
-            raise RpcError("not-serving", replica.spec.group)
+            await self._partitions.world.sleep(SAMPLE_PAUSE_S)
         return weights
 
     async def _key(self, sender: str, group: str) -> bytes:
         """The key that halves a group's bytes, or its range where it has too few items for that."""
-        replica = replica_of(self._host, group)
-        key, _ = choice.halve(_range(replica), (await self._weigh(replica)).marks, collections=_whole(replica))
-        return key or choice.middle(_range(replica))
+        partition = self._partitions.of(group)
+        key, _ = choice.halve(_range(partition), (await self._weigh(partition)).marks, collections=_whole(partition))
+        return key or choice.middle(_range(partition))
 
 
-def _range(replica: Replica) -> Range:
-    return Range(replica.spec.group, replica.spec.start, replica.spec.end)
+def _range(partition: Partition) -> Range:
+    return Range(partition.spec.group, partition.spec.start, partition.spec.end)
 
 
-def _whole(replica: Replica) -> bool:
+def _whole(partition: Partition) -> bool:
     """Whether a split must keep item collections together, because the table has local secondary indexes."""
-    return replica.shape is not None and bool(replica.shape.locals)
+    return partition.shape is not None and bool(partition.shape.locals)

@@ -7,6 +7,7 @@ router when it blocks a request, or in a periodic check: its coordinator may be 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from cluster.core.formats import SPLITS
 from cluster.core.partition.machine import Done, Proposer
@@ -20,9 +21,8 @@ from cluster.core.transactions import (
 )
 from cluster.core.transactions import unpack_pending as unpack
 from cluster.node import calls
-from cluster.node.replicas.answers import pass_on, replying
-from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.partitions import Partition, Partitions
+from cluster.node.replicas.term import Term, TermLocal
 from cluster.node.rpc import Responder
 from cluster.node.storage.capacity.admission import Admission
 from cluster.node.storage.capacity.requests import admit_transaction
@@ -38,26 +38,30 @@ LOOK_S = 5.0
 ledger does not know of, and whoever came for that item next would be turned away."""
 
 
+class _SeenIntent(NamedTuple):
+    row: bytes
+    report_at: float
+
+
 class TransactionParticipant:
     """Served by storage nodes: ``txn-prepare``, ``txn-commit``, ``txn-cancel`` and ``txn-read``; ``txn-whole`` and
     ``txn-settle`` for transactions whose items are all here."""
 
-    def __init__(self, host: ReplicaHost, admission: Admission) -> None:
-        self._host = host
+    def __init__(self, partitions: Partitions, admission: Admission) -> None:
+        self._partitions = partitions
         self._admission = admission
-        self._routers = [peer.name for peer in host.config.of_role("router", near=host.config.az)]
+        self._routers = [peer.name for peer in partitions.config.of_role("router", near=partitions.config.az)]
         self._reports = 0
-        self._seen: dict[tuple[str, bytes], tuple[bytes, float, float]] = {}
-        """By group and item: a transaction in progress, when it first turned somebody away, when it was reported."""
+        self._seen = TermLocal[dict[bytes, _SeenIntent]](lambda term: {})
         self._look_due = False
-        host.on_replica.append(self._watch)
-        host.on_change.append(lambda replica: self._look_later() if replica.proposer.intents else None)
-        host.rpc.register(calls.TXN_PREPARE, self._prepare, tuple[str, PrepareItems])
-        host.rpc.register(calls.TXN_WHOLE, self._whole, tuple[str, PrepareItems])
-        host.rpc.register(calls.TXN_SETTLE, self._settle, tuple[str, Finish])
-        host.rpc.register(calls.TXN_COMMIT, self._commit, tuple[str, Finish])
-        host.rpc.register(calls.TXN_CANCEL, self._cancel, tuple[str, Finish])
-        host.rpc.register(calls.TXN_READ, self._read, tuple[str, tuple[bytes, ...]])
+        partitions.on_added.append(self._watch)
+        partitions.terms.on_change.append(lambda term: self._look_later() if term.machine.intents else None)
+        partitions.rpc.register(calls.TXN_PREPARE, self._prepare, tuple[str, PrepareItems])
+        partitions.rpc.register(calls.TXN_WHOLE, self._whole, tuple[str, PrepareItems])
+        partitions.rpc.register(calls.TXN_SETTLE, self._settle, tuple[str, Finish])
+        partitions.rpc.register(calls.TXN_COMMIT, self._commit, tuple[str, Finish])
+        partitions.rpc.register(calls.TXN_CANCEL, self._cancel, tuple[str, Finish])
+        partitions.rpc.register(calls.TXN_READ, self._read, tuple[str, tuple[bytes, ...]])
 
     def _prepare(self, sender: str, params: tuple[str, PrepareItems], responder: Responder) -> None:
         group, request = params
@@ -68,7 +72,7 @@ class TransactionParticipant:
     def _whole(self, sender: str, params: tuple[str, PrepareItems], responder: Responder) -> None:
         group, request = params
         keys = [command.key for command in request.commands]
-        home = keys[0] if self._host.format >= SPLITS else b""
+        home = keys[0] if self._partitions.format >= SPLITS else b""
         self._carry_out(
             group, keys, responder, lambda machine, done: whole(machine, request, keys, done, home), write=True
         )
@@ -99,66 +103,59 @@ class TransactionParticipant:
         write: bool | None = None,
     ) -> None:
         """Run a transaction step. ``write`` selects the capacity to charge; None (final steps) is never throttled."""
-        replica = self._host.replicas.get(group)
-        if replica is None or replica.damaged or not replica.spec.holds(keys[0]):
+        partition = self._partitions.get(group)
+        if partition is None or partition.damaged or not partition.spec.holds(keys[0]):
             responder.refuse("no-replica", group)
             return
 
         def again(group: str) -> None:
             self._carry_out(group, keys, responder, act, write=write)
 
-        if replica.inactive and pass_on(self._host, replica, keys[0], again, eventual=False):
+        if partition.forward(keys[0], again, eventual=False):
             return
-        if not all(replica.spec.holds(key) for key in keys):
+        if not all(partition.spec.holds(key) for key in keys):
             responder.refuse(PARTED, group)
             return
 
-        reply = replying(replica, responder)
-        done = reply if write is None else admit_transaction(self._admission, replica, keys, reply, write=write)
-        if done is None:
-            return
-        act(replica.proposer, done)
-        if not replica.queued and replica.proposer.batch_due:
-            self._host.touch(replica)
+        reply = partition.replying(responder)
+        done = reply if write is None else admit_transaction(self._admission, partition, keys, reply, write=write)
+        if done is not None:
+            partition.run(act, done)
 
-    # --- transactions nobody seems to finish ---
+    # --- abandoned transactions ---
 
-    def _watch(self, replica: Replica) -> None:
-        replica.proposer.on_conflict = lambda key: self._met(replica, key)
+    def _watch(self, partition: Partition) -> None:
+        def conflicted(key: bytes) -> None:
+            if term := self._partitions.terms.current.get(partition.spec.group):
+                self._met(term, key)
+
+        partition.machine.on_conflict = conflicted
 
     def _look_later(self) -> None:
         if not self._look_due:
             self._look_due = True
-            self._host.world.call_at(self._host.world.now() + LOOK_S, self._look)
+            self._partitions.world.call_at(self._partitions.world.now() + LOOK_S, self._look)
 
     def _look(self) -> None:
         self._look_due = False
-        for replica in self._host.replicas.values():
-            for key in replica.proposer.intents if replica.leading and not replica.inactive else ():
+        for term in self._partitions.terms.current.values():
+            intents, seen = term.machine.intents, self._seen.of(term)
+            for key in seen.keys() - intents.keys():
+                del seen[key]
+            for key in intents:
                 if not is_side(key):
-                    self._look_later()
-                    self._met(replica, key)
-        self._seen = {place: seen for place, seen in self._seen.items() if self._is_held(*place)}
+                    self._met(term, key)
 
-    def _is_held(self, group: str, key: bytes) -> bool:
-        return group in self._host.replicas and key in self._host.replicas[group].proposer.intents
-
-    def _met(self, replica: Replica, key: bytes) -> None:
-        now = self._host.world.now()
-        row = replica.proposer.intents[key]
-        place = (replica.spec.group, key)
-        known = self._seen.get(place)
-        if known is None or known[0] != row:
-            self._seen[place] = (row, now, now)
-            if len(self._seen) > 10_000:
-                self._seen = {p: s for p, s in self._seen.items() if now - s[1] < 10 * OLD_S}
+    def _met(self, term: Term, key: bytes) -> None:
+        self._look_later()
+        now, row, seen = term.world.now(), term.machine.intents[key], self._seen.of(term)
+        if key not in seen or seen[key].row != row:
+            seen[key] = _SeenIntent(row, now + OLD_S)
+        if now < seen[key].report_at or not self._routers:
             return
-        _, first, reported = known
-        if now - first < OLD_S or now - reported < REPORT_INTERVAL_S or not self._routers:
-            return
-        self._seen[place] = (row, first, now)
+        seen[key] = _SeenIntent(row, now + REPORT_INTERVAL_S)
         pending = unpack(row)
         self._reports += 1
         router = self._routers[self._reports % len(self._routers)]
-        report: Report = (pending.id, pending.stamp, replica.spec.table, key)
-        self._host.rpc.notify(router, calls.TXN_PENDING, report)
+        report: Report = (pending.id, pending.stamp, term.spec.table, key)
+        self._partitions.rpc.notify(router, calls.TXN_PENDING, report)

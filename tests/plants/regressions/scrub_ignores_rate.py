@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cluster.core.probes import Step, intercept
 from cluster.node.process import Node
-from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.partitions import Partition
 from cluster.node.storage.node import StorageNode
 
 
@@ -16,10 +16,10 @@ def install(node: Node) -> None:
         return
     scrubber = node.role.scrubber
 
-    async def hasty(compare: Step, replica: Replica) -> None:
-        await compare(replica)
-        ended, _, slot = scrubber._compared.get(replica.spec.group, (0, 0, 0))
-        if slot and slot not in replica.digests:
-            scrubber._compared[replica.spec.group] = (ended, scrubber._config.every_s, slot)
+    async def hasty(compare: Step, partition: Partition) -> None:
+        await compare(partition)
+        ended, _, slot = scrubber._compared.get(partition.spec.group, (0, 0, 0))
+        if slot and slot not in partition.digests:
+            scrubber._compared[partition.spec.group] = (ended, scrubber._config.every_s, slot)
 
     intercept(scrubber, "replicas-compare", hasty)

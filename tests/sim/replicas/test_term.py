@@ -29,10 +29,10 @@ def test_a_write_waits_for_a_failed_transfer_and_can_be_read_in_pages(db):
         return [page async for page in term.walk(META + b"test-", META + b"test.", 2)]
 
     term = term_of(db)
-    term.replica.lifecycle.pause(ReplicaState.TRANSFERRING)
+    term._replica.lifecycle.pause(ReplicaState.TRANSFERRING)
     with pytest.raises(NotServing):
         db.sim.run(term.try_write(ROWS))
-    term.world.call_at(term.world.now() + 1, lambda: term.replica.lifecycle.resume(ReplicaState.TRANSFERRING))
+    term.world.call_at(term.world.now() + 1, lambda: term._replica.lifecycle.resume(ReplicaState.TRANSFERRING))
     assert db.sim.run(write_and_walk()) == [ROWS[:2], ROWS[2:4], ROWS[4:]]
 
 
@@ -40,11 +40,11 @@ def test_the_same_replica_leads_again_in_another_term(db):
     term, local, ended = term_of(db), TermLocal(lambda term: []), []
     local.of(term).append("state")
     term.on_end.append(lambda: ended.append(True))
-    term.replica.relinquish()
+    term._replica.relinquish()
     db.sim.run_for(3)
-    if not term.replica.leading:
+    if not term._replica.leading:
         db.sim.call(db.leaders()[0].host.name, "transfer", {"group": term.spec.group, "to": term.spec.replica}, 5)
-    db.sim.run_until(lambda: term.replica.serving, 5)
+    db.sim.run_until(lambda: term._replica.serving, 5)
     assert (ended, local.of(term_of(db))) == ([True], [])
     with pytest.raises(TermOver):
         db.sim.run(term.write(ROWS))

@@ -19,7 +19,9 @@ from cluster.core.partition.memtable import Rows
 from cluster.core.ranges import ITEMS, RangePage, RangeRead
 from cluster.core.side import META, OUTBOX
 from cluster.node.config import Limits
+from cluster.node.replicas import trees
 from cluster.node.replicas.codec import ReplicaSpec
+from cluster.node.replicas.partitions import Partition
 from cluster.node.rpc import RpcError
 from cluster.node.storage import range_reads
 from cluster.store.btree import Pool, Tree
@@ -61,7 +63,7 @@ class Store:
         self.damaged = ""
         self.caught_up = self.serving = True
         self.group = SimpleNamespace(leader_node="")
-        self.trees = self
+        self.trees, self.digests = self, {}
         self.config = SimpleNamespace(limits=Limits())
 
     @property
@@ -80,13 +82,12 @@ class Store:
                 self.tree.apply(generation.upto, list(generation.rows.items()))
                 self.rows.written(generation)
 
-    async def read_range(
-        self, replica: Any, start: bytes, end: bytes, reverse: bool, rows_max: int, bytes_max: int
-    ) -> tuple[list[tuple[bytes, bytes]], bool]:
-        return self.tree.read_range(start, end, reverse, rows_max, bytes_max)
+    async def read_range(self, replica, start, end, reverse, rows_max):
+        stored = self.tree.read_range(start, end, reverse, rows_max, trees.PIECE_BYTES)
+        return self.rows.merge(*stored, start, end, reverse)
 
     def page(self, read: RangeRead) -> RangePage:
-        return asyncio.run(range_reads.read_range(self, self, read))  # type: ignore[arg-type]
+        return asyncio.run(range_reads.read_range(Partition(self, self), read, self.config.limits.scan_rows))
 
 
 def pages(stores: list[Store], read: RangeRead) -> list[RangePage]:
@@ -123,7 +124,7 @@ def test_pages_come_to_what_a_sorted_dict_holds(
             oracle.pop(KEYS[op[1]], None)
     monkey = pytest.MonkeyPatch()
     with monkey.context() as patch:
-        patch.setattr(range_reads, "PIECE_BYTES", data.draw(st.integers(1, 200)))
+        patch.setattr(trees, "PIECE_BYTES", data.draw(st.integers(1, 200)))
         patch.setattr(range_reads, "PIECE_ROWS_MIN", 1)
         read = RangeRead(start, end, reverse, limit, bytes_max, raw=True)
         found = pages([low, high], read)

@@ -32,7 +32,6 @@ from cluster.node.replicas.answers import not_leader, replica_of
 from cluster.node.replicas.hand_over import HELD_S, NOT_READY, SETTLED_WITHIN_S
 from cluster.node.replicas.splits.copy import SplitCopy
 from cluster.node.rpc import RpcError
-from cluster.store.page_vfs import ImageDamaged
 
 if TYPE_CHECKING:
     from cluster.core.paxos.ballot import Ballot
@@ -94,7 +93,7 @@ class SplitService:
         """Start copying a partition's rows to its children unless that is under way, and return the progress."""
         self._allow(sender)
         parent = replica_of(self._host, plan.parent.group)
-        size, children = await self._size(parent), self._children(plan)
+        size, children = await self._host.trees.bytes_on_disk(parent) or 0, self._children(plan)
         if ended := self.ended(parent, plan):
             return SplitProgress(ended)
         if not parent.readable or len(children) < 2 or any(c.damaged or c.birth for c in children):
@@ -106,12 +105,6 @@ class SplitService:
             self._world.spawn(copy.run(), "split-copy")
             await self._world.sleep(SMALL_COPY_S)
         return SplitProgress(None, copy.rows, copy.ready and all(child.group.leader_node for child in children))
-
-    async def _size(self, parent: Replica) -> int:
-        try:
-            return await self._world.offload(parent.tree.bytes_on_disk)
-        except ImageDamaged:
-            return 0  # the copy finds that out, and has it rebuilt
 
     def _check_room(self, size: int) -> None:
         """Refuse a split if disk space is short: its copy would fill the disks of all the parent's nodes at once."""

@@ -30,7 +30,7 @@ LOOK_S = 0.02
 async def fill_group(bench: Workbench, task: FillGroup) -> None:
     """Write the items of a restore or an import into a new group that this node leads."""
     try:
-        await _Filling(bench, task, bench.host.terms.serving(task.group)).run()
+        await _Filling(bench, task, bench.partitions.terms.serving(task.group)).run()
     except RpcError as error:
         raise TaskFailed(AWAY, f"partition {task.group} is changing its leader") from error
 
@@ -96,11 +96,11 @@ class _Filling:
             raise encrypted_meanwhile()
         replaced = items if self._task.repeats and machine.outbox is not None else ()
         await term.try_decide([*replaced, FILLED], stage)
-        self._slots.append(term.replica.applied)
-        self._bench.host.archive_soon()
+        self._slots.append(term.applied)
+        self._bench.partitions.archive_soon()
 
     def _has_room(self) -> bool:
-        archived = self._bench.host.archived(self._task.group) or 0
+        archived = self._bench.partitions.archived(self._task.group) or 0
         self._slots = [slot for slot in self._slots if slot > archived]
         outbox = self._term.machine.outbox
         return len(self._slots) < UNARCHIVED_MAX and self._term.keeps_up() and (outbox is None or not outbox.full)

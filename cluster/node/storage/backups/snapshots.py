@@ -74,7 +74,7 @@ def _size(manifest: Manifest | None) -> int:
 
 
 def _after(bench: Workbench, base: Manifest | None) -> Backlog:
-    enough = max(bench.host.config.limits.snapshot_log_bytes, LOG_SHARE * _size(base))
+    enough = max(bench.partitions.config.limits.snapshot_log_bytes, LOG_SHARE * _size(base))
     return Backlog(archive.ORIGIN if base is None else archive.tip_after(base), enough)
 
 

@@ -42,7 +42,10 @@ class WriteSorter:
         for key, image in writes:
             self._bytes += _weight(key, image) - (_weight(key, latest[key]) if key in latest else 0)
             latest[key] = image
-        if self._bytes > self._bench.host.config.limits.sort_run_bytes and self._bench.host.format >= SORTED_RUNS:
+        if (
+            self._bytes > self._bench.partitions.config.limits.sort_run_bytes
+            and self._bench.partitions.format >= SORTED_RUNS
+        ):
             self._stored.append(dict([await self._store(part) async for part in self._from_memory()]))
 
     def runs(self) -> list[Run]:

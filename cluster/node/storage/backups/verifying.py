@@ -32,7 +32,7 @@ class ArchiveCheck:
         scratch = scratch_prefix(term.config.cluster, f"scrub-{term.config.name}")
         bench, spec, slot = self._workbench(f"{scratch}/"), term.spec, digest.position
         deadline = term.world.now() + ARCHIVED_WAIT_S
-        await term.until(lambda: (bench.host.archived(spec.group) or 0) >= slot or term.world.now() > deadline)
+        await term.until(lambda: (bench.partitions.archived(spec.group) or 0) >= slot or term.world.now() > deadline)
         leaf, digester = Range(spec.group, spec.start, spec.end), Digester()
         splits = await _ancestry(bench, spec.table, leaf)
         cut = Cut({split.parent.group: split.slot for split in splits} | {spec.group: slot})

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple, TypeVar
 from cluster.core.archive import ChainOwner
 from cluster.core.backups.retention import Backlog
 from cluster.core.backups.tasks import AWAY, TaskFailed
-from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.pacing import PacedStore, Pacer
+from cluster.node.replicas.partitions import Partitions
 from cluster.node.storage.keyring import Keyring
 
 T = TypeVar("T")
@@ -36,13 +36,13 @@ class Workbench:
     """The execution context of one backup task. Without a ``pacer`` the task is not rate-limited. ``scratch`` is the
     name prefix of its temporary objects."""
 
-    def __init__(self, host: ReplicaHost, keyring: Keyring, pacer: Pacer | None = None, scratch: str = "") -> None:
-        assert host.world.objects is not None, "tasks are taken only where there is an archive"
-        self.host = host
+    def __init__(self, partitions: Partitions, keyring: Keyring, pacer: Pacer | None = None, scratch: str = "") -> None:
+        assert partitions.world.objects is not None, "tasks are taken only where there is an archive"
+        self.partitions = partitions
         self.keyring = keyring
-        self.world = host.world
-        self.store = host.world.objects if pacer is None else PacedStore(host.world.objects, pacer)
-        self.cluster = host.config.cluster
+        self.world = partitions.world
+        self.store = partitions.world.objects if pacer is None else PacedStore(partitions.world.objects, pacer)
+        self.cluster = partitions.config.cluster
         self.share = 0.0
         """How much of the task is done."""
         self._pacer = pacer

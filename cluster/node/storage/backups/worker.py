@@ -17,12 +17,10 @@ import msgspec
 from cluster.core.archive import ChainOwner, Damaged
 from cluster.core.backups import tasks
 from cluster.core.backups.tasks import AWAY, DAMAGED, FORGOTTEN_AFTER_S, TaskFailed, TaskState
-from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.node import calls
-from cluster.node.replicas.answers import not_leader, replica_of
-from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.pacing import Pacer
-from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.partitions import Partitions
+from cluster.node.replicas.term import NotServing
 from cluster.node.rpc import RpcError
 from cluster.node.storage.backups.archived_log import ArchivedLog
 from cluster.node.storage.backups.workbench import Listing, Workbench
@@ -57,52 +55,42 @@ class _Running:
 class BackupWorker:
     """Runs backup, restore, export and import tasks on a storage node for the control plane."""
 
-    def __init__(self, host: ReplicaHost, keyring: Keyring) -> None:
-        self._host = host
+    def __init__(self, partitions: Partitions, keyring: Keyring) -> None:
+        self._partitions = partitions
         self._keyring = keyring
-        self._world = host.world
-        self._pacer = Pacer(host.world, host.trees.load, host.config.limits)
-        self._scratch = tasks.scratch_prefix(host.config.cluster, host.config.name)
+        self._world = partitions.world
+        self._pacer = Pacer(partitions.world, partitions.load, partitions.config.limits)
+        self._scratch = tasks.scratch_prefix(partitions.config.cluster, partitions.config.name)
         self._littered = True
         """Whether there may be scratch objects that no task needs, such as those of this node's last life."""
         self._running: dict[int, _Running] = {}
         self._listings: dict[ChainOwner, Listing] = {}
         self._room = {urgent: asyncio.Semaphore(TASKS_AT_ONCE) for urgent in (False, True)}
         """Bounds the memory that tasks take. A restore never waits for a snapshot."""
-        host.rpc.register_async(calls.BACKUP_TASK, self._on_task, tuple[int, bool, str, msgspec.Raw])
-        host.rpc.register_async(calls.BACKUP_POSITION, self._on_position, str)
-        host.rpc.register_async(calls.BACKUP_BARRIER, self._on_barrier, tuple[str, int])
-        host.rpc.register_async(calls.SNAPSHOT_WITHDRAW, self._on_withdraw, tuple[ChainOwner, int])
-        host.rpc.register_async(calls.BUCKET_OBJECT, self._on_object, tuple[str, str, str, str, bytes])
-        host.rpc.register_async(calls.BUCKET_KEYS, self._on_keys, tuple[str, str])
+        partitions.rpc.register_async(calls.BACKUP_TASK, self._on_task, tuple[int, bool, str, msgspec.Raw])
+        partitions.rpc.register_async(calls.BACKUP_POSITION, self._on_position, str)
+        partitions.rpc.register_async(calls.BACKUP_BARRIER, self._on_barrier, tuple[str, int])
+        partitions.rpc.register_async(calls.SNAPSHOT_WITHDRAW, self._on_withdraw, tuple[ChainOwner, int])
+        partitions.rpc.register_async(calls.BUCKET_OBJECT, self._on_object, tuple[str, str, str, str, bytes])
+        partitions.rpc.register_async(calls.BUCKET_KEYS, self._on_keys, tuple[str, str])
 
     # --- as a leader ---
 
-    def _serving(self, group: str) -> Replica:
-        replica = replica_of(self._host, group)
-        if not replica.serving or replica.spec.group != group:
-            raise not_leader(replica)
-        return replica
-
     async def _on_position(self, sender: str, group: str) -> int:
         """Return a log position that covers every write that the group has acknowledged so far."""
-        return self._serving(group).applied
+        return self._partitions.terms.serving(group).applied
 
     async def _on_barrier(self, sender: str, params: tuple[str, int]) -> int:
         """Commit a log entry after a given time that closes the archive segment, and return its position."""
         group, wall_ms = params
-        early_ms = wall_ms + 2 - self._serving(group).time.now_ms()
+        early_ms = wall_ms + 2 - self._partitions.terms.serving(group).now_ms()
         if early_ms > 0:
             await self._world.sleep(min(early_ms / 1000, CLOCK_WAIT_S))
-        replica = self._serving(group)
-        ballot = replica.group.ballot
-        try:
-            slot = replica.end_segment()
-        except (NotLeader, Busy) as error:
-            raise not_leader(replica) from error
-        if not await replica.wait_for(lambda: replica.applied >= slot, COMMIT_WAIT_S) or replica.group.ballot != ballot:
-            raise not_leader(replica)
-        self._host.archive_soon()
+        term = self._partitions.terms.serving(group)
+        slot = term.try_end_segment()
+        if not await term.committed(slot, COMMIT_WAIT_S):
+            raise NotServing
+        self._partitions.archive_soon()
         return slot
 
     # --- for the commands that scrub, export and import ---
@@ -120,14 +108,14 @@ class BackupWorker:
         """Handle a request to invalidate a damaged snapshot in the archive, unless it is the only copy."""
         place, position = params
         with self._archive():
-            log = await ArchivedLog.open(Workbench(self._host, self._keyring), place)
+            log = await ArchivedLog.open(Workbench(self._partitions, self._keyring), place)
             if not await log.withdraw(position):
                 raise RpcError("only-copy", "the log that the snapshot stands for was deleted")
 
     async def _on_object(self, sender: str, params: tuple[str, str, str, str, bytes]) -> bytes | None:
         """Get, put or remove an object of a bucket. Only nodes reach the archive on every runtime."""
         verb, table_arn, bucket, key, data = params
-        name = f"{tasks.bucket_prefix(self._host.config.cluster, table_arn, bucket)}/{key}"
+        name = f"{tasks.bucket_prefix(self._partitions.config.cluster, table_arn, bucket)}/{key}"
         with self._archive() as store:
             if verb == "get":
                 return await store.get(name)
@@ -135,7 +123,7 @@ class BackupWorker:
         return None
 
     async def _on_keys(self, sender: str, params: tuple[str, str]) -> list[str]:
-        prefix = tasks.bucket_prefix(self._host.config.cluster, *params)
+        prefix = tasks.bucket_prefix(self._partitions.config.cluster, *params)
         with self._archive() as store:
             return [name.removeprefix(f"{prefix}/") for name in await store.list(prefix)]
 
@@ -162,7 +150,7 @@ class BackupWorker:
         return next((one for one in self._running.values() if one.ended is None and one.task == task), None)
 
     def workbench(self, scratch: str, *, urgent: bool = False) -> Workbench:
-        return Workbench(self._host, self._keyring, None if urgent else self._pacer, scratch)
+        return Workbench(self._partitions, self._keyring, None if urgent else self._pacer, scratch)
 
     def _begin(self, number: int, task: tasks.Task, urgent: bool) -> _Running:
         bench = self.workbench(f"{self._scratch}/{number}-", urgent=urgent)

@@ -16,8 +16,7 @@ from cluster.core.probes import probe
 from cluster.core.transactions import LEDGER
 from cluster.node import calls
 from cluster.node.pace import next_turn
-from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.partitions import Partition, Partitions
 from cluster.node.reports import REPORT_INTERVAL_S
 from cluster.node.rpc import Responder
 from cluster.node.storage.capacity.peers import PeerBuckets
@@ -29,14 +28,14 @@ Allocations = dict[str, tuple[float, float]]
 class Admission:
     """Meters and throttles requests on one storage node. Pairs are (reads, writes), indexed by ``write``."""
 
-    def __init__(self, host: ReplicaHost) -> None:
-        self._host = host
-        self._world = host.world
-        self._capacity = capacity = host.config.capacity
-        self._admins = [peer.name for peer in host.config.of_role("autoadmin")]
-        budget, now = capacity.of_node(host.name), host.world.now()
+    def __init__(self, partitions: Partitions) -> None:
+        self._partitions = partitions
+        self._world = partitions.world
+        self._capacity = capacity = partitions.config.capacity
+        self._admins = [peer.name for peer in partitions.config.of_role("autoadmin")]
+        budget, now = capacity.of_node(partitions.config.name), partitions.world.now()
         self.node_buckets = NodeBucket(budget.reads, now), NodeBucket(budget.writes, now)
-        self.peers = PeerBuckets(host, self.node_buckets[True])
+        self.peers = PeerBuckets(partitions, self.node_buckets[True])
         self._allocations: tuple[int, Allocations] = (0, {})
         self._buckets: dict[str, tuple[PartitionBuckets, PartitionBuckets]] = {}
         self._served: dict[str, list[float]] = {}
@@ -55,73 +54,73 @@ class Admission:
         """Called with :attr:`heats` after each interval; the last time with none."""
         self.watchers: dict[str, Callable[[bytes, bool], None]] = {}
         """By group: is told each key that is asked for, admitted or not, and whether it is to be written."""
-        host.on_gone.append(lambda group: self._buckets.pop(group, None))
-        host.rpc.register(calls.ALLOCATIONS, self._on_allocations, tuple[int, Allocations])
+        partitions.on_gone.append(lambda group: self._buckets.pop(group, None))
+        partitions.rpc.register(calls.ALLOCATIONS, self._on_allocations, tuple[int, Allocations])
 
     def heat(self, group: str) -> Heat:
         """The read and write load on a group's local replica in the last reporting interval."""
         return self.heats.get(group, COLD)
 
-    def admit(self, replica: Replica, keys: Sequence[bytes], write: bool, units: float) -> bool | None:
+    def admit(self, partition: Partition, keys: Sequence[bytes], write: bool, units: float) -> bool | None:
         """Charge a request's minimum cost. Return whether it uses burst capacity, or None if it is throttled."""
-        spec, bursting = replica.spec, False
+        spec, bursting = partition.spec, False
         if self.watchers and (watcher := self.watchers.get(spec.group)) is not None:
             for key in keys:
                 watcher(key, write)
-        if self._capacity.enforced and self._limits(replica):
-            buckets = self._buckets_of(replica)[write]
-            if limit := self._refusal(replica, buckets, write):
+        if self._capacity.enforced and self._limits(partition):
+            buckets = self._buckets_of(partition)[write]
+            if limit := self._refusal(partition, buckets, write):
                 self.throttled[limit] += 1
                 self._refused.setdefault((spec.group, spec.table, limit), [0.0, 0.0])[write] += units
-                self.charge(replica, write, 0.0)  # so that it is reported, and the peers are asked again
+                self.charge(partition, write, 0.0)  # so that it is reported, and the peers are asked again
                 return None
             bursting = buckets.bursting
             self._admitted[spec.group][write] += units
-        self.charge(replica, write, units, bursting)
+        self.charge(partition, write, units, bursting)
         return bursting
 
-    def charge(self, replica: Replica, write: bool, units: float, bursting: bool = False) -> None:
+    def charge(self, partition: Partition, write: bool, units: float, bursting: bool = False) -> None:
         """Charge capacity units for completed or upcoming work to a partition and its nodes."""
-        served = self._served.get(replica.spec.group)
+        served = self._served.get(partition.spec.group)
         if served is None:
-            served = self._served[replica.spec.group] = [0.0, 0.0]
+            served = self._served[partition.spec.group] = [0.0, 0.0]
             if self._since is None:
                 self._begin_interval()
         served[write] += units
-        if self._capacity.enforced and self._limits(replica):
+        if self._capacity.enforced and self._limits(partition):
             now = self._world.now()
-            self._buckets_of(replica)[write].spend(units, bursting=bursting)
+            self._buckets_of(partition)[write].spend(units, bursting=bursting)
             self.node_buckets[write].spend(units, now)
             if write and self._capacity.node.writes:
-                self.peers.spend(replica, units, now)
+                self.peers.spend(partition, units, now)
 
-    def _limits(self, replica: Replica) -> bool:
+    def _limits(self, partition: Partition) -> bool:
         # Transactions pay for their ledger by costing double, and must be able to finish.
-        return self._host.format >= CAPACITY and replica.spec.table != LEDGER and not replica.closed
+        return self._partitions.format >= CAPACITY and partition.spec.table != LEDGER and not partition.closed
 
     @probe("request-admit")
-    def _refusal(self, replica: Replica, buckets: PartitionBuckets, write: bool) -> str:
-        return buckets.refusal(self.node_buckets[write], self.peers.of(replica) if write else (), self._world.now())
+    def _refusal(self, partition: Partition, buckets: PartitionBuckets, write: bool) -> str:
+        return buckets.refusal(self.node_buckets[write], self.peers.of(partition) if write else (), self._world.now())
 
-    def _buckets_of(self, replica: Replica) -> tuple[PartitionBuckets, PartitionBuckets]:
-        group = replica.spec.group
+    def _buckets_of(self, partition: Partition) -> tuple[PartitionBuckets, PartitionBuckets]:
+        group = partition.spec.group
         if group not in self._buckets:
             cap, burst_s, now = self._capacity.partition, self._capacity.burst_s, self._world.now()
             self._buckets[group] = PartitionBuckets(cap.reads, burst_s, now), PartitionBuckets(cap.writes, burst_s, now)
-            self._allocate(replica)
+            self._allocate(partition)
         return self._buckets[group]
 
-    def _allocate(self, replica: Replica) -> None:
-        rates = self._allocations[1].get(replica.spec.table, (0.0, 0.0))
-        for buckets, rate in zip(self._buckets[replica.spec.group], rates, strict=True):
+    def _allocate(self, partition: Partition) -> None:
+        rates = self._allocations[1].get(partition.spec.table, (0.0, 0.0))
+        for buckets, rate in zip(self._buckets[partition.spec.group], rates, strict=True):
             buckets.allocate(rate, self._world.now())
 
     def _on_allocations(self, sender: str, told: tuple[int, Allocations], responder: Responder) -> None:
         if told[0] > self._allocations[0]:
             self._allocations = told
             for group in self._buckets:
-                if group in self._host.replicas:
-                    self._allocate(self._host.replicas[group])
+                if group in self._partitions:
+                    self._allocate(self._partitions.of(group))
 
     def _begin_interval(self) -> None:
         self._since = self._world.now()
@@ -152,7 +151,7 @@ class Admission:
                 self.heats[group] = heat._replace(shed=heat.shed + (reads + writes) / seconds)
         if served:
             self._begin_interval()
-        for admin in self._admins if self._host.format >= CAPACITY else ():
-            self._host.rpc.notify(admin, calls.HEAT, self.heats)
+        for admin in self._admins if self._partitions.format >= CAPACITY else ():
+            self._partitions.rpc.notify(admin, calls.HEAT, self.heats)
         for listener in self.on_heat:
             listener(self.heats)

@@ -14,8 +14,7 @@ import msgspec
 
 from cluster.core.capacity.buckets import NodeBucket
 from cluster.node import calls
-from cluster.node.replicas.host import ReplicaHost
-from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.partitions import Partition, Partitions
 from cluster.node.rpc import Responder
 
 COLLECT_S = 0.2
@@ -27,9 +26,9 @@ _answer = msgspec.msgpack.Decoder(tuple[float, float])
 class PeerBuckets:
     """Exchanges write token bucket levels between nodes by the RPC ``write-bucket``; ``own`` is this node's bucket."""
 
-    def __init__(self, host: ReplicaHost, own: NodeBucket) -> None:
-        self._host = host
-        self._world = host.world
+    def __init__(self, partitions: Partitions, own: NodeBucket) -> None:
+        self._partitions = partitions
+        self._world = partitions.world
         self._own = own
         self._parts: dict[str, NodeBucket] = {}
         self._untold: dict[str, dict[str, float]] = {}
@@ -38,18 +37,18 @@ class PeerBuckets:
         """Nodes that write here, and when each last said so."""
         self.followed: defaultdict[str, float] = defaultdict(float)
         """By group: the units that this node has taken as a follower."""
-        host.on_gone.append(lambda group: self.followed.pop(group, None))
-        host.rpc.register(calls.WRITE_BUCKET, self._on_asked, dict[str, float])
+        partitions.on_gone.append(lambda group: self.followed.pop(group, None))
+        partitions.rpc.register(calls.WRITE_BUCKET, self._on_asked, dict[str, float])
 
-    def of(self, replica: Replica) -> list[NodeBucket]:
+    def of(self, partition: Partition) -> list[NodeBucket]:
         """The write token buckets of a group's other nodes, omitting nodes that do not respond."""
-        return [self._parts[m.node] for m in replica.group.config.voters if m.node in self._parts]
+        return [self._parts[m.node] for m in partition.members.voters if m.node in self._parts]
 
-    def spend(self, replica: Replica, units: float, now: float) -> None:
+    def spend(self, partition: Partition, units: float, now: float) -> None:
         """Account for a write at each follower."""
-        group = replica.spec.group
-        for member in replica.group.config.voters:
-            if member.node == self._host.name:
+        group = partition.spec.group
+        for member in partition.members.voters:
+            if member.node == self._partitions.config.name:
                 continue
             if not self._untold:
                 self._world.call_at(now + COLLECT_S, self._collect)
@@ -61,7 +60,9 @@ class PeerBuckets:
     def _collect(self) -> None:
         untold, self._untold = self._untold, {}
         for peer, written in untold.items():
-            self._host.rpc.ask(peer, calls.WRITE_BUCKET, written, TIMEOUT_S, partial(self._answered, peer), _answer)
+            self._partitions.rpc.ask(
+                peer, calls.WRITE_BUCKET, written, TIMEOUT_S, partial(self._answered, peer), _answer
+            )
 
     def _answered(self, peer: str, code: str, result: Any) -> None:
         if code:  # a node that is away must not end the bursts of all its groups
@@ -75,7 +76,7 @@ class PeerBuckets:
         now = self._world.now()
         for group, units in written.items():
             self._own.spend(units, now)
-            if group in self._host.replicas:
+            if group in self._partitions:
                 self.followed[group] += units
         self._askers = {node: at for node, at in self._askers.items() if now - at < TIMEOUT_S} | {sender: now}
         responder.reply((self._own.rate / len(self._askers), self._own.level_s(now)))

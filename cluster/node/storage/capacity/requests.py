@@ -15,18 +15,18 @@ from cluster.core.commands import Command
 from cluster.core.items import image_size
 from cluster.core.partition.machine import Done
 from cluster.core.transactions import SeenItem, Vote
-from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.partitions import Partition
 from cluster.node.storage.capacity.admission import Admission
 
 
-def admit_command(admission: Admission, replica: Replica, command: Command, done: Done) -> Done | None:
+def admit_command(admission: Admission, partition: Partition, command: Command, done: Done) -> Done | None:
     """Apply admission control to a single-item operation. Return its reply callback, or None if throttled."""
     write = command.kind != "get"
     eventual = not write and not command.consistent
-    if not eventual and not replica.leading:
+    if not eventual and not partition.leading:
         return done
     least = 0.5 if eventual else 1.0
-    bursting = admission.admit(replica, (command.key,), write, least)
+    bursting = admission.admit(partition, (command.key,), write, least)
     if bursting is None:
         done(THROTTLED, write)
         return None
@@ -34,19 +34,19 @@ def admit_command(admission: Admission, replica: Replica, command: Command, done
     def charged(code: str, outcome: Any) -> None:
         done(code, outcome)
         if not code and (rest := units_of(command, outcome) - least):
-            admission.charge(replica, write, rest, bursting)
+            admission.charge(partition, write, rest, bursting)
 
     return charged
 
 
 def admit_transaction(
-    admission: Admission, replica: Replica, keys: Sequence[bytes], done: Done, *, write: bool
+    admission: Admission, partition: Partition, keys: Sequence[bytes], done: Done, *, write: bool
 ) -> Done | None:
     """Apply admission control to a group's part of a transaction: the vote on a write, or one round of a read."""
-    if not replica.leading:
+    if not partition.leading:
         return done
     least = len(keys) * (TRANSACTION_FACTOR if write else 1.0)
-    bursting = admission.admit(replica, keys, write, least)
+    bursting = admission.admit(partition, keys, write, least)
     if bursting is None:
         if write:
             done("", [Vote(THROTTLED) for _ in keys])
@@ -58,7 +58,7 @@ def admit_transaction(
     def charged(code: str, items: Any) -> None:
         done(code, items)
         if not code:
-            admission.charge(replica, write, sum(map(units, items)) - least, bursting)
+            admission.charge(partition, write, sum(map(units, items)) - least, bursting)
 
     return charged
 

@@ -14,7 +14,8 @@ from cluster.core.marks import MARK, MARK_END, Marks
 from cluster.core.partition.index_outbox import SentChange
 from cluster.core.partition.machine import Done
 from cluster.node import calls
-from cluster.node.replicas.term import TermLocal, Terms
+from cluster.node.replicas.partitions import Partitions
+from cluster.node.replicas.term import TermLocal
 from cluster.node.rpc import RpcError
 from cluster.node.storage.capacity.admission import Admission
 
@@ -33,11 +34,11 @@ class _Received:
 class IndexReceiver:
     """Serves the RPC ``index-apply``, which applies a table's changes to a partition of a global index."""
 
-    def __init__(self, terms: Terms, admission: Admission) -> None:
+    def __init__(self, partitions: Partitions, admission: Admission) -> None:
         self._admission = admission
-        self._terms = terms
+        self._partitions = partitions
         self._received = TermLocal(lambda term: _Received())
-        terms.rpc.register_async(calls.INDEX_APPLY, self._apply, tuple[str, bytes, bytes, list[SentChange]])
+        partitions.rpc.register_async(calls.INDEX_APPLY, self._apply, tuple[str, bytes, bytes, list[SentChange]])
 
     async def _apply(self, sender: str, params: tuple[str, bytes, bytes, list[SentChange]]) -> int:
         """Apply what is new of the changes of a partition ``[start, end)``; answers once all of them are committed.
@@ -45,7 +46,7 @@ class IndexReceiver:
         Refused as ``no-replica`` where a row does not belong here, ``not-leader``, ``not-yet``: send it all again.
         """
         group, start, end, changes = params
-        term = self._terms.serving(group)
+        term = self._partitions.terms.serving(group)
         if not all(term.spec.holds(change.key) for change in changes):
             raise RpcError("no-replica", group)
         received = self._received.of(term)
@@ -55,7 +56,8 @@ class IndexReceiver:
         term.check()
         if (marks := received.marks) is None or not changes:
             raise RpcError("not-yet", group)
-        if self._admission.admit(term.replica, [c.key for c in changes], True, sum(c.units for c in changes)) is None:
+        keys, units = [c.key for c in changes], sum(c.units for c in changes)
+        if self._admission.admit(self._partitions.of(group), keys, True, units) is None:
             raise RpcError("not-yet", group)
         try:  # a change that was made before its table got a key comes in plain text
             writes = [(c.key, term.machine.stored(c.image)) for c in changes if c.position > marks.of(c.item)]

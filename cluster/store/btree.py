@@ -1,7 +1,8 @@
 """A replica's items in a SQLite B-tree: a rebuildable image of the log that never serves a wrong byte.
 
 :class:`Pool` holds a node's open connections, :class:`Tree` is one group's image. All methods block and are called
-inside ``World.offload`` only; a replica may be used from several of its threads, calls are serialised by its lock.
+inside ``World.offload`` only; a tree may be used from several of its threads. Calls are serialised, except that queries
+do not wait for the disk work of a checkpoint or a scrub.
 
 What must hold, and where it is seen to:
 
@@ -21,7 +22,8 @@ from __future__ import annotations
 import functools
 import re
 import threading
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 import apsw
@@ -67,13 +69,34 @@ def _locked(method: Callable[Concatenate[Tree, P], R]) -> Callable[Concatenate[T
 
     @functools.wraps(method)
     def call(self: Tree, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        with self._lock:
+        with self._lock, self._connection_lock:
             if self._dead is not None:
                 raise self._dead
             try:
                 return method(self, *args, **kwargs)
             except (apsw.Error, ImageDamaged, DiskFailed) as error:
                 raise self._failed(error) from error
+
+    return call
+
+
+def _reading(method: Callable[Concatenate[Tree, P], R]) -> Callable[Concatenate[Tree, P], R]:
+    """Like :func:`_locked`, for a query that may run while a checkpoint or a scrub waits for the disk."""
+    opening = _locked(method)
+
+    @functools.wraps(method)
+    def call(self: Tree, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        cause = None
+        with self._connection_lock:
+            if (image := self._image) is not None:
+                try:
+                    return method(self, *args, **kwargs)
+                except apsw.Error as error:
+                    cause = image.explain(error)
+        if cause is None:
+            return opening(self, *args, **kwargs)
+        with self._lock:
+            raise self._failed(cause)
 
     return call
 
@@ -146,12 +169,15 @@ class Tree:
         self.name = name
         self.used = 0
         """The pool's clock at the last call."""
+        self.large = False
+        """Hardly a page of it is written twice in a row, so large batches save nothing and hold up reads."""
         self.overgrown = False
-        """Whether the last write calls for a checkpoint, whatever the size of the log. In a small tree, the -wal is
-        mostly old versions of a few pages. In a large one hardly a page is written twice, so waiting saves nothing, and
-        reads would wait for one long checkpoint."""
+        """Whether the last write calls for a checkpoint, whatever the size of the log: the tree is large, or its -wal
+        is mostly old versions of a few pages."""
         self._pool = pool
         self._lock = threading.RLock()
+        self._connection_lock = threading.RLock()
+        """Never held while waiting for the other."""
         self._image: Image | None = None
         self._position = 0
         self._checkpointed = 0
@@ -213,7 +239,7 @@ class Tree:
         """Return the encoded item stored under ``key``, or None."""
         return _only(self._session().cursor.execute(GET, (key,)))
 
-    @_locked
+    @_reading
     def get_many(self, keys: Iterable[bytes]) -> list[bytes | None]:
         """Return the encoded items for ``keys`` in the same order, all read at one log position."""
         execute = self._session().cursor.execute
@@ -238,7 +264,7 @@ class Tree:
             rows = execute(SCAN_FROM, (start, limit)) if end is None else execute(SCAN_FROM_TO, (start, end, limit))
         return list(rows)
 
-    @_locked
+    @_reading
     def read_range(
         self, start: bytes, end: bytes, reverse: bool, rows_max: int, bytes_max: int
     ) -> tuple[list[tuple[bytes, bytes]], bool]:
@@ -263,7 +289,7 @@ class Tree:
         """The next rows after a key, of bounded size; and whether they are the last."""
         return self.read_range(b"" if after is None else after + b"\0", b"", False, rows_max, BYTES_PER_READ)
 
-    @_locked
+    @_reading
     def sample(self, after: bytes, stride: int, count: int) -> list[tuple[bytes, int]]:
         """The key and size of every ``stride``-th row after a key, up to ``count``. Skipped rows are not read."""
         execute, found = self._session().cursor.execute, list[tuple[bytes, int]]()
@@ -296,7 +322,7 @@ class Tree:
         return snapshot.advance(*self.page(snapshot.cursor, limit))
 
     def _snapshot_closed(self, snapshot: TreeView) -> None:
-        with self._lock:
+        with self._connection_lock:
             if snapshot in self._snapshots:
                 self._snapshots.remove(snapshot)
 
@@ -330,9 +356,11 @@ class Tree:
                 else:
                     cursor.execute(PUT_META, (name, value))
             cursor.execute(PUT_META, (POSITION, position))
+        image.flush()
         self._position = image.position = position
         wal, main = image.wal_bytes, image.main_bytes
-        self.overgrown = wal > OVERGROWN_BYTES and (wal > 4 * main or main > LARGE_BYTES)
+        self.large = main > LARGE_BYTES
+        self.overgrown = wal > OVERGROWN_BYTES and (wal > 4 * main or self.large)
 
     def fill(self, position: int, writes: Iterable[Write]) -> None:
         """Apply one of many batches to a B-tree that nobody else checkpoints."""
@@ -356,8 +384,16 @@ class Tree:
     def checkpoint(self) -> int:
         """Make the B-tree durable, verify it by reading it back, and return the position the log may be trimmed to."""
         if self._image is not None:  # a closed one has had its checkpoint, and opening it would close another
-            self._checkpointed = self._image.checkpoint()
+            self._checkpointed = self._image.checkpoint(self._allowing_reads)
         return self._checkpointed
+
+    @contextmanager
+    def _allowing_reads(self) -> Iterator[None]:
+        self._connection_lock.release()
+        try:
+            yield
+        finally:
+            self._connection_lock.acquire()
 
     @_locked
     def scrub(self) -> list[PageCorrupt]:
@@ -373,7 +409,9 @@ class Tree:
     def scrub_some(self, start: int, count: int) -> tuple[list[PageCorrupt], int | None]:
         """Verify ``count`` B-tree pages on disk from index ``start``, bypassing the cache. Return the corrupt pages and
         the index to resume at (None at the end). Writes nothing."""
-        return self._session().scrub(start, count)
+        image = self._session()
+        with self._allowing_reads():
+            return image.scrub(start, count)
 
     @property
     def wal_bytes(self) -> int:
@@ -381,7 +419,7 @@ class Tree:
         image = self._image
         return 0 if image is None else image.wal_bytes
 
-    @_locked
+    @_reading
     def bytes_on_disk(self) -> int:
         """Size of the main file and its -wal."""
         image = self._session()
@@ -454,7 +492,8 @@ class Tree:
         return image
 
     def _disconnect(self) -> None:
-        image, self._image = self._image, None
+        with self._connection_lock:
+            image, self._image = self._image, None
         if image is not None:
             image.close()
             self._pool.left(self)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import mmap
 import os
 import threading
 from collections.abc import Awaitable, Callable
@@ -25,6 +26,8 @@ BeginSync = Callable[[int, Callable[[OSError | None], None]], bool]
 cannot, and nothing was begun."""
 
 READ_BLOCK_BYTES = 4096
+FOLIO_BYTES = mmap.PAGESIZE**2 // 8
+"""The largest unit of the page cache: a huge page."""
 AHEAD_BYTES = 1024 * 1024
 """Zeros that are written ahead of a log. A sync of a file that grew commits the file system's journal; one of blocks
 that were written before does not. ``fallocate`` would not do: the first write to such a block changes metadata, too.
@@ -79,6 +82,18 @@ class _RealFile:
     def drop_cache(self, offset: int = 0, length: int = 0) -> None:
         with contextlib.suppress(OSError):
             os.posix_fadvise(self._fd, offset, length, os.POSIX_FADV_DONTNEED)
+            # The kernel keeps a large folio that the range covers only in part.
+            edges = {at - at % mmap.PAGESIZE for at in (offset, offset + length - 1)} if length else ()
+            for edge in edges:
+                if self._may_be_cached(edge):
+                    os.posix_fadvise(self._fd, edge - edge % FOLIO_BYTES, FOLIO_BYTES, os.POSIX_FADV_DONTNEED)
+
+    def _may_be_cached(self, offset: int) -> bool:
+        try:
+            os.preadv(self._fd, [bytearray(1)], offset, os.RWF_NOWAIT)
+        except OSError as error:
+            return not isinstance(error, BlockingIOError)
+        return True
 
     def close(self) -> None:
         if self._fd >= 0:
@@ -188,15 +203,10 @@ class RealLogFile(_RealFile):
 
 
 def _read_range(fd: int, offset: int, length: int) -> bytes:
-    parts = []
-    while length > 0:
-        part = os.pread(fd, length, offset)
-        if not part:
-            break
-        parts.append(part)
-        offset += len(part)
-        length -= len(part)
-    return parts[0] if len(parts) == 1 else b"".join(parts)
+    data = os.pread(fd, length, offset) if length > 0 else b""
+    while len(data) < length and (more := os.pread(fd, length - len(data), offset + len(data))):
+        data += more
+    return data
 
 
 def _read_or_zeros(fd: int, offset: int, length: int) -> bytes:

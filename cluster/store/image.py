@@ -9,8 +9,9 @@ new one; :func:`settle` tells the two by the new one's label, and cleans up.
 
 from __future__ import annotations
 
-from contextlib import closing
-from itertools import groupby
+from collections.abc import Callable
+from contextlib import AbstractContextManager, closing, nullcontext
+from itertools import chain, groupby
 
 import apsw
 import google_crc32c
@@ -239,45 +240,51 @@ class Image:
     def main_bytes(self) -> int:
         return self._main.xFileSize()
 
-    def checkpoint(self) -> int:
+    def flush(self) -> None:
+        """Hand a committed transaction to the operating system."""
+        self._wal.flush()
+
+    def checkpoint(self, allowing_reads: Callable[[], AbstractContextManager[None]] = nullcontext) -> int:
         """Make the database durable, verify it by reading it back, and return the position the log may be trimmed to.
 
         The order is the point. The -wal is synced. The label says durably which -wal makes the image whole (a new image
-        stays "creating" instead: cut short, it is made again). SQLite copies the frames and syncs the main file. Every
-        page written is read back from the disk. The label says the image is whole at its new position. Only then the
-        -wal is emptied.
+        stays "creating" instead: cut short, it is made again). SQLite copies the frames. The main file is synced, and
+        every page written is read back from the disk. The label says the image is whole at its new position. Only then
+        the -wal is emptied. The steps that wait for the disk do not use the connection, and run in ``allowing_reads``.
         """
         size = self._wal.xFileSize()
         if self.position == self.checkpointed and size == 0:
             return self.checkpointed
         position = self.position
-        self._wal.xSync(0)
-        assert self._label.label is not None
-        if self._label.label.phase is not Phase.CREATING:
-            _, check = _checksum(self._wal.file, size)
-            self._label.write(Phase.CHECKPOINTING, position, wal_bytes=size, wal_check=check)
+        with allowing_reads():
+            self._wal.sync()
+            assert self._label.label is not None
+            if self._label.label.phase is not Phase.CREATING:
+                _, check = _checksum(self._wal.file, size)
+                self._label.write(Phase.CHECKPOINTING, position, wal_bytes=size, wal_check=check)
         frames, copied = self.connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_FULL)
         if frames != copied:
             raise ImageDamaged(f"{self.name}: a checkpoint copied {copied} of {frames} frames: {REBUILD}")
-        self._read_back()
-        self._label.write(Phase.LIVE, position)
+        with allowing_reads():
+            self._main.sync()
+            self._read_back()
+            self._label.write(Phase.LIVE, position)
         self.checkpointed = position
         self.connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_TRUNCATE)
         return position
 
     def _read_back(self) -> None:
         """Compare every page that the checkpoint wrote with what the disk has."""
-        main = self._main
-        drop_cache(main.file)
-        if isinstance(main.file, RealPageFile):  # one at a time, scattered pages would each wait for the disk
-            for _, run in groupby(enumerate(sorted(main.written)), lambda it: it[1] - it[0]):
-                pages = [page for _, page in run]
-                main.file.prefetch((pages[0] - 1) * PAGE_BYTES, len(pages) * PAGE_BYTES)
-        for page, trailer in main.written.items():
-            data = main.read_page(page)
-            check_page(page, data, main.name)
-            if data[-RESERVED_BYTES:] != trailer:
-                raise PageCorrupt(page, main.name, "the disk kept its older contents")
+        main, runs = self._main, []
+        for _, run in groupby(enumerate(sorted(main.written)), lambda it: it[1] - it[0]):
+            pages = [page for _, page in run]
+            runs.append(range(pages[0], pages[-1] + 1))
+            extent = (pages[0] - 1) * PAGE_BYTES, len(pages) * PAGE_BYTES
+            drop_cache(main.file, *extent)  # not the whole file, or no read would ever find a page in the cache
+            if isinstance(main.file, RealPageFile):  # one at a time, scattered pages would each wait for the disk
+                main.file.prefetch(*extent)
+        for page, data in chain.from_iterable(map(main.read_pages, runs)):
+            main.check(page, data)
         main.written.clear()
 
     def scrub(self, start: int = 0, count: int | None = None) -> tuple[list[PageCorrupt], int | None]:
@@ -294,11 +301,11 @@ class Image:
         corrupt = []
         if start < pages:
             drop_cache(main.file, start * PAGE_BYTES, (min(stop, pages) - start) * PAGE_BYTES)
-        for page in range(start + 1, min(stop, pages) + 1):
+        for page, data in main.read_pages(range(start + 1, min(stop, pages) + 1)):
             if page == LOCK_PAGE:
                 continue
             try:
-                check_page(page, main.read_page(page), main.name)
+                check_page(page, data, main.name)
             except PageCorrupt as error:
                 corrupt.append(error)
         if offsets := frames[max(0, start - pages) : max(0, stop - pages)]:

@@ -16,7 +16,7 @@ all its pages, which may be the only ones there are.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from struct import Struct
 from typing import Any, ClassVar, TypeVar
@@ -39,6 +39,7 @@ TAG = b"bsp1"
 FRAME_HEADER_BYTES = 24
 WAL_HEADER_BYTES = 32
 WAL_SUFFIX = "-wal"
+JOINED_BYTES = 128 << 10
 HEADER = (b"SQLite format 3\0" + PAGE_BYTES.to_bytes(2, "big") + bytes((2, 2, RESERVED_BYTES, 64, 32, 32))).ljust(
     100, b"\0"
 )
@@ -121,24 +122,32 @@ class _File:
         self.file = file
         self.fault = fault
         self._prove = prove
+        self._pending = bytearray()
+        self._pending_at = 0
+        """Adjacent writes are joined, because each system call hands over the interpreter's lock."""
 
     def xWrite(self, data: bytes, offset: int) -> None:
         raise NotImplementedError
 
     def xTruncate(self, size: int) -> None:
+        self.flush()
         try:
             self.file.truncate(size)
         except DiskFailed as error:
             raise self.fault.note(error) from error
 
     def xSync(self, flags: int) -> None:
+        self.sync()
+
+    def sync(self) -> None:
+        self.flush()
         try:
             self.file.sync()
         except DiskFailed as error:
             raise self.fault.note(error) from error
 
     def xFileSize(self) -> int:
-        return self.file.size()
+        return max(self.file.size(), self._pending_at + len(self._pending) if self._pending else 0)
 
     def xClose(self) -> None:
         self.file.close()
@@ -162,6 +171,8 @@ class _File:
         return 0
 
     def _read(self, page: int, offset: int, length: int) -> bytes:
+        if self._pending:
+            self.flush()
         try:
             return self.file.read(offset, length)
         except DiskFailed:
@@ -174,8 +185,18 @@ class _File:
             raise self.fault.note(error) from error
 
     def _write(self, offset: int, data: bytes) -> None:
+        size = len(self._pending)
+        if offset != self._pending_at + size or size >= JOINED_BYTES:
+            self.flush()
+            self._pending_at = offset
+        self._pending += data
+
+    def flush(self) -> None:
+        if not self._pending:
+            return
+        data, self._pending = bytes(self._pending), bytearray()
         try:
-            self.file.write(offset, data)
+            self.file.write(self._pending_at, data)
         except DiskFailed as error:
             raise self.fault.note(error) from error
 
@@ -195,12 +216,32 @@ class MainFile(_File):
         if not data and page == 1:
             return b""  # a new file; that it should not be empty is the label's to know
         try:
-            check_page(page, data, self.name)
+            self.check(page, data)
         except PageCorrupt as error:
             if self.fault.header_may_be_torn and page == 1 and length < PAGE_BYTES:
                 return HEADER[within : within + length]
             raise self.fault.note(error) from error
         return data if length == PAGE_BYTES else data[within : within + length]
+
+    def check(self, page: int, data: bytes) -> None:
+        """Raise :class:`PageCorrupt` for a damaged page, or one that the running checkpoint failed to replace."""
+        check_page(page, data, self.name)
+        if not data.endswith(self.written.get(page, b"")):
+            raise PageCorrupt(page, self.name, "the disk kept its older contents")
+
+    def xSync(self, flags: int) -> None:
+        """The checkpoint calls :meth:`sync` itself once SQLite has returned, so that reads need not wait for it."""
+        self.flush()
+
+    def read_pages(self, pages: range) -> Iterator[tuple[int, bytes]]:
+        """Like :meth:`read_page`, in few system calls."""
+        for first in pages[:: JOINED_BYTES // PAGE_BYTES]:
+            some = range(first, min(first + JOINED_BYTES // PAGE_BYTES, pages.stop))
+            try:
+                data = self.file.read((first - 1) * PAGE_BYTES, len(some) * PAGE_BYTES)
+            except DiskFailed:
+                data = b"".join(map(self.read_page, some))  # which names the page
+            yield from ((page, data[at * PAGE_BYTES : (at + 1) * PAGE_BYTES]) for at, page in enumerate(some))
 
     def read_page(self, page: int) -> bytes:
         """A page as the disk has it, unchecked; shorter at the end of the file."""

@@ -37,6 +37,7 @@ from cluster.node.replicas.codec import ReplicaSpec
 from cluster.node.replicas.driver import Carrier, GroupDriver
 from cluster.node.replicas.group_time import GroupTime
 from cluster.node.replicas.linger import linger_s
+from cluster.node.replicas.tree_lock import TreeLock
 from cluster.wire.json import CODEC
 from cluster.world import Handle
 
@@ -49,6 +50,7 @@ if TYPE_CHECKING:
 
 
 DIGESTS_KEPT = 4
+LARGE_FLUSH_SHARE = 1 / 8
 ENTRY_OVERHEAD_BYTES = 64
 _ACTIVE = ReplicaState.ACTIVE  # for the hot path: looking up a member of an enum is slow
 
@@ -89,8 +91,7 @@ class Replica(GroupDriver):
         super().__init__(host, spec, group, spec.group)
         self.host = host
         self.tree = tree
-        self.tree_lock = asyncio.Lock()
-        """B-tree work of one replica is done one piece at a time."""
+        self.tree_lock = TreeLock()
         self.rows = Rows(host.config.limits.cache_bytes, host.caches)
         self.rows.advance(applied)
         self.time = GroupTime(host.world, host.clocks, group)
@@ -379,8 +380,8 @@ class Replica(GroupDriver):
         if self._unsealed_bytes >= self._limits.flush_bytes:
             self.seal()
         elif rows.newest_rows and self._seal_timer is None:
-            world = self.host.world
-            self._seal_timer = world.call_at(world.now() + self._limits.flush_after_s, self.seal)
+            world, share = self.host.world, LARGE_FLUSH_SHARE if self.tree.large else 1
+            self._seal_timer = world.call_at(world.now() + share * self._limits.flush_after_s, self.seal)
 
     def _apply_special(self, slot: int, body: payload.Payload) -> None:
         if body.kind == entry_kinds.BARRIER:

@@ -1,7 +1,7 @@
 """Disk work behind the replicas: rows to the B-trees, scrub digests, checkpoints, and letting go of old log.
 
 The B-tree of a replica is an image that can be rebuilt from the log, never the only copy. All of its work is
-synchronous and runs in ``offload``, one piece at a time per replica.
+synchronous and runs in ``offload``, under the replica's :class:`TreeLock`.
 """
 
 from __future__ import annotations
@@ -120,12 +120,13 @@ class Trees:
 
     async def flush(self, replica: Replica) -> None:
         """Write a replica's sealed memtables to its B-tree, and start a digest at each scrub barrier."""
-        async with replica.tree_lock:
-            while not replica.damaged:
-                memtable = replica.rows.oldest_sealed()
-                if memtable is None:
+        while True:
+            async with replica.tree_lock:
+                if replica.damaged or (memtable := replica.rows.oldest_sealed()) is None:
                     return
                 await self._guard(replica, self._write(replica, memtable), "write")
+            if replica.tree.overgrown:
+                await self._checkpoint_tree(replica)
 
     async def _write(self, replica: Replica, memtable: Memtable) -> None:
         world, tree = self._world, replica.tree
@@ -138,8 +139,6 @@ class Trees:
         if memtable.barrier:
             view = await world.offload(tree.snapshot)
             world.spawn(self._digest(replica, view), "digest")
-        if tree.overgrown:
-            await world.offload(tree.checkpoint)
 
     async def _digest(self, replica: Replica, view: TreeView) -> None:
         """Compute the digest of the rows at a scrub barrier, in chunks so that other B-tree work is not blocked."""
@@ -171,7 +170,7 @@ class Trees:
 
     async def _read(self, replica: Replica, method: Callable[..., T], *args: object) -> T | None:
         """Call a method of the replica's B-tree under its lock. None if the B-tree cannot be read."""
-        async with replica.tree_lock:
+        async with replica.tree_lock.reads:
             if replica.damaged:
                 return None
             found: T | None = await self._guard(replica, self._world.offload(method, replica.tree, *args))
@@ -195,7 +194,7 @@ class Trees:
     async def scrub_some(self, replica: Replica, start: int, count: int) -> tuple[list[PageCorrupt], int | None] | None:
         """Read pages of a B-tree from the disk again: the damaged ones, and the page to go on from (None at the end).
         Damage is reported, and the rebuild under way. None where the B-tree could not be read at all."""
-        async with replica.tree_lock:
+        async with replica.tree_lock.maintenance:
             if replica.damaged:
                 return [], None
             work = self._world.offload(replica.tree.scrub_some, start, count)
@@ -289,9 +288,14 @@ class Trees:
         """Make the B-tree durable, verify it, and trim the group's log below it."""
         replica.seal()
         await self.flush(replica)
-        async with replica.tree_lock:
-            if replica.damaged:
-                return
-            position = await self._guard(replica, self._world.offload(replica.tree.checkpoint), "checkpoint")
-        if position is not None:
+        if (position := await self._checkpoint_tree(replica)) is not None:
             self.trim(replica, position)
+
+    async def _checkpoint_tree(self, replica: Replica) -> int | None:
+        async with replica.tree_lock.maintenance:
+            if replica.damaged:
+                return None
+            position: int | None = await self._guard(
+                replica, self._world.offload(replica.tree.checkpoint), "checkpoint"
+            )
+            return None if replica.damaged else position  # a read may have found damage, and the rebuild needs the log

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import resource
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -91,3 +93,13 @@ def test_power_cuts_lose_nothing_that_was_durable(volume: Path, tmp_path: Path) 
         expected = {b"%d" % (slot % 1000): b"%d" % slot for slot in range(8, replica.position + 1, 8)}
         assert dict(replica.scan()) == expected
         pool.close()
+
+
+def test_an_evicted_page_comes_from_the_disk_also_out_of_a_large_folio(volume):
+    with closing(RealPageFiles(volume / "pages").open("file", create=True)) as file:
+        file.write(0, b"x" * (4 << 20))
+        file.sync()
+        blocks = resource.getrusage(resource.RUSAGE_THREAD).ru_inblock
+        file.drop_cache(5 * 4096, 4096)
+        assert file.read(5 * 4096, 4096) == b"x" * 4096
+        assert resource.getrusage(resource.RUSAGE_THREAD).ru_inblock > blocks

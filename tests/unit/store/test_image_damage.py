@@ -8,15 +8,18 @@ rest.
 from __future__ import annotations
 
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from random import Random
+from threading import Event
 
 import pytest
 
+from cluster.store import page_vfs
 from cluster.store.btree import Pool, Tree
 from cluster.store.files import RealPageFiles
 from cluster.store.image import Image
 from cluster.store.label import SLOT_BYTES
-from cluster.store.memory import Content, MemoryDisk
+from cluster.store.memory import Content, MemoryDisk, MemoryPageFile
 from cluster.store.page_vfs import PAGE_BYTES, ImageDamaged, PageCorrupt, check_page, page_trailer
 from cluster.world import DiskFailed
 from tests.helpers.stores import items, runs_within
@@ -24,6 +27,12 @@ from tests.helpers.stores import items, runs_within
 ROWS = items(60)
 STATES = {0: [], 1: ROWS[:20], 2: ROWS[:40], 3: ROWS}
 """Contents by position; 2 is checkpointed, 3 is in the -wal."""
+
+
+@pytest.fixture(autouse=True)
+def one_page_a_write(monkeypatch):
+    """So that a fault can fall between any two pages."""
+    monkeypatch.setattr(page_vfs, "JOINED_BYTES", PAGE_BYTES)
 
 
 def whole_disk() -> MemoryDisk:
@@ -221,6 +230,37 @@ def test_a_checkpoint_does_not_believe_a_disk_that_loses_or_misdirects_writes(fa
         with pytest.raises(PageCorrupt):
             replica.checkpoint()
     assert replica.checkpointed == 1
+
+
+@pytest.mark.parametrize("lost", [False, True])
+def test_a_read_neither_waits_for_a_checkpoint_nor_sees_a_page_that_it_failed_to_replace(monkeypatch, lost):
+    disk = MemoryDisk()
+    tree = Tree.open(Pool(disk.pages), "g")
+    tree.apply(1, [(b"k", b"old")])
+    tree.checkpoint()
+    tree.apply(2, [(b"k", b"new")])
+    main, sync, check, checked, reads = disk.pages.contents["g.db"], MemoryPageFile.sync, Image.explain, Event(), []
+    before = main.read_all()
+
+    def read_meanwhile(file):
+        sync(file)
+        if file._content is main:
+            if lost:
+                main.replace(before)
+            tree._image.connection.release_memory()
+            reads.append(threads.submit(tree.get_many, [b"k"]))
+            reads[0].add_done_callback(lambda _: checked.set())
+            assert checked.wait(10)
+
+    monkeypatch.setattr(MemoryPageFile, "sync", read_meanwhile)
+    monkeypatch.setattr(Image, "explain", lambda *args: checked.set() or check(*args))
+    with ThreadPoolExecutor(2) as threads:
+        failure = threads.submit(tree.checkpoint).exception()
+    if lost:
+        assert isinstance(failure, PageCorrupt)
+        assert isinstance(reads[0].exception(), PageCorrupt)
+    else:
+        assert (failure, reads[0].result()) == (None, [b"new"])
 
 
 def test_a_page_the_disk_cannot_read_is_corrupt_not_fatal_to_others() -> None:

@@ -15,7 +15,7 @@ What each format can hold is pinned in :mod:`cluster.sim.releases`; the manual o
 from __future__ import annotations
 
 OLDEST = 1
-NEWEST = 5
+NEWEST = 6
 
 ACCESS = 4
 """The format from which on there may be users, policies and encrypted tables (:mod:`cluster.core.access`)."""
@@ -72,3 +72,6 @@ STREAMS = 4
 
 SPOOL = 4
 """The format from which on unarchived log may wait in files of its own (:mod:`cluster.node.archive.spool`)."""
+
+CHANGED_TABLES = 6
+"""The format from which on routers are told which tables a version of the map changes. Before, they fetch all again."""

@@ -72,3 +72,11 @@ class Route(NamedTuple):
     slot: int
     table_id: str = ""
     """Sent from format 5 on."""
+
+
+class ChangedTables(NamedTuple):
+    """The tables that differ between two successive versions of the map."""
+
+    since: int
+    version: int
+    names: list[str]

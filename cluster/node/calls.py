@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from cluster.core.regions.roster import Roster
     from cluster.core.regions.versions import UpdateBatch
     from cluster.core.remains import RestoreSource
-    from cluster.core.routing import GroupStanding, Table
+    from cluster.core.routing import ChangedTables, GroupStanding, Table
     from cluster.core.shape import Shape
     from cluster.core.slowness import Pace
     from cluster.core.splits.choice import Advice
@@ -155,6 +155,7 @@ API_FAULT_LIFT: Method[list[str], Any] = _since(3, "api-fault-lift")
 AVOID: Method[tuple[list[str], float], Any] = _since(4, "avoid")
 LATENCY: Method[Any, Any] = _since(4, "latency")
 MAP_CHANGED: Method[int, Any] = _since(3, "map-changed")
+TABLES_CHANGED: Method[ChangedTables, Any] = _since(6, "tables-changed")
 TXN_PENDING: Method[PendingReport, Any] = _since(1, "txn-pending")
 
 # Served by MemDS.

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 from bisect import bisect_left, bisect_right
+from collections import deque
 from collections.abc import Iterable
 from typing import Any
 
@@ -20,7 +21,7 @@ import msgspec
 from cluster.api import TableSchema
 from cluster.api.access.resource_policies import EXPORTED
 from cluster.api.throughput import rates
-from cluster.core.routing import Route, Table
+from cluster.core.routing import ChangedTables, Route, Table
 from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.pace import next_turn
@@ -35,10 +36,11 @@ AVOID_S = 2.0
 """How long a MemDS node that did not answer is asked last."""
 
 KEYS_PER_BATCH_MAX = 1000
+ANNOUNCED_MAX = 32
 UNUSED_CHANGES_MAX = 50
-"""A table that nobody used while the map changed so often is forgotten: it may be gone."""
+"""A stale table that nobody used while the map changed so often is forgotten: it may be gone."""
 TABLES_MAX = 1000
-"""Tables beyond this are forgotten unless they were used since the map last changed."""
+"""With so many tables in the cache, all stale ones are forgotten."""
 
 _table_answer = msgspec.msgpack.Decoder(tuple[int, Table | None])
 _routes_answer = msgspec.msgpack.Decoder(tuple[int, list[tuple[str, Route]]])
@@ -80,7 +82,7 @@ class CachedTable:
         self.policies: dict[str, str] = description.get(EXPORTED, {})
         self.stale = False
         self.unused = 0
-        """Changes of the map since it was last asked for."""
+        """Changes of the map since it became stale."""
         self.prompt_routes = PROMPT_ROUTES
         """Until it has so many routes, its misses do not wait for a turn."""
         self.recut = False
@@ -135,6 +137,7 @@ class Routes:
         self._tables: dict[str, CachedTable] = {}
         self.version = -1
         """Of the newest map that MemDS or the control plane spoke of."""
+        self.announced: deque[ChangedTables] = deque(maxlen=ANNOUNCED_MAX)
         self.fetched_version = -1
         """Of the map from which the last table was fetched."""
         self._pending: list[Lookup] = []
@@ -322,14 +325,24 @@ class Routes:
         return False
 
     def changed(self, version: int) -> None:
-        """Note a routing map version. If it is new, mark all cached tables to be fetched again before use."""
+        """Note a routing map version. The tables that it may have changed are fetched again before use."""
         if version > self.version:
-            self.version = version
-            for table in list(self._tables.values()):
-                table.stale = True
-                table.unused += 1
-                if table.unused > UNUSED_CHANGES_MAX:
-                    del self._tables[table.table.name]
+            names, self.version = self._changed_until(version), version
+            for name, table in list(self._tables.items()):
+                if table.stale or names is None or name in names:
+                    table.stale = True
+                    table.unused += 1
+                    if table.unused > UNUSED_CHANGES_MAX:
+                        del self._tables[name]
+
+    def _changed_until(self, version: int) -> set[str] | None:
+        """The tables that changed since the known version. None if an announcement is missing."""
+        reached, names = self.version, set[str]()
+        for change in self.announced:
+            if change.since == reached < version:
+                reached = change.version
+                names.update(change.names)
+        return names if reached == version else None
 
     def _learn(self, version: int, routes: list[tuple[str, Route]]) -> None:
         self._failing.clear()

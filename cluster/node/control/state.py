@@ -11,7 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from cluster.core.formats import MAP_CHANGES
+from cluster.core.formats import CHANGED_TABLES, MAP_CHANGES
 from cluster.core.placement import Candidate, CannotPlace, place_all
 from cluster.core.slowness import Slowness
 from cluster.node import calls
@@ -61,10 +61,13 @@ class ControlState:
         self._pushed = -1
         """The version of the map that was last handed out."""
         self._publisher = Publisher()
+        self._first_version = 0
+        """Of the catalog when this node began to lead."""
 
     def begin(self, rows: list[tuple[bytes, bytes]]) -> Catalog:
         """Take over as control plane leader, loading the catalog from these rows of the system group."""
         self.catalog = Catalog(rows)
+        self._first_version = self.catalog.version
         self._pushed_at = 0.0
         self._acting_since = self.world.now()
         self._changed_at.clear()
@@ -192,7 +195,11 @@ class ControlState:
     def published(self, catalog: Catalog) -> Publisher:
         """Return the publisher of the routing map for MemDS, updated to the catalog's version."""
         if self._publisher.map.version != catalog.version:
-            self._publisher.follow(catalog.version, catalog.export())
+            changed = self._publisher.follow(catalog.version, catalog.export())
+            # Before MemDS can name the version. Not across a change of leaders: another may have published in between.
+            if catalog.format >= CHANGED_TABLES and changed.since >= self._first_version:
+                for router in self.config.of_role("router"):
+                    self.rpc.notify(router.name, calls.TABLES_CHANGED, changed)
         return self._publisher
 
     async def push_map(self) -> None:

@@ -18,6 +18,7 @@ from cluster.core.api_faults import ApiFaults
 from cluster.core.capacity.units import units_of
 from cluster.core.commands import Command, Outcome
 from cluster.core.errors import ApiError
+from cluster.core.routing import ChangedTables
 from cluster.node import calls
 from cluster.node.access.client import IdentityUnavailable
 from cluster.node.config import NodeConfig
@@ -62,6 +63,9 @@ class Router:
 
             RegionGateway(rpc, self.routes, self.dispatch)
         rpc.register(calls.MAP_CHANGED, self._map_changed, int)
+        rpc.register(
+            calls.TABLES_CHANGED, lambda sender, it, responder: self.routes.announced.append(it), ChangedTables
+        )
         rpc.register(calls.AVOID, self._avoid, tuple[list[str], float])
         rpc.register(calls.LATENCY, lambda sender, params, responder: responder.reply(self.metered().latency()))
         self._arrivals, self._departures = Cohort(world), Cohort(world)

@@ -126,7 +126,7 @@ class RouterServices:
     async def _known(self, name: str, *, fresh: bool = False) -> CachedTable | None:
         """Look up a table in the cache or MemDS, whatever its status; None if it does not exist."""
         table = self._routes.table(name)
-        # Any change of the catalog makes every table stale. Without MemDS, waiting would end with the cached one too.
+        # Without MemDS, waiting for a stale table would end with the cached one too.
         if table is None or (table.stale and not self._routes.unavailable) or fresh or table.table.status not in SERVED:
             try:
                 table = await self._routes.fetch_table(name)

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from benchmarks.memds_fleet import ADMIN, FIRST, SECOND, MemdsFleet
-from cluster.core.formats import MAP_CHANGES
+from cluster.core.formats import CHANGED_TABLES, MAP_CHANGES
 from cluster.sim.client import SimClient
 from cluster.sim.simulation import Simulation
 from tests.helpers.accounts import OURS, Scene, table
@@ -112,7 +112,7 @@ def test_a_new_node_gets_a_map_that_changes_more_often_than_it_can_be_copied() -
 
 
 def test_a_warm_table_does_not_wait_for_an_unavailable_memds_because_another_table_was_created():
-    scene = Scene()
+    scene = Scene(format=CHANGED_TABLES - 1)
     scene.make(OURS, table("orders"))
     sim, memds = scene.sim, [name for name in scene.nodes if name.startswith("memds")]
     client = SimClient(sim, "client-b", "router-b", access_key=OURS)
@@ -138,3 +138,21 @@ def test_a_warm_table_does_not_wait_for_an_unavailable_memds_because_another_tab
     heal()
     sim.run_until(lambda: not cached.stale, 1)
     assert reading.cancel()
+
+
+def test_only_changed_tables_become_stale_unless_an_announcement_is_lost():
+    scene = Scene(format=CHANGED_TABLES)
+    sim, routes = scene.sim, scene.nodes["router-b"].role.routes
+    client = SimClient(sim, "client-b", "router-b", access_key=OURS)
+    for name in ("orders", "dropped"):
+        scene.make(OURS, table(name))
+        sim.run(client.call("GetItem", {"TableName": name, "Key": {"pk": {"S": "a"}}}))
+    orders, dropped = routes.tables
+    scene.make(OURS, table("other"))
+    sim.run(client.call("DeleteTable", {"TableName": "dropped"}))
+    assert (orders.stale, dropped.stale) == (False, True)
+    heal = sim.partition(ADMINS, ["router-b"])
+    scene.make(OURS, table("missed"))
+    heal()
+    scene.make(OURS, table("announced"))
+    assert orders.stale

@@ -53,7 +53,9 @@ class NodeMetrics:
         if config.role == "storage":
             storage = cast("StorageNode", self._node.role)
             overdue = sum(it["overdue"] for checks in status.get("verified", {}).values() for it in checks.values())
-            status |= {"scrub_incomplete": storage.scrubber.incomplete, "scrub_overdue": overdue}
+            status["scrub_incomplete"] = storage.scrubber.incomplete
+            if config.scrub.bytes_per_s:
+                status["scrub_overdue"] = overdue
             ages = [MetricSample(labels | {"check": name}, age) for name, age in storage.verification.ages_s().items()]
             yield MetricFamily("blackstart_scrub_age_seconds", "gauge", "Of the oldest check of a partition.", ages)
         for name, (field, about, figure) in FIGURES.items():

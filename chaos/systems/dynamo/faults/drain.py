@@ -76,14 +76,16 @@ class Draining:
     def drain(self, nodes: Sequence[str], tell: Callable[[DrainProgress], None] = lambda now: None) -> str:
         """Drain nodes, wait until nothing more moves, and return a summary."""
         before = now = self.ask(nodes=list(nodes))
-        still_s = 0.0
+        still_s, furthest = 0.0, 0
         while not now.is_over and still_s < STUCK_S:
             tell(now)
             self._pause(POLL_S)
             last, now = now, self.ask(of=list(nodes))
             if now.nodes == last.nodes:
                 now = now._replace(copied_bytes=self._copied_bytes(now))
-            still_s = still_s + POLL_S if now == last else 0.0
+            still_s += POLL_S
+            if now.nodes != last.nodes or now.copied_bytes > furthest:  # a copy that starts over makes no progress
+                still_s, furthest = 0.0, now.copied_bytes
         return what_left(before, now)
 
     def _copied_bytes(self, progress: DrainProgress) -> int:

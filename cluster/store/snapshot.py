@@ -38,7 +38,7 @@ class TreeView:
         self._preserved: dict[bytes, bytes | None] = {}
         self._preserved_keys: list[bytes] = []
         """A heap, so that a read costs no more as more is preserved."""
-        self._preserved_bytes = 0
+        self.preserved_bytes = 0
         self.written_bytes = 0
         """Written to the B-tree since the snapshot's position."""
         self._expired = False
@@ -58,7 +58,7 @@ class TreeView:
     @property
     def backlog_bytes(self) -> int:
         """What the snapshot costs in memory so far: old rows, or else the log that its receiver will need."""
-        return max(self._preserved_bytes, self.written_bytes)
+        return max(self.preserved_bytes, self.written_bytes)
 
     def close(self) -> None:
         """Close the snapshot, so that writers stop preserving old values for it. May be called twice."""
@@ -86,8 +86,8 @@ class TreeView:
         """Keep the value (None: absent) that ``key`` had at the snapshot's position."""
         self._preserved[key] = old
         heappush(self._preserved_keys, key)
-        self._preserved_bytes += len(key) + len(old or b"") + ENTRY_OVERHEAD_BYTES
-        if self._preserved_bytes > PRESERVED_BYTES_MAX:
+        self.preserved_bytes += len(key) + len(old or b"") + ENTRY_OVERHEAD_BYTES
+        if self.preserved_bytes > PRESERVED_BYTES_MAX:
             self._expired = True
             self._preserved.clear()
 
@@ -103,7 +103,7 @@ class TreeView:
             for key in passed:
                 old = self._preserved.pop(key, None)  # another thread may have closed the snapshot
                 merged[key] = old
-                self._preserved_bytes -= len(key) + len(old or b"") + ENTRY_OVERHEAD_BYTES
+                self.preserved_bytes -= len(key) + len(old or b"") + ENTRY_OVERHEAD_BYTES
             rows = [(key, value) for key, value in sorted(merged.items()) if value is not None]
         self.cursor = high
         self._finished = high is None

@@ -68,15 +68,18 @@ def plan(groups: Sequence[GroupView], fleet: FleetView) -> list[Move]:
     return list(moves.values())
 
 
-def _others(group: GroupView, member: Candidate) -> list[Candidate]:
-    return [other for other in group.members if other.node != member.node]
+def destination(
+    members: Sequence[Candidate], leaving: Candidate, candidates: Sequence[Candidate], shares: Mapping[str, float]
+) -> Candidate | None:
+    """Where one of a group's replicas would go; None if there is no room."""
+    return replacement(candidates, shares, [it for it in members if it.node != leaving.node], leaving)
 
 
 def _repair(group: GroupView, fleet: FleetView, load: Mapping[str, int]) -> Iterator[Move]:
     if group.loss is not None:
         lost, why, choices = group.loss
         for candidates in choices:
-            if target := replacement(candidates, weighted(load, fleet.weights), _others(group, lost), lost):
+            if target := destination(group.members, lost, candidates, weighted(load, fleet.weights)):
                 yield Move(group.name, lost.node, target, why)
 
 
@@ -86,7 +89,7 @@ def _evacuate(group: GroupView, fleet: FleetView, load: Mapping[str, int]) -> It
         if pair := spread(fleet.candidates, shares, group.members):
             yield Move(group.name, pair[0].node, pair[1], CROWDED)
         for member in (member for member in group.members if member.node in fleet.drained):
-            if target := replacement(fleet.candidates, shares, _others(group, member), member):
+            if target := destination(group.members, member, fleet.candidates, shares):
                 yield Move(group.name, member.node, target, DRAINED)
 
 

@@ -53,6 +53,7 @@ if TYPE_CHECKING:
 
 LOOP_S = 0.5
 FEW_GROUPS = 100
+PLACEMENT_MAX_S = 5.0
 
 
 class AutoAdmin:
@@ -181,8 +182,9 @@ class AutoAdmin:
         await self.state.push_map_if_due()
 
     def _is_placement_due(self, catalog: Catalog) -> bool:
-        """Placement looks at every group, so in a large catalog it does not follow each change of a table."""
-        if len(catalog.groups) <= FEW_GROUPS or self._world.now() >= self._placed_at + LOOP_S:
+        """Placement looks at every group, so a larger catalog gets fewer passes, except while replicas move."""
+        interval_s = LOOP_S if catalog.drains else min(LOOP_S * len(catalog.groups) / FEW_GROUPS, PLACEMENT_MAX_S)
+        if len(catalog.groups) <= FEW_GROUPS or self._world.now() >= self._placed_at + interval_s:
             return True
         return any(group.swap for group in catalog.groups.values())
 

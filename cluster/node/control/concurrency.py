@@ -21,7 +21,7 @@ def portion(items: Sequence[T], turn: int) -> list[T]:
     return [*items[:PORTION], *rest[start : start + PORTION]]
 
 
-async def for_each(items: Sequence[T], work: Callable[[T], Awaitable[object]]) -> None:
+async def concurrently(items: Sequence[T], work: Callable[[T], Awaitable[object]]) -> None:
     """Raises the first failure only when all work has ended: none may outlive the pass."""
     left = iter(items)
 

@@ -19,12 +19,12 @@ from cluster.core.control import moves
 from cluster.core.control.moves import FleetView, GroupView, Loss, Move
 from cluster.core.paxos import causes
 from cluster.core.paxos.configuration import Member
-from cluster.core.placement import Candidate, crowded, replacement, share, weighted
+from cluster.core.placement import Candidate, crowded, share, weighted
 from cluster.core.slowness import GroupState
 from cluster.core.splits.lineage import is_child
 from cluster.node import calls
 from cluster.node.control.catalog import FILLING, IN_TRANSITION, SYSTEM_GROUP, Catalog, GroupRecord, Placed, Swap
-from cluster.node.control.concurrency import for_each
+from cluster.node.control.concurrency import concurrently
 from cluster.node.control.state import ControlState
 from cluster.node.reports import Report
 from cluster.node.rpc import RpcError
@@ -57,13 +57,13 @@ class Repair:
         swaps = {(name, it.swap.add.replica) for name, it in catalog.groups.items() if it.swap is not None}
         self._asked = {key: call for key, call in self._asked.items() if key in swaps}
         busy = [(group, group.swap) for _, group in sorted(catalog.groups.items()) if group.swap is not None]
-        await for_each(busy, lambda it: self._advance(*it))
+        await concurrently(busy, lambda it: self._advance(*it))
         idle = [self._view(group) for _, group in sorted(catalog.groups.items()) if group.swap is None]
-        await for_each(moves.plan(idle, self._fleet_view()), self._carry_out)
+        await concurrently(moves.plan(idle, self._fleet_view()), self._carry_out)
         if not any(group.swap for group in catalog.groups.values()) and not await self._leave_slow():
             await self._end_filling()
         littered = [report for report in self._state.fleet.alive() if self._unknown(report)]
-        await for_each(littered, self._clear_away)
+        await concurrently(littered, self._clear_away)
         if not busy and not littered and self._is_whole(catalog):
             self._nothing_to_do = as_of
 
@@ -157,8 +157,8 @@ class Repair:
         """Choose a new node for a replica on a drained or slow node; None if there is no room, so that it stays."""
         if group.group == SYSTEM_GROUP:
             return None
-        keep = [m.candidate for m in group.members if m is not member]
-        return replacement(self._state.candidates(), self._load(), keep, member.candidate)
+        members = [it.candidate for it in group.members]
+        return moves.destination(members, member.candidate, self._state.candidates(), self._load())
 
     def _is_there(self, group: GroupRecord, placed: Placed) -> bool:
         """Whether a replica's node reports it."""

@@ -42,7 +42,7 @@ from cluster.node.control.access.resource_policies import POLICY_ANSWERS, first_
 from cluster.node.control.backups.requests import BackupRequests
 from cluster.node.control.backups.supervisor import JobSupervisor
 from cluster.node.control.catalog import CREATING, FILLING, Catalog, GroupRecord, Placed, TableRecord
-from cluster.node.control.concurrency import for_each, portion
+from cluster.node.control.concurrency import concurrently, portion
 from cluster.node.control.counts import described
 from cluster.node.control.fleet import SILENT_AFTER_S
 from cluster.node.control.index_lifecycle import IndexLifecycle, activated, entries, first_shape
@@ -248,9 +248,9 @@ class TableWork:
         catalog = self._state.acting()
         self._turn += 1
         new = [it for it in catalog.tables.values() if it.status in (CREATING, RESTORING)]
-        await for_each(portion(new, self._turn), self._make)
+        await concurrently(portion(new, self._turn), self._make)
         doomed = [it for it in catalog.tables.values() if it.status == "DELETING" and stream_settled(catalog, it)]
-        await for_each(portion(doomed, self._turn), self._unmake)
+        await concurrently(portion(doomed, self._turn), self._unmake)
         await self._changes.step()
         await self._jobs.step()
 

@@ -17,6 +17,8 @@ REQUEST_BYTES = 8 << 10
 """What a request costs besides its bytes."""
 REST_FACTOR = 9.0
 """A task also rests so many times as long as it computed, since some bytes take far more work than others."""
+COPY_REST_FACTOR = 4.0
+"""The same for a pass over a B-tree, which thus slows down when the disk or the cores are contended."""
 REST_MAX_S = 0.5
 REST_MIN_S = 0.002
 """Timers are no finer. Shorter rests of a copy add up."""
@@ -56,12 +58,13 @@ class Pacer:
         self._limits = limits
         self._begun_at = self._free_at = world.now()
 
-    async def copied(self, rows: Iterable[Write], backlog_bytes: int = 0) -> None:
+    async def copied(self, rows: Iterable[Write], backlog_bytes: int = 0, took_s: float = 0.0) -> None:
         """Throttle a pass over a B-tree. It must end before the writes that pile up meanwhile exceed their memory, so
         it rests less as that backlog grows, and not at all from half of the limit on."""
         slack = 1 - 2 * backlog_bytes / min(self._limits.memory_bytes * SNAPSHOT_SHARE, PRESERVED_BYTES_MAX)
         if slack > 0:
-            await self._rest(slack * size_of(rows) / self._limits.copy_bytes_per_s, REST_MIN_S)
+            rest_s = max(size_of(rows) / self._limits.copy_bytes_per_s, min(COPY_REST_FACTOR * took_s, REST_MAX_S))
+            await self._rest(slack * rest_s, REST_MIN_S)
 
     async def moved(self, size: int) -> None:
         """Throttle background work after an archive request of ``size`` bytes, if the node is busy."""

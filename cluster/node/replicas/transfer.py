@@ -170,7 +170,7 @@ class Transfer:
         if not rows:
             self._close(number)
         else:
-            await self._trees.pacer.copied(rows, session.view.backlog_bytes)
+            await self._trees.pacer.copied(rows, session.view.backlog_bytes, self._world.now() - session.used_at)
         return rows
 
     def _close_when_idle(self, number: int) -> None:

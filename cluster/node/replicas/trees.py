@@ -153,10 +153,12 @@ class Trees:
             return rows
 
         try:
+            began = world.now()
             while rows := await world.offload(piece):
                 replica.digesting[view.position] += len(rows)
-                await self.pacer.copied(rows, view.backlog_bytes)
+                await self.pacer.copied(rows, view.preserved_bytes, world.now() - began)
                 await world.sleep(DIGEST_PAUSE_S)
+                began = world.now()
         except SnapshotExpired as error:
             world.event("digest-expired", group=replica.spec.group, slot=view.position, detail=str(error))
         except ImageDamaged as error:

@@ -2,6 +2,7 @@
 
 import asyncio
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -32,6 +33,12 @@ def test_copies_share_one_rate_and_hurry_as_writes_pile_up(busy, backlog, rests)
     assert slept == pytest.approx(rests, rel=0.01)
 
 
+def test_a_copy_rests_longer_when_its_reads_are_slow():
+    world = SimpleNamespace(now=lambda: 0.0, sleep=AsyncMock())
+    asyncio.run(Pacer(world, SimpleNamespace(is_busy=lambda: True), Limits()).copied([(b"k", b"v")], took_s=0.05))
+    world.sleep.assert_awaited_once_with(0.2)
+
+
 def test_a_scrub_waits_for_digests_that_make_progress(monkeypatch):
     monkeypatch.setattr(btree, "BYTES_PER_READ", 1)
     db = SimDatabase(1, partitions=1, limits=Limits(copy_bytes_per_s=2000))
@@ -45,13 +52,16 @@ def test_a_scrub_waits_for_digests_that_make_progress(monkeypatch):
         assert calls.now() - began > 3 * 0.4
 
 
-@pytest.mark.parametrize(("bytes_per_s", "said"), [(1000, "1 replica moved away"), (0, "could not be moved yet")])
-def test_a_drain_waits_for_a_copy_that_makes_progress(bytes_per_s, said):
+@pytest.mark.parametrize(
+    ("bytes_per_s", "restart_s", "said"),
+    [(1000, 999, "1 replica moved away"), (0, 999, "could not be moved yet"), (1000, 5, "could not be moved yet")],
+)
+def test_a_drain_waits_for_a_copy_that_makes_progress(bytes_per_s, restart_s, said):
     pauses = []
 
     def call(node, method, params, timeout_s):
         if node == "new":
-            return {"replicas": [{"copied_bytes": int(sum(pauses) * bytes_per_s)}]}
+            return {"replicas": [{"copied_bytes": int(sum(pauses) % restart_s * bytes_per_s)}]}
         leaving = ["g"] if sum(pauses) < 3 * STUCK_S else []
         return {
             "drained": {"old": {"leads": [], "leaving": leaving, "staying": [], "targets": ["new"]}},

@@ -12,8 +12,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from cluster.store.content import Write
 from cluster.store.files import write_all
-from cluster.store.memory import Write
 from cluster.world import DiskFailed
 
 ASIDE: Final = ".aside"
@@ -42,7 +42,7 @@ class KeptFiles:
 
 
 class KeptFile:
-    """The persistent copy of a simulated file (:class:`cluster.store.memory.FileCopy`). It is open only during a write,
+    """A simulated file's persistent copy (:class:`cluster.store.content.FileCopy`). It is open only during a write,
     because there are hundreds."""
 
     def __init__(self, path: Path) -> None:

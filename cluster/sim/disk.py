@@ -6,7 +6,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from random import Random
 
-from cluster.store.memory import Content, Copies, MemoryDisk
+from cluster.store.content import Content
+from cluster.store.memory import Copies, MemoryDisk
 from cluster.store.page_vfs import close_all
 
 

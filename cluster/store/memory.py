@@ -9,61 +9,17 @@ Tests use it directly; ``cluster/sim`` builds its disks on it, charging virtual 
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable
+from math import inf
 from typing import Protocol
 
+from cluster.store.content import Content, FileCopy
 from cluster.world import DiskFailed, LogFile, PageFile, Rng, Space
 
-SECTOR_BYTES = 512
 DISK_BYTES = 512 << 20
-
-_ZEROS = memoryview(bytes(4096))
 
 SyncTime = Callable[[], Awaitable[None]]
 """Awaited within each asynchronous sync, before its bytes count as durable."""
-
-
-class Appended:
-    """An append-only byte buffer, stored as a list of chunks to avoid copying as it grows. Runs of zeros share one
-    buffer, because padding makes up most of a log with small batches."""
-
-    __slots__ = ("_pieces", "_starts", "size")
-
-    def __init__(self) -> None:
-        self._pieces: list[bytes | memoryview] = [b""]
-        self._starts = [0]
-        self.size = 0
-
-    def append(self, data: bytes, zeros: int = 0) -> None:
-        self._pieces.append(data)
-        self._starts.append(self.size)
-        self.size += len(data)
-        if zeros:
-            self._pieces.append(_ZEROS[:zeros] if zeros <= len(_ZEROS) else bytes(zeros))
-            self._starts.append(self.size)
-            self.size += zeros
-
-    def read(self, offset: int, length: int) -> bytes:
-        first = bisect_right(self._starts, offset) - 1
-        after = bisect_left(self._starts, offset + length)
-        within = offset - self._starts[first]
-        return b"".join(self._pieces[first:after])[within : within + length]
-
-    def read_all(self) -> bytes:
-        return b"".join(self._pieces)
-
-
-Write = tuple[int, bytes | None, int]
-"""(offset, bytes, zeros after them), or (size, None, 0) for a truncation."""
-
-
-class FileCopy(Protocol):
-    """A mirror of an in-memory file. It receives each write before the write is reported as durable."""
-
-    def apply(self, writes: Sequence[Write]) -> None: ...
-
-    def replace(self, data: bytes) -> None: ...
 
 
 class Copies(Protocol):
@@ -80,172 +36,6 @@ class Copies(Protocol):
     def rename(self, name: str, to: str) -> None: ...
 
 
-class Content:
-    """The state of an in-memory file: its visible bytes, its durable bytes, and its unsynced writes, oldest first.
-
-    Logs are only ever appended to, and then what would survive is how far what readers see was synced. It becomes bytes
-    of its own at the first write that is no appending, or when somebody asks for the bytes, to damage them.
-    """
-
-    __slots__ = ("_data", "_durable", "_synced", "copy", "lost_at", "pending", "synced_end")
-
-    def __init__(self, data: bytearray | None = None, durable: bytearray | None = None) -> None:
-        self.copy: FileCopy | None = None
-        self._data: Appended | bytearray = Appended() if data is None else data
-        self._durable = durable
-        self._synced = 0
-        """Bytes from the beginning that would survive, while they have no bytes of their own."""
-        self.pending: list[Write] = []
-        self.lost_at: int | None = None
-        """Where the first bytes begin that a failed sync lost: readers still see them, and no later sync saves them."""
-        self.synced_end = 0
-        """The end of the furthest write that was synced with no lost write before it, whatever damage came later."""
-
-    @property
-    def data(self) -> bytearray:
-        """The file's bytes as readers see them. Changing them does not affect the durable bytes."""
-        self._part()
-        if isinstance(self._data, Appended):
-            self._data = bytearray(self._data.read_all())
-        return self._data
-
-    @property
-    def durable(self) -> bytearray:
-        """The file's bytes that would survive a power failure. Changing them does not affect what readers see."""
-        return self._part()
-
-    @property
-    def size(self) -> int:
-        data = self._data
-        return data.size if isinstance(data, Appended) else len(data)
-
-    @property
-    def durable_size(self) -> int:
-        return self._synced if self._durable is None else len(self._durable)
-
-    def _part(self) -> bytearray:
-        if self._durable is None:
-            self._durable = bytearray(self.read(0, self._synced))
-        return self._durable
-
-    def read(self, offset: int, length: int) -> bytes:
-        data = self._data
-        return data.read(offset, length) if isinstance(data, Appended) else bytes(data[offset : offset + length])
-
-    def read_all(self) -> bytes:
-        data = self._data
-        return data.read_all() if isinstance(data, Appended) else bytes(data)
-
-    def write(self, offset: int, data: bytes, zeros: int = 0) -> None:
-        before = self._data
-        if isinstance(before, Appended) and offset == before.size:
-            before.append(data, zeros)
-        else:
-            _put(self.data, offset, data + bytes(zeros))
-        self.pending.append((offset, data, zeros))
-
-    def truncate(self, size: int) -> None:
-        self._part()
-        if self.lost_at is not None and size <= self.lost_at:
-            self.lost_at = None
-        if size:
-            _cut(self.data, size)
-        else:
-            self._data = Appended()
-        self.pending.append((size, None, 0))
-
-    def sync(self, count: int) -> int:
-        """Make the oldest ``count`` pending operations durable; returns the bytes that this wrote."""
-        if self.copy is not None:
-            self.copy.apply(self.pending[:count])
-        durable, written = self._durable, 0
-        for offset, data, zeros in self.pending[:count]:
-            if data is None:
-                _cut(self._part(), offset)
-                continue
-            size = len(data) + zeros
-            if durable is None:
-                self._synced = offset + size
-            else:
-                _put(durable, offset, data + bytes(zeros))
-            written += size
-            if self.lost_at is None:
-                self.synced_end = max(self.synced_end, offset + size)
-        del self.pending[:count]
-        if not self.pending and self.lost_at is None and self._durable == self._data:
-            self._durable, self._synced = None, self.size  # a B-tree at rest is held once, not twice
-        return written
-
-    def lose(self, count: int) -> None:
-        """Drop the oldest ``count`` pending writes after a failed sync. As on Linux, no later sync retries them."""
-        if self.pending[:count]:
-            self._part()
-            first = min(offset for offset, _, _ in self.pending[:count])
-            self.lost_at = first if self.lost_at is None else min(first, self.lost_at)
-            del self.pending[:count]
-
-    def reread(self) -> None:
-        """Simulate dropping the page cache: readers then see only the durable bytes and the pending writes."""
-        if self.lost_at is None:
-            return
-        data = bytearray(self._part())
-        for offset, written, zeros in self.pending:
-            if written is None:
-                _cut(data, offset)
-            else:
-                _put(data, offset, written + bytes(zeros))
-        self._data = data
-
-    def crash(self, rng: Rng | None) -> None:
-        """Forget what was not synced, or, with ``rng``, keep each unsynced sector with probability one half."""
-        durable = self._part()
-        if rng is not None:
-            for offset, data, zeros in self.pending:
-                if data is None:
-                    if rng.random() < 0.5:
-                        _cut(durable, offset)
-                else:
-                    _keep_some_sectors(durable, offset, data + bytes(zeros), rng)
-        self.replace(durable)
-
-    def replace(self, data: bytes | bytearray) -> None:
-        """Set the whole file, durably (an atomic rename, or damage done from outside)."""
-        self._data = Appended()
-        self._data.append(bytes(data))
-        self._durable = None
-        self._synced = len(data)
-        self.lost_at = None
-        self.pending.clear()
-        if self.copy is not None:
-            self.copy.replace(bytes(data))
-
-
-def _put(target: bytearray, offset: int, data: bytes) -> None:
-    if offset == len(target):
-        target += data  # a slice would copy what is put into it once more
-        return
-    if offset > len(target):
-        target.extend(bytes(offset - len(target)))
-    target[offset : offset + len(data)] = data
-
-
-def _cut(target: bytearray, size: int) -> None:
-    if size < len(target):
-        del target[size:]
-    else:
-        target.extend(bytes(size - len(target)))
-
-
-def _keep_some_sectors(target: bytearray, offset: int, data: bytes, rng: Rng) -> None:
-    end = offset + len(data)
-    start = offset
-    while start < end:
-        stop = min(end, (start // SECTOR_BYTES + 1) * SECTOR_BYTES)
-        if rng.random() < 0.5:
-            _put(target, start, data[start - offset : stop - offset])
-        start = stop
-
-
 class MemoryDisk:
     """The log directory and the page files of one node, with power that can fail.
 
@@ -259,6 +49,8 @@ class MemoryDisk:
         self, *, sync_time: SyncTime | None = None, log_copies: Copies | None = None, page_copies: Copies | None = None
     ) -> None:
         self.sync_time = sync_time
+        self.spill_bytes: float = inf
+        """Larger page files are kept in temporary files of the machine."""
         self.works()
         self.synced_bytes = 0
         self.failed_syncs = 0
@@ -489,11 +281,14 @@ class MemoryPageFile:
             self._content.lose(len(self._content.pending))
             raise DiskFailed("fdatasync failed: injected")
         self._disk.count_sync(self._content.sync(len(self._content.pending)))
+        if self._content.size > self._disk.spill_bytes:
+            self._content.spill()
 
     def size(self) -> int:
         return self._content.size
 
     def close(self) -> None:
+        self._content.share()
         self._failed = True
 
     def _check(self, *, growing: bool = False) -> None:

@@ -26,7 +26,7 @@ from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.stand_ins import StandIns
 from cluster.node.rpc import Responder, RpcError
 from cluster.node.storage.node import StorageNode
-from cluster.store.memory import Content
+from cluster.store.content import Content
 from tests.helpers.database import SimDatabase
 
 VICTIM = "storage-c1"

@@ -21,7 +21,7 @@ from cluster.node.process import Node
 from cluster.sim.client import SimClient
 from cluster.sim.deploy import deploy, peers
 from cluster.sim.simulation import Simulation
-from cluster.store.memory import Content
+from cluster.store.content import Content
 
 STORED = Path(__file__).with_name("version_1")
 CLUSTER = 0x670A9B

@@ -8,7 +8,8 @@ import pytest
 
 from cluster.store.anatomy import Extent, log_extents, tree_extents
 from cluster.store.btree import Pool, Tree
-from cluster.store.memory import Content, MemoryDisk
+from cluster.store.content import Content
+from cluster.store.memory import MemoryDisk
 from cluster.store.page_vfs import WAL_SUFFIX, ImageDamaged
 from tests.helpers.stores import STORE, Node, items
 

@@ -12,7 +12,8 @@ from random import Random
 import pytest
 
 from cluster.store.batch import ALIGN_BYTES, HEADER
-from cluster.store.memory import Content, MemoryDisk
+from cluster.store.content import Content
+from cluster.store.memory import MemoryDisk
 from cluster.store.recovery import STATE_NAME, DamageKind, RecoveredLog
 from cluster.store.wal import Wal
 

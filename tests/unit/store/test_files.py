@@ -14,8 +14,9 @@ import pytest
 
 from cluster.store import files as files_module
 from cluster.store.btree import Pool, Tree
+from cluster.store.content import SECTOR_BYTES, Appended
 from cluster.store.files import RealLogDirectory, RealPageFiles
-from cluster.store.memory import SECTOR_BYTES, Appended, MemoryDisk
+from cluster.store.memory import MemoryDisk
 from cluster.store.wal import Wal
 from cluster.world import DiskFailed, LogDirectory, PageFiles
 

@@ -10,7 +10,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -60,19 +60,27 @@ class Scale:
         until(lambda: not any(replica["damaged"] for _, replica in self._replicas()))
 
     def top_rate(self) -> None:
-        """Puts as fast as they are answered, to find the rate for the next phase."""
+        """Puts as fast as they are answered, to find the rate for the next phases."""
         samples: list[Sample] = []
         with self.load(inf, 1.0, samples):
             time.sleep(QUIET_S)
         self._top_rate = sum(sample.ok for sample in samples) / QUIET_S
         self._remark = f"{self._top_rate:,.0f} puts a second"
 
+    def _more_puts(self) -> AbstractContextManager[None]:
+        return self.load(max(1.0, self._top_rate / 3 - self._options.rate / 2), 1.0)
+
+    def busy(self) -> None:
+        """The baseline for the next phase: a third of the top write rate, without a fault."""
+        with self._more_puts():
+            time.sleep(2 * QUIET_S)
+
     def replace(self) -> None:
         """A follower loses its disk while a third of the top write rate goes on."""
         (node, _), before = self._follower(), self._events("snapshot-installed")
         lost = {(it["group"], it["replica"]) for holder, it in self._replicas() if holder == node}
         replaced = self._events("replacement-done") + len(self._control.call(node, "status")["replicas"])
-        with self.load(max(1.0, self._top_rate / 3 - self._options.rate / 2), 1.0):
+        with self._more_puts():
             self._wipe(node)
             until(lambda: self._events("replacement-done") >= replaced)
         self._remark = f"replicas lost: {len(lost)}, copies: {self._events('snapshot-installed') - before}"
@@ -81,7 +89,8 @@ class Scale:
         for replica in self._control.call(node, "status")["replicas"]:
             if replica["leader"]:  # requests would wait for its lease, which is not what is measured here
                 self._control.call(node, "transfer", {"group": replica["group"]})
-        time.sleep(2)  # until routers know
+        answered = len(self._samples)
+        until(lambda: len(self._samples) > answered + 10 * CLIENTS)  # routers learn of leaders with their requests
         volume = self._cluster.nodes[node].data_mount()  # it can be reached only while the process exists
         assert volume is not None
         self._cluster.signal([node], signal.SIGSTOP)
@@ -219,7 +228,7 @@ def until(condition: Callable[[], bool]) -> None:
 
 
 def main() -> None:
-    phases = ["baseline", "rebuild", "drain", "move", "scrub", "top_rate", "replace", "split"]
+    phases = ["baseline", "rebuild", "drain", "move", "scrub", "top_rate", "busy", "replace", "split"]
     phases += "tables", "memds_paused", *["faults"] * 6, "recover"
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--megabytes", type=int, default=2000, help="of the table")

@@ -172,10 +172,10 @@ class Content:
         _put(self._mutable(), offset, data)
 
     def spill(self) -> None:
-        """Move a file that is updated in place out of memory, if the machine has room for it."""
-        if isinstance(self._data, bytearray):
+        """Move the file out of memory, if the machine has room for it."""
+        if not isinstance(self._data, Spilled):
             with suppress(OSError):
-                self._data = Spilled(bytes(self._data))
+                self._data = Spilled(self.read_all())
 
     def share(self) -> None:
         """Let a small file that is not in use share its memory with equal ones, such as those of all empty B-trees."""

@@ -9,10 +9,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import ctypes
 import mmap
 import os
 import threading
 from collections.abc import Awaitable, Callable
+from functools import cache
 from pathlib import Path
 from typing import Any, Protocol, runtime_checkable
 
@@ -45,6 +47,11 @@ class Uncached(Protocol):
     def drop_cache(self, offset: int = 0, length: int = 0) -> None:
         """Make the next reads of a range (0: to the end) come from the disk. Best effort: pages still dirty stay."""
         ...
+
+
+@cache
+def _libc() -> ctypes.CDLL:
+    return ctypes.PyDLL(None)
 
 
 def sync_directory(path: Path) -> None:
@@ -89,11 +96,14 @@ class _RealFile:
                     os.posix_fadvise(self._fd, edge - edge % FOLIO_BYTES, FOLIO_BYTES, os.POSIX_FADV_DONTNEED)
 
     def _may_be_cached(self, offset: int) -> bool:
-        try:
-            os.preadv(self._fd, [bytearray(1)], offset, os.RWF_NOWAIT)
-        except OSError as error:
-            return not isinstance(error, BlockingIOError)
-        return True
+        """Ask ``mincore`` about one page. A read with ``RWF_NOWAIT`` would fetch it and its neighbours again."""
+        resident = ctypes.c_ubyte(1)
+        with (
+            contextlib.suppress(OSError, ValueError),
+            mmap.mmap(self._fd, 1, access=mmap.ACCESS_COPY, offset=offset) as page,
+        ):
+            _libc().mincore(ctypes.byref(ctypes.c_char.from_buffer(page)), ctypes.c_size_t(1), ctypes.byref(resident))
+        return bool(resident.value & 1)
 
     def close(self) -> None:
         if self._fd >= 0:

@@ -258,6 +258,7 @@ class MemoryPageFile:
         self._content = content
         self._life = disk.life
         self._failed = False
+        self._spill_if_large()
 
     def read(self, offset: int, length: int) -> bytes:
         self._disk.check(self._life, writing=False)
@@ -281,6 +282,9 @@ class MemoryPageFile:
             self._content.lose(len(self._content.pending))
             raise DiskFailed("fdatasync failed: injected")
         self._disk.count_sync(self._content.sync(len(self._content.pending)))
+        self._spill_if_large()
+
+    def _spill_if_large(self) -> None:
         if self._content.size > self._disk.spill_bytes:
             self._content.spill()
 

@@ -103,3 +103,12 @@ def test_an_evicted_page_comes_from_the_disk_also_out_of_a_large_folio(volume):
         file.drop_cache(5 * 4096, 4096)
         assert file.read(5 * 4096, 4096) == b"x" * 4096
         assert resource.getrusage(resource.RUSAGE_THREAD).ru_inblock > blocks
+
+
+def test_evicting_a_page_leaves_its_neighbours_cached(volume):
+    with closing(RealPageFiles(volume / "pages").open("file", create=True)) as file:
+        for page in range(8):
+            file.write(page * 4096, b"x" * 4096)
+        file.sync()
+        file.drop_cache(5 * 4096, 4096)
+        assert [page for page in range(8) if not file._may_be_cached(page * 4096)] == [5]

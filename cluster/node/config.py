@@ -138,7 +138,7 @@ class Limits(msgspec.Struct, frozen=True):
     region_queue_keys: int = 4096
     region_delivery_items: int = 256
     """Changed keys that are queued in memory for another region, and items in one message to it."""
-    sort_run_bytes: int = 48 << 20
+    sort_run_bytes: int = 24 << 20
     """Rows that a restore or a snapshot sorts in memory."""
     verify_factor: int = 60
     """Idle replicas, the archive and other regions are compared after so many of the scrub's intervals."""

@@ -12,18 +12,22 @@ import signal
 import sys
 import time
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, cast
 
 from cluster.core.partition.budget import PAGE_SHARE
 from cluster.node.config import NodeConfig, load
 from cluster.node.metrics import NodeMetrics
 from cluster.node.process import Node
-from cluster.real.memory import keep_heap_small
+from cluster.real.memory import keep_heap_small, release_memory
 from cluster.real.open_files import raise_open_files_limit
 from cluster.real.scheduling import BatchScheduling
 from cluster.real.world import RealWorld
 
+if TYPE_CHECKING:
+    from cluster.node.storage.node import StorageNode
+
 USAGE_ERROR = 2
+COLLECT_AFTER_S = 20.0
 GC_YOUNG_MAX = 20_000
 """New objects before the collector looks for cycles among them; Python's own 700 is a few requests."""
 
@@ -65,6 +69,16 @@ async def start(node: Node) -> None:
     await node.run()
 
 
+async def collect_removed_replicas(node: StorageNode) -> None:
+    """A removed replica is cyclic garbage that holds megabytes of log, and full collections hardly ever come due."""
+    removed = asyncio.Event()
+    node.host.on_gone.append(lambda group: removed.set())
+    while await removed.wait():
+        removed.clear()
+        await asyncio.sleep(COLLECT_AFTER_S)
+        release_memory()
+
+
 async def serve(config: NodeConfig) -> None:
     """Run a node until SIGTERM."""
     world = RealWorld(config)
@@ -77,6 +91,7 @@ async def serve(config: NodeConfig) -> None:
         # For the whole process, and so not for simulated nodes, which share one.
         apsw.soft_heap_limit(int(config.limits.memory_bytes * PAGE_SHARE))
         keep_heap_small()
+        world.spawn(collect_removed_replicas(cast("StorageNode", node.role)), "collect")
     stopped = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
     # A signal that is ignored by default: it may come while the node starts.

@@ -22,10 +22,11 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import lru_cache
 from itertools import pairwise
 from typing import Any, Final
 
-from cluster.core.paxos import causes
+from cluster.core.paxos import causes, configuration
 from cluster.core.paxos.ballot import NO_BALLOT, Ballot
 from cluster.core.paxos.configuration import LOG_REPLICAS_FROM, Configuration, Member
 from cluster.core.paxos.group import Role
@@ -77,6 +78,7 @@ PROPERTIES: Final[dict[str, str]] = {
 """What is looked at, in words."""
 
 
+_decoded = lru_cache(maxsize=1024)(configuration.decode)
 _LEADER: Final = Role.LEADER
 _VOTES: Final = (AcceptReply, Promise)
 _DOUBTS: Final = (causes.SILENT, causes.LEFT, causes.GONE, causes.LEADERLESS)
@@ -373,11 +375,11 @@ class Invariants:
                 view.truth.take(pending.popleft()[1])
 
     def _configured(self, view: _View, state: Any) -> None:
-        view.config = state.log.config
-        for slot, config in ((state.log.base_slot, state.log.base_config), *state.log._configs):
+        log, view.config = state.log, state.log.config
+        configs = {log.base_slot: log.base_config} | {slot: _decoded(log.entry(slot).payload) for slot in log._configs}
+        for slot, config in configs.items():
             view.group.configs.setdefault(config, slot)
-        chain = [state.log.base_config, *(config for _, config in state.log._configs)]
-        for old, new in pairwise(chain):
+        for old, new in pairwise(configs.values()):
             if old.voters and not _intersect(old, new):
                 text = f"{_names(old.voting())} and {_names(new.voting())} follow each other in the log of {view.where}"
                 self.fail(OVERLAP, text, view)

@@ -466,7 +466,17 @@ class Wal:
             except DiskFailed as error:
                 self._die(error)
                 raise
+            self._forget_ended_chains()
         return count
+
+    def _forget_ended_chains(self) -> None:
+        """Each log replica has a chain of its own, so faults would add to them without end."""
+        written = {group for segment in self._segments for group in segment.slots}
+        self._chains = {
+            group: chain
+            for group, chain in self._chains.items()
+            if group in written or chain.begins or chain.slot_max != UNTOUCHED
+        }
 
     # --- durable marks ---
 

@@ -4,7 +4,7 @@ from math import inf
 
 import pytest
 
-from cluster.core.partition.budget import fair_limit
+from cluster.core.partition.budget import fair_limit, tail_limits
 from cluster.core.partition.retention import STALLED_S, Hold, LogRetention, SnapshotHolds
 
 
@@ -49,3 +49,8 @@ def test_what_is_kept_of_100_entries(checkpoint, holds, allowed, trimmable):
 @pytest.mark.parametrize(("sizes", "limit"), [([], inf), ([10, 90], inf), ([10, 50, 500], 45), ([200] * 4, 25)])
 def test_only_the_largest_replicas_give_up_memory(sizes, limit):
     assert fair_limit(sizes, 100) == limit
+
+
+def test_many_idle_logs_leave_a_busy_one_half_of_the_budget():
+    busy, *idle = tail_limits([100] * 50, [7] + [0] * 49, 100)
+    assert (busy, set(idle)) == (51, {1})

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from math import inf
 from typing import Final
 
@@ -21,3 +21,10 @@ def fair_limit(sizes: Iterable[int], budget: float) -> float:
     while left and left[-1] * len(left) <= budget:
         budget -= left.pop()
     return budget / len(left) if left else inf
+
+
+def tail_limits(sizes: Sequence[int], recent: Sequence[int], budget: float) -> list[float]:
+    """A limit for each log's tail. Half of the budget is divided fairly, and half by the bytes written recently.
+    Otherwise the old entries of many idle logs would leave a busy one too short for a follower that pauses."""
+    fair, written = fair_limit(sizes, budget / 2), max(1, sum(recent))
+    return [fair + budget / 2 * size / written for size in recent]

@@ -39,9 +39,12 @@ class LogRetention:
         self._allowed: float = inf
         self.bytes = 0
         """The size of the applied log."""
+        self.recent_bytes = 0
+        """Applied since the last :meth:`limit_tail`."""
 
     def applied(self, slot: int, size: int) -> None:
         self.bytes += size
+        self.recent_bytes += size
         self._open = slot, self._open[1] + size
         if self._open[1] >= min(self._step_bytes, self._allowed / 4):
             self._close_step()
@@ -52,7 +55,7 @@ class LogRetention:
 
     def limit_tail(self, allowed_bytes: float) -> None:
         """Keep a shorter tail than usual, because the node's replicas together exceed its memory budget."""
-        self._allowed = allowed_bytes
+        self._allowed, self.recent_bytes = allowed_bytes, 0
         if self._open[1] > allowed_bytes:
             self._close_step()
 

@@ -5,6 +5,7 @@ Everything at or below the base was decided and trimmed; of it only the base's b
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 
 from cluster.core.paxos import configuration
@@ -35,8 +36,9 @@ class Log:
         self.base_config = base_config
         self.last_slot = base_slot
         self._entries.clear()
-        self._configs: list[tuple[int, Configuration]] = []
-        self._note_config()
+        self._configs: list[int] = []
+        """Their slots only: a decoded configuration takes several times the memory of its entry."""
+        self.config_slot, self.config = base_slot, base_config
 
     @property
     def last_ballot(self) -> Ballot:
@@ -62,12 +64,10 @@ class Log:
 
     def config_at(self, slot: int) -> Configuration:
         """The newest configuration at or below a slot."""
-        found = self.base_config
-        for at, config in self._configs:
-            if at > slot:
-                break
-            found = config
-        return found
+        if slot >= self.config_slot:
+            return self.config
+        count = bisect_right(self._configs, slot)
+        return configuration.decode(self.entry(self._configs[count - 1]).payload) if count else self.base_config
 
     def slice(self, first: int, last: int) -> list[Entry]:
         """Entries ``first .. last``, both included; they must be there."""
@@ -93,8 +93,8 @@ class Log:
         self._entries.append(entry)
         self.last_slot = entry.slot
         if entry.kind == CONFIG:
-            self._configs.append((entry.slot, configuration.decode(entry.payload)))
-            self._note_config()
+            self._configs.append(entry.slot)
+            self.config_slot, self.config = entry.slot, configuration.decode(entry.payload)
 
     def truncate(self, first: int) -> None:
         """Drop the log entries from slot ``first`` on."""
@@ -104,9 +104,10 @@ class Log:
             return
         del self._entries[first - self.base_slot - 1 :]
         self.last_slot = first - 1
-        if self._configs and self._configs[-1][0] >= first:
-            self._configs = [(slot, config) for slot, config in self._configs if slot < first]
-            self._note_config()
+        if self.config_slot >= first:
+            del self._configs[bisect_left(self._configs, first) :]
+            self.config = self.config_at(self.last_slot)
+            self.config_slot = self._configs[-1] if self._configs else self.base_slot
 
     def trim(self, slot: int) -> None:
         """Drop everything up to ``slot``, which becomes the base."""
@@ -115,8 +116,8 @@ class Log:
         ballot, config = self.ballot_at(slot), self.config_at(slot)
         del self._entries[: slot - self.base_slot]
         self.base_slot, self.base_ballot, self.base_config = slot, ballot, config
-        self._configs = [(at, config) for at, config in self._configs if at > slot]
-        self._note_config()
+        del self._configs[: bisect_right(self._configs, slot)]
+        self.config_slot = max(self.config_slot, slot)
 
     def install(self, slot: int, config: Configuration, ballot: Ballot) -> None:
         """Restart the log above a snapshot at ``slot``. If the entry there matches the snapshot, later entries are
@@ -130,9 +131,6 @@ class Log:
     def records(self) -> Iterable[Accepted]:
         """The write-ahead log records from which this log's entries can be restored."""
         return (Accepted(entry) for entry in self._entries)
-
-    def _note_config(self) -> None:
-        self.config_slot, self.config = self._configs[-1] if self._configs else (self.base_slot, self.base_config)
 
 
 def weight(entries: Sequence[Entry]) -> int:

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from cluster.core.partition.budget import TAIL_SHARE, UNCHECKPOINTED_SHARE, fair_limit
+from cluster.core.partition.budget import TAIL_SHARE, UNCHECKPOINTED_SHARE, tail_limits
 from cluster.core.partition.memtable import Memtable, MergedRange, size_of
 from cluster.core.paxos.messages import Snapshot
 from cluster.core.ranges import Row
@@ -276,15 +276,20 @@ class Trees:
                 continue
             segment, self._flushed_bytes = newest, 0
             self._checkpointed_at = written
-            tail = fair_limit((it.retention.bytes for it in self._replicas.values()), limits.memory_bytes * TAIL_SHARE)
+            self._limit_tails()
             for replica in list(self._replicas.values()):
-                replica.retention.limit_tail(tail)
                 await self.checkpoint(replica)
                 if self._is_behind() and self._replicas:  # a round over hundreds of B-trees takes seconds
                     self._flushed_bytes = 0
                     await self.checkpoint(max(self._replicas.values(), key=lambda it: it.retention.bytes))
             # Every segment begins with a statement of each replica in full: nothing older is needed.
             await self._wal.trim(lambda group: None)
+
+    def _limit_tails(self) -> None:
+        logs, budget = [it.retention for it in self._replicas.values()], self._limits.memory_bytes * TAIL_SHARE
+        limits = tail_limits([it.bytes for it in logs], [it.recent_bytes for it in logs], budget)
+        for log, limit in zip(logs, limits, strict=True):
+            log.limit_tail(limit)
 
     async def checkpoint(self, replica: Replica) -> None:
         """Make the B-tree durable, verify it, and trim the group's log below it."""

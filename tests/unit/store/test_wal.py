@@ -257,6 +257,25 @@ def test_trim_keeps_what_is_needed_and_whatever_has_no_durable_restatement() -> 
     run(main())
 
 
+def test_a_group_is_forgotten_with_its_last_segment_and_may_return():
+    async def main():
+        node = Node()
+        wal, _ = node.open()
+        wal.restate_with(lambda: [("stays", b"state")])
+        wal.append("gone", 0, b"old")
+        await wal.sync()
+        await wal.renew()
+        assert list(wal._chains) == ["stays"]
+        wal.begin("gone")
+        wal.append("gone", 0, b"new")
+        await wal.sync()
+        node.disk.crash()
+        _, recovery = node.open()
+        assert (recovery.damage, [it.body for it in recovery.by_group()["gone"]]) == ([], [b"new"])
+
+    run(main())
+
+
 def test_a_group_that_begins_anew_voids_its_earlier_records() -> None:
     async def main() -> None:
         node = Node()

@@ -18,7 +18,7 @@ from cluster.core.partition.memtable import Write
 from cluster.node.storage.backups.archived_log import Page
 from cluster.node.storage.backups.workbench import Workbench
 
-PART_BYTES = 512 << 10
+PART_BYTES = 256 << 10
 ROW_OVERHEAD_BYTES = 150
 
 Run = AsyncIterator[Sequence[Write]]
@@ -42,10 +42,8 @@ class WriteSorter:
         for key, image in writes:
             self._bytes += _weight(key, image) - (_weight(key, latest[key]) if key in latest else 0)
             latest[key] = image
-        if (
-            self._bytes > self._bench.partitions.config.limits.sort_run_bytes
-            and self._bench.partitions.format >= SORTED_RUNS
-        ):
+        node = self._bench.partitions
+        if self._bytes > node.config.limits.sort_run_bytes and node.format >= SORTED_RUNS:
             self._stored.append(dict([await self._store(part) async for part in self._from_memory()]))
 
     def runs(self) -> list[Run]:

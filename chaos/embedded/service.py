@@ -61,7 +61,7 @@ DROPS_PER_COLLECTION: Final = 192
 """A removed replica leaves tens of kilobytes of cyclic garbage, and automatic collections are rare here
 (:mod:`cluster.sim.collector`)."""
 COLLECT_AFTER_S: Final = 3.0
-"""By then reports and the archiver have let go of those replicas."""
+"""Until a second collection, for the replicas that reports and the archiver still held at the first."""
 LIMITS: Final = Limits(
     log_segment_bytes=2 << 20, checkpoint_log_bytes=1 << 20, tail_step_bytes=64 << 10, tail_steps=8,
     checkpoint_s=1.0, flush_bytes=1 << 20, cache_bytes=2 << 20, open_trees=32,
@@ -253,6 +253,7 @@ class Service:
             self._drops += event["event"] == "replica-destroyed"
         if self._drops >= DROPS_PER_COLLECTION:
             self._drops = 0
+            release_memory()
             self.sim.loop.call_later(COLLECT_AFTER_S, release_memory, context=self.sim.loop.harness)
         for node, said in lines.items():
             with contextlib.suppress(OSError), self.record.events_of(node).open("ab") as file:

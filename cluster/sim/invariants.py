@@ -22,11 +22,10 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from functools import lru_cache
 from itertools import pairwise
 from typing import Any, Final
 
-from cluster.core.paxos import causes, configuration
+from cluster.core.paxos import causes
 from cluster.core.paxos.ballot import NO_BALLOT, Ballot
 from cluster.core.paxos.configuration import LOG_REPLICAS_FROM, Configuration, Member
 from cluster.core.paxos.group import Role
@@ -40,7 +39,7 @@ from cluster.node.replicas.replica import Replica
 from cluster.sim.decisions import Decisions, stamp_of
 from cluster.sim.simulation import Simulation
 from cluster.sim.splits import Succession
-from cluster.sim.truth import DurableLog, Truth
+from cluster.sim.truth import DurableLog, Truth, configurations
 
 ONE_LEADER: Final = "one-leader-per-ballot"
 ONE_VALUE: Final = "one-value-per-slot"
@@ -78,7 +77,6 @@ PROPERTIES: Final[dict[str, str]] = {
 """What is looked at, in words."""
 
 
-_decoded = lru_cache(maxsize=1024)(configuration.decode)
 _LEADER: Final = Role.LEADER
 _VOTES: Final = (AcceptReply, Promise)
 _DOUBTS: Final = (causes.SILENT, causes.LEFT, causes.GONE, causes.LEADERLESS)
@@ -375,8 +373,7 @@ class Invariants:
                 view.truth.take(pending.popleft()[1])
 
     def _configured(self, view: _View, state: Any) -> None:
-        log, view.config = state.log, state.log.config
-        configs = {log.base_slot: log.base_config} | {slot: _decoded(log.entry(slot).payload) for slot in log._configs}
+        view.config, configs = state.log.config, configurations(state.log)
         for slot, config in configs.items():
             view.group.configs.setdefault(config, slot)
         for old, new in pairwise(configs.values()):

@@ -7,13 +7,22 @@ from __future__ import annotations
 
 from collections import deque
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Any
 
 from cluster.core.paxos.ballot import NO_BALLOT, Ballot
+from cluster.core.paxos.configuration import Configuration, decode
 from cluster.core.paxos.log import Log
 from cluster.core.paxos.messages import Accepted, Installed, Promised, Record
 from cluster.core.probes import Step, intercept
 from cluster.store.wal import Wal
+
+_decoded = lru_cache(maxsize=1024)(decode)
+
+
+def configurations(log: Log) -> dict[int, Configuration]:
+    """All that a log holds, by slot, oldest first."""
+    return {log.base_slot: log.base_config} | {slot: _decoded(log.entry(slot).payload) for slot in log._configs}
 
 
 @dataclass(slots=True)

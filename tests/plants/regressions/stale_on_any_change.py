@@ -12,6 +12,9 @@ class _Hopeful(Routes):
     def unavailable(self) -> bool:
         return False
 
+    def _changed_until(self, version: int) -> None:
+        return None
+
 
 def install(node: Node) -> None:
     if isinstance(node.role, Router):

@@ -103,7 +103,7 @@ def test_a_client_of_a_router_that_came_back_is_another_writer() -> None:
 def test_transactions_and_plain_writes_meet_on_the_same_items() -> None:
     """Two conditional puts are one step for everybody: both or neither, and what a refused one was shown was there."""
     scenario = msgspec.structs.replace(
-        TRANSACTIONS, clients=2, rate=60.0, pairs=0.5, ops={"put": 0.2, "cput": 0.3, "update": 0.2, "get": 0.3}
+        TRANSACTIONS, clients=2, rate=120.0, pairs=0.5, ops={"put": 0.2, "cput": 0.3, "update": 0.2, "get": 0.3}
     )
     outcomes: Counter[tuple[str, str, str | None]] = Counter()
 

@@ -13,7 +13,7 @@ iterate over sets), and so is ``loop.time()``: deadlines go through the World, w
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 T = TypeVar("T")
@@ -188,8 +188,9 @@ class ObjectFiles(Protocol):
         """Remove an object durably; a missing key is not an error."""
         ...
 
-    def list(self, prefix: str) -> list[StoredObject]:
-        """Every object whose key begins with ``prefix``, in the order of the keys' UTF-8."""
+    def list(self, prefix: str, after: str = "", *, continued: bool = False) -> Iterator[StoredObject]:
+        """Lazily, in key order, the objects whose keys begin with ``prefix`` and are greater than ``after``.
+        A listing that is ``continued`` may miss what was put since its first page."""
         ...
 
 

@@ -93,9 +93,12 @@ class ObjectStoreNode:
                 return s3.empty_answer(204, keep_alive=keep_alive)
             case "list":
                 assert ask.listing is not None
-                under = f"{self._bucket}/"
-                objects = await offload(files.list, under + ask.listing.prefix)
-                listed = [one._replace(key=one.key.removeprefix(under)) for one in objects]
-                return s3.listing_answer(self._bucket, ask.listing, listed, keep_alive=keep_alive)
+                return await offload(self._list, ask.listing, keep_alive)
             case _:
                 return s3.empty_answer(200, keep_alive=keep_alive)
+
+    def _list(self, listing: s3.Listing, keep_alive: bool) -> bytes:
+        under = f"{self._bucket}/"
+        objects = self._files.list(under + listing.prefix, under + listing.after, continued=listing.continued)
+        listed = (one._replace(key=one.key.removeprefix(under)) for one in objects)
+        return s3.listing_answer(self._bucket, listing, listed, keep_alive=keep_alive)

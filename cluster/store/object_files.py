@@ -11,10 +11,16 @@ import contextlib
 import itertools
 import os
 import shutil
+import threading
+from bisect import bisect_left
+from collections.abc import Iterator
 from pathlib import Path
 
 from cluster.store.files import sync_directory, write_all
 from cluster.world import DiskFailed, StoredObject
+
+CACHED_FROM_NAMES = 2000
+CACHED_DIRECTORIES = 4
 
 
 class DiskObjects:
@@ -29,6 +35,7 @@ class DiskObjects:
             directory.mkdir(parents=True, exist_ok=True)
         sync_directory(data)
         self._numbers = itertools.count()
+        self._names = _SortedNames()
         self._durable = {self._root}
         """Directories whose own names are known to be on the disk."""
 
@@ -89,30 +96,52 @@ class DiskObjects:
         except OSError as error:
             raise DiskFailed(f"{key}: cannot be removed: {error.strerror or error}") from error
 
-    def list(self, prefix: str) -> list[StoredObject]:
-        root = os.fspath(self._root)
-        found: list[StoredObject] = []
-        pending = [prefix.rpartition("/")[0]]
-        if not _stays(pending[0]):
-            return []
+    def list(self, prefix: str, after: str = "", *, continued: bool = False) -> Iterator[StoredObject]:
+        directory, slash, start = prefix.rpartition("/")
         try:
-            while pending:
-                below = pending.pop()
-                with (
-                    contextlib.suppress(FileNotFoundError, NotADirectoryError),
-                    os.scandir(f"{root}/{below}") as entries,
-                ):
-                    for entry in entries:
-                        key = f"{below}/{entry.name}" if below else entry.name
-                        if entry.is_dir(follow_symlinks=False):
-                            pending += [key] if f"{key}/".startswith(prefix) or prefix.startswith(f"{key}/") else []
-                        elif key.startswith(prefix):
-                            with contextlib.suppress(FileNotFoundError):  # just removed; the others are still there
-                                about = entry.stat(follow_symlinks=False)
-                                found.append(StoredObject(key, about.st_size, about.st_mtime))
+            if _stays(directory):
+                yield from self._walk(directory + slash, start, after, continued)
         except OSError as error:
             raise DiskFailed(f"{prefix}: cannot be listed: {error.strerror or error}") from error
-        return sorted(found, key=lambda one: one.key.encode())
+
+    def _walk(self, directory: str, start: str, after: str, continued: bool) -> Iterator[StoredObject]:
+        """The objects after a key, among and below the entries of ``directory`` whose names begin with ``start``."""
+        inside = after.startswith(directory)
+        if after > directory and not inside:
+            return
+        names = self._names.of(f"{self._root}/{directory}", cached=continued and inside)
+        first = after.removeprefix(directory).partition("/")[0] if inside else ""
+        for at in range(bisect_left(names, max(start, first)), len(names)):
+            if not names[at].startswith(start):
+                return
+            if (key := directory + names[at]).endswith("/"):
+                yield from self._walk(key, "", after, continued)
+            elif key > after:
+                with contextlib.suppress(FileNotFoundError):  # just removed; the others are still there
+                    about = (self._root / key).lstat()
+                    yield StoredObject(key, about.st_size, about.st_mtime)
+
+
+class _SortedNames:
+    """Directory entries in key order. Large directories are cached, or each page of a listing would read them whole."""
+
+    def __init__(self) -> None:
+        self._cache: dict[str, list[str]] = {}
+        self._lock = threading.Lock()  # held while reading, so that an older result never replaces a newer one
+
+    def of(self, path: str, *, cached: bool) -> list[str]:
+        """Subdirectories end with a slash. With ``cached``, the result of the latest read will do."""
+        with self._lock:
+            names = self._cache.pop(path, [])
+            if not (cached and names):
+                names = []
+                with contextlib.suppress(FileNotFoundError, NotADirectoryError), os.scandir(path) as entries:
+                    names = sorted(f"{it.name}/" if it.is_dir(follow_symlinks=False) else it.name for it in entries)
+            if len(names) >= CACHED_FROM_NAMES:
+                self._cache[path] = names
+            if len(self._cache) > CACHED_DIRECTORIES:
+                del self._cache[next(iter(self._cache))]
+            return names
 
 
 def _link(aside: Path, path: Path) -> bool:

@@ -14,7 +14,7 @@ import base64
 import hashlib
 import hmac
 import zlib
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from email.utils import formatdate
 from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import parse_qsl, quote, unquote
@@ -82,6 +82,7 @@ class Listing(NamedTuple):
     keys_max: int
     encoded: bool
     """Whether keys are percent-encoded in the answer, so that any can be told in XML."""
+    continued: bool = False
 
 
 class S3Request(NamedTuple):
@@ -214,7 +215,8 @@ def _listing(parameters: Mapping[str, str]) -> Listing:
     except ValueError:
         raise S3Refusal(400, "InvalidArgument", "The continuation token is none of ours.") from None
     encoded = parameters.get("encoding-type") == "url"
-    return Listing(parameters.get("prefix", ""), delimiter, after, min(int(asked[:9]), PAGE_KEYS), encoded)
+    keys_max = min(int(asked[:9]), PAGE_KEYS)
+    return Listing(parameters.get("prefix", ""), delimiter, after, keys_max, encoded, token is not None)
 
 
 # --- answers ----------------------------------------------------------------------------------------------------------
@@ -280,8 +282,8 @@ def buckets_answer(buckets: Iterable[str], *, keep_alive: bool) -> bytes:
     return response(200, {"Content-Type": "application/xml"}, body, keep_alive=keep_alive)
 
 
-def listing_answer(bucket: str, listing: Listing, objects: Sequence[StoredObject], *, keep_alive: bool) -> bytes:
-    """Encode one ListObjectsV2 page. ``objects`` are all those with the prefix, in UTF-8 key order."""
+def listing_answer(bucket: str, listing: Listing, objects: Iterable[StoredObject], *, keep_alive: bool) -> bytes:
+    """Encode one ListObjectsV2 page. ``objects`` have the prefix, are in key order, and are consumed as needed."""
     rows, folded, last, more = _page(listing, objects)
     tell = (lambda text: quote(text, safe="/")) if listing.encoded else escape
     token = base64.urlsafe_b64encode(last.encode()).decode() if more else ""
@@ -302,7 +304,7 @@ def listing_answer(bucket: str, listing: Listing, objects: Sequence[StoredObject
     return response(200, {"Content-Type": "application/xml"}, body, keep_alive=keep_alive)
 
 
-def _page(listing: Listing, objects: Sequence[StoredObject]) -> tuple[list[StoredObject], list[str], str, bool]:
+def _page(listing: Listing, objects: Iterable[StoredObject]) -> tuple[list[StoredObject], list[str], str, bool]:
     """The objects and the common prefixes of this page, where it ends, and whether there is more."""
     rows: list[StoredObject] = []
     folded: list[str] = []
@@ -312,7 +314,7 @@ def _page(listing: Listing, objects: Sequence[StoredObject]) -> tuple[list[Store
             one.key[len(listing.prefix) :].partition(listing.delimiter) if listing.delimiter else ("", "", "")
         )
         prefix = listing.prefix + head + mark if mark else ""
-        if not _after(one.key, listing.after) or (prefix and listing.after.startswith(prefix)):
+        if one.key <= listing.after or (prefix and listing.after.startswith(prefix)):
             continue
         if folded and prefix == folded[-1]:
             last = one.key
@@ -325,10 +327,6 @@ def _page(listing: Listing, objects: Sequence[StoredObject]) -> tuple[list[Store
             rows.append(one)
         last = one.key
     return rows, folded, last, False
-
-
-def _after(key: str, other: str) -> bool:
-    return key.encode() > other.encode()
 
 
 def _iso(at_s: float) -> str:

@@ -8,6 +8,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
+from itertools import islice, product
 from pathlib import Path
 
 import pytest
@@ -59,7 +60,7 @@ def test_objects_are_put_got_listed_and_removed(files: DiskObjects, tmp_path: Pa
     ]  # fmt: skip
     assert [one.key for one in files.list("b/c/1")] == ["b/c/1.log", "b/c/10.log"]
     assert [one.key for one in files.list("b/c")] == ["b/c-2/1.log", "b/c/1.log", "b/c/10.log"]
-    assert files.list("b/nothing/") == files.list("b/c/1.log/") == []
+    assert [*files.list("b/nothing/"), *files.list("b/c/1.log/")] == []
     assert files.get("b/c") is None
     files.remove("b/c/1.log")
     files.remove("b/c/1.log")
@@ -179,3 +180,29 @@ def test_a_removal_during_a_listing_hides_no_other_object(tmp_path: Path, monkey
     with monkeypatch.context() as patch:
         patch.setattr(os, "scandir", lambda path: nullcontext(entries))
         assert [one.key for one in files.list("t/")] == ["t/b", "t/c"]
+
+
+def test_a_listing_may_start_after_any_key(files):
+    keys = ["a-", "a/a", "a/b-/a", "a/b/a", "a/b/b", "a/b0", "a0/a", "b", "é/a"]
+    for key in keys:
+        files.put(key, b"")
+    starts = {key[:length] + end for key in keys for length in range(7) for end in ("", "z")}
+    for prefix, after in product(starts, starts):
+        expected = [key for key in keys if key.startswith(prefix) and key > after]
+        assert [one.key for one in files.list(prefix, after)] == expected, (prefix, after)
+
+
+def test_a_listing_in_pages_reads_each_large_directory_once(files, monkeypatch):
+    keys = [f"{group}/{number:02}" for group in "abc" for number in range(20)]
+    for key in keys:
+        files.put(key, b"")
+    read, scandir = [], os.scandir
+    monkeypatch.setattr(object_files, "CACHED_FROM_NAMES", 3)
+    monkeypatch.setattr(os, "scandir", lambda path: read.append(Path(path).name) or scandir(path))
+    listed = [next(files.list("")).key]
+    assert read == ["objects", "a"]
+    while page := [one.key for one in islice(files.list("", listed[-1], continued=True), 7)]:
+        listed += page
+    assert (listed, read) == (keys, ["objects", "a", "b", "c"])
+    files.put("c/new", b"")
+    assert [one.key for one in files.list("", keys[-1])] == ["c/new"]

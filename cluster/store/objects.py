@@ -34,6 +34,8 @@ class RequestLimits(NamedTuple):
 
 ARCHIVING = RequestLimits(2, 8, 0)
 """A node retries by itself, and must know of each failure."""
+RECOVERING = RequestLimits(5, 60, 3)
+"""A recovery reads the whole archive, and one slow answer must not end it."""
 COPYING = RequestLimits(30, 3600, 5)
 """For a user's files, which may be large and far away."""
 

@@ -251,8 +251,9 @@ def look(made: runtime.Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
     """List what can be recovered from the archive. Raises :class:`InputError` (no catalog), :class:`PlatformError`."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.node.inventory import NothingArchived, take_inventory
+    from cluster.store.objects import RECOVERING
 
-    reader = reader_of(made)
+    reader = reader_of(made, RECOVERING)
     if reader is None:
         raise InputError(
             f"cluster {made.id} has no archive that can be read", hint="There is nothing to recover it from."
@@ -322,9 +323,11 @@ def follow(control: Control, admins: Sequence[str], tell: Tell) -> None:
         if not told["awaited"] and not waiting:
             return
         done = sum(group["position"] for group in groups)
-        tell("restoring, by log position", done, sum(group["upto"] for group in groups))
-        if (done, waiting) != before:
-            before, moved_at = (done, waiting), time.monotonic()
+        # A snapshot is one step in the archived log, and may take minutes. Earlier releases do not report "written".
+        written = sum(group.get("written", 0) for group in groups if not group["done"] and not group["problem"])
+        tell(f"restoring: {written:,} batches written, log position", done, sum(group["upto"] for group in groups))
+        if (done, written, waiting) != before:
+            before, moved_at = (done, written, waiting), time.monotonic()
         elif time.monotonic() - moved_at > STALLED_S:
             problems = [f"{group['group']}: {group['problem']}" for group in groups if group["problem"]]
             raise PlatformError(

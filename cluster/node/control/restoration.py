@@ -214,7 +214,9 @@ class Restoration:
             if group.source is not None and table is not None:
                 known = self._groups.get(group.group, Restored())
                 upto, done = group.source.length, known.done or table.status != RESTORING
+                leader = self._state.fleet.leading(group.group)
                 shown.append({"table": group.table, "group": group.group, "upto": upto, "done": done,
+                              "written": leader[1].applied if leader else 0,
                               "position": upto if done else known.position, "problem": known.problem})  # fmt: skip
         tables = {table.name: table.status for table in catalog.tables.values()}
         return {"awaited": False, "tables": tables, "groups": shown}

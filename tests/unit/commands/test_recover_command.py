@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from io import StringIO
 from types import SimpleNamespace
 from typing import Any
@@ -9,7 +10,7 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from blackstart.errors import InputError
+from blackstart.errors import InputError, PlatformError
 from chaos.commands.cluster import recover
 from chaos.commands.cluster.recover import CONTROL, STORAGE
 from cluster.core.archive import ORIGIN, ChainOwner, seal
@@ -164,3 +165,21 @@ def test_it_says_up_to_which_second_and_what_may_not_fit_together() -> None:
     said = recover.doubts(inventory()._replace(torn=[torn], unknown=["later"]))
     assert said[0] == "transaction r1 was carried out, but the archive ends before it wrote 2 items of music"
     assert "table later was made after the last archived catalog" in said[1]
+
+
+@pytest.mark.parametrize(
+    ("per_minute", "problem", "stalls"), [(500, "", False), (0, "", True), (500, "a part is missing", True)]
+)
+def test_a_large_snapshot_is_waited_for_while_it_is_being_written(monkeypatch, per_minute, problem, stalls):
+    minutes = []
+
+    def progress(*_):
+        group = {"group": "g-1", "upto": 9, "position": 0, "done": False, "problem": problem}
+        groups = [group | {"written": per_minute * len(minutes)}]
+        return {"awaited": False, "groups": groups, "tables": {"music": "RESTORING" if len(minutes) < 9 else "ACTIVE"}}
+
+    monkeypatch.setattr(recover, "ask", progress)
+    monkeypatch.setattr(recover, "time", SimpleNamespace(sleep=minutes.append, monotonic=lambda: 60 * len(minutes)))
+    with pytest.raises(PlatformError, match="no further: music") if stalls else nullcontext():
+        recover.follow(None, [], lambda *_: None)
+    assert len(minutes) == (2 if stalls else 9)

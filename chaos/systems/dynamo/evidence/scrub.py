@@ -31,7 +31,7 @@ from cluster.node.storage.scrub_service import as_event
 from cluster.runtime.base import Cluster
 from cluster.runtime.embedded import EmbeddedCluster
 from cluster.runtime.state import archive_of
-from cluster.store.objects import Objects
+from cluster.store.objects import ARCHIVING, Objects, RequestLimits
 from reports.rundir import Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubReplica
 
 ARCHIVED_WAIT_S = 45.0
@@ -116,7 +116,7 @@ class ControlCalls:
         return time.monotonic()
 
 
-def reader_of(cluster: Cluster) -> Objects | None:
+def reader_of(cluster: Cluster, limits: RequestLimits = ARCHIVING) -> Objects | None:
     """A client for the cluster's archive; None if the host cannot reach one. An embedded cluster's addresses are
     fictitious and may belong to unrelated hosts, so they must not be contacted."""
     if isinstance(cluster, EmbeddedCluster):
@@ -125,7 +125,7 @@ def reader_of(cluster: Cluster) -> Objects | None:
     if where is None:
         return None
     keys = {name: where.get(name, "") for name in ("access_key", "secret_key", "token", "proxy")}
-    return Objects(where["url"], region=where.get("region") or cluster.region, **keys)
+    return Objects(where["url"], region=where.get("region") or cluster.region, limits=limits, **keys)
 
 
 def scrub_reader_of(cluster: Cluster) -> ArchiveReader | None:

@@ -104,12 +104,21 @@ class Scale:
         return sum(file.read_text().count(f'"event":"{event}"') for file in files)
 
     def drain(self) -> None:
-        node, _ = self._follower()
+        self._empty(self._follower()[0])
+
+    def move(self) -> None:
+        """A leader's replica moves. Balancing alone would not do, since it may choose a small replica."""
+        self._undrain()
+        self._empty(next(node for node, replica in self._replicas() if replica["leader"]))
+        self._undrain()
+
+    def _empty(self, node: str) -> None:
+        self._remark = f"large replicas: {sum(holder == node for holder, _ in self._replicas())}"
         self._command("cluster", "drain", node)
         until(lambda: not self._control.call(node, "status")["replicas"])
 
-    def move(self) -> None:
-        """The drained node gets its share back."""
+    def _undrain(self) -> None:
+        """Wait until the drained node has its share again."""
         (node,), done = self._ask_control_plane("drain", {})["drained"], self._events("replacement-done")
         self._command("cluster", "undrain", node)
         until(lambda: done < self._events("replacement-done") == self._events("replacement-began"))

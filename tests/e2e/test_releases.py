@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 import threading
@@ -10,6 +11,7 @@ import zipfile
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any
 
 import boto3
@@ -35,39 +37,53 @@ def test_there_and_back_again(blackstart: Blackstart, release: str) -> None:
     assert verdict["verdict"] == "passed", (verdict["why"], blackstart.said()[-3000:])
 
 
-def made_by(blackstart: Blackstart, release: str) -> dict[str, Any]:
-    """A cluster that the release's own command has started."""
-    checkout = blackstart.home / release
+def checkout_of(release: str, parent: Path) -> Path:
+    checkout = parent / release
     checkout.mkdir()
     files = subprocess.run(["git", "archive", release], cwd=ROOT, check=True, capture_output=True).stdout
     subprocess.run(["tar", "-x"], cwd=checkout, input=files, check=True)
+    return checkout
+
+
+def made_by(blackstart: Blackstart, release: str) -> dict[str, Any]:
+    """A cluster that the release's own command has started."""
+    checkout = checkout_of(release, blackstart.home)
     up = [sys.executable, "-m", "chaos.cli", "cluster", "up", "--runtime", blackstart.runtime, "--json"]
     return dict(
         json.loads(subprocess.check_output(up, cwd=checkout, env=blackstart.env | {"PYTHONPATH": str(checkout)}))
     )
 
 
-@contextmanager
-def an_application(made: dict[str, Any]) -> Iterator[None]:
-    """Writes all the time through an unmodified SDK. It meets no exception, and finds all its items at the end."""
-    client = boto3.client(
+def client_of(made: dict[str, Any]) -> Any:
+    return boto3.client(
         "dynamodb", endpoint_url=made["endpoints"][0], region_name=made["region"],
         aws_access_key_id=made["access_key"], aws_secret_access_key=made["secret_key"],
         # The first release's listeners drop connections while a router restarts. That outlasts the attempts of the mode
         # 'standard', which newer releases of botocore default to.
         config=Config(retries={"mode": "legacy"}),
     )  # fmt: skip
+
+
+def ids_in(made: dict[str, Any], table: str) -> list[int]:
+    pages = client_of(made).get_paginator("scan").paginate(TableName=table, ConsistentRead=True)
+    return sorted(int(item["id"]["N"]) for page in pages for item in page["Items"])
+
+
+@contextmanager
+def an_application(made: dict[str, Any], table: str = "orders", padding: int = 0) -> Iterator[None]:
+    """Writes all the time through an unmodified SDK. It meets no exception, and finds all its items at the end."""
+    client = client_of(made)
     client.create_table(
-        TableName="orders", BillingMode="PAY_PER_REQUEST", KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}],
+        TableName=table, BillingMode="PAY_PER_REQUEST", KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}],
         AttributeDefinitions=[{"AttributeName": "id", "AttributeType": "N"}],
     )  # fmt: skip
-    client.get_waiter("table_exists").wait(TableName="orders", WaiterConfig={"Delay": 1})
+    client.get_waiter("table_exists").wait(TableName=table, WaiterConfig={"Delay": 1})
     over = threading.Event()
 
     def write() -> int:
         count = 0
         while not over.wait(0.02):
-            client.put_item(TableName="orders", Item={"id": {"N": str(count)}})
+            client.put_item(TableName=table, Item={"id": {"N": str(count)}, "pad": {"S": "x" * padding}})
             count += 1
         return count
 
@@ -77,8 +93,25 @@ def an_application(made: dict[str, Any]) -> Iterator[None]:
             yield
         finally:
             over.set()
-    pages = client.get_paginator("scan").paginate(TableName="orders", ConsistentRead=True)
-    assert sorted(int(item["id"]["N"]) for page in pages for item in page["Items"]) == list(range(written.result()))
+    assert ids_in(made, table) == list(range(written.result()))
+
+
+def test_a_data_directory_of_serve_opens_in_this_release_and_in_its_own_again(tmp_path: Path) -> None:
+    serve = [sys.executable, "-m", "chaos.cli", "serve", "--port=0", "--json", "--with-parent", f"--data={tmp_path}/d"]
+    written: dict[str, list[int]] = {}
+
+    def serve_and_kill(code: Path, table: str) -> None:
+        env = os.environ | {"PYTHONPATH": str(code), "XDG_STATE_HOME": str(tmp_path / "state")}
+        with subprocess.Popen(serve, cwd=code, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+            made = json.loads(server.stdout.readline())
+            assert {name: ids_in(made, name) for name in written} == written
+            with an_application(made, table, padding=200_000):  # enough for checkpoints
+                wait_until(lambda: len(ids_in(made, table)) > 150, 120, every_s=2)
+            written[table] = ids_in(made, table)
+            server.kill()
+
+    for turn, code in enumerate([checkout_of("48a514d", tmp_path), ROOT] * 2):
+        serve_and_kill(code, f"orders-{turn}")
 
 
 def test_a_cluster_of_the_first_release_is_upgraded_by_hand(blackstart: Blackstart) -> None:

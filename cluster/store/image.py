@@ -269,6 +269,8 @@ class Image:
             self._main.sync()
             self._read_back()
             self._label.write(Phase.LIVE, position)
+        if self.fault.error is not None:  # a read has found damage meanwhile, and the rebuild may need the log
+            raise self.fault.error
         self.checkpointed = position
         self.connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_TRUNCATE)
         return position

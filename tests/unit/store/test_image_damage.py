@@ -264,6 +264,14 @@ def test_a_read_neither_waits_for_a_checkpoint_nor_sees_a_page_that_it_failed_to
         assert (failure, reads[0].result()) == (None, [b"new"])
 
 
+def test_a_checkpoint_fails_if_a_concurrent_read_has_found_damage(monkeypatch):
+    tree, damage = Tree.open(Pool(MemoryDisk().pages), "g"), ImageDamaged("a page that the checkpoint did not write")
+    tree.apply(1, [(b"k", b"v")])
+    monkeypatch.setattr(Image, "_read_back", lambda image: image.fault.note(damage))
+    with pytest.raises(ImageDamaged, match="did not write"):
+        tree.checkpoint()
+
+
 def test_a_page_the_disk_cannot_read_is_corrupt_not_fatal_to_others() -> None:
     disk = whole_disk()
     pool = Pool(disk.pages)

@@ -63,7 +63,8 @@ class Pacer:
         it rests less as that backlog grows, and not at all from half of the limit on."""
         slack = 1 - 2 * backlog_bytes / min(self._limits.memory_bytes * SNAPSHOT_SHARE, PRESERVED_BYTES_MAX)
         if slack > 0:
-            rest_s = max(size_of(rows) / self._limits.copy_bytes_per_s, min(COPY_REST_FACTOR * took_s, REST_MAX_S))
+            left_s = REST_MAX_S - max(0.0, self._free_at - self._world.now())  # for all copies: their calls time out
+            rest_s = max(size_of(rows) / self._limits.copy_bytes_per_s, min(COPY_REST_FACTOR * took_s, left_s))
             await self._rest(slack * rest_s, REST_MIN_S)
 
     async def moved(self, size: int) -> None:

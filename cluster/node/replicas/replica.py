@@ -380,8 +380,18 @@ class Replica(GroupDriver):
         if self._unsealed_bytes >= self._limits.flush_bytes:
             self.seal()
         elif rows.newest_rows and self._seal_timer is None:
-            world, share = self.host.world, LARGE_FLUSH_SHARE if self.tree.large else 1
-            self._seal_timer = world.call_at(world.now() + share * self._limits.flush_after_s, self.seal)
+            self._seal_later()
+
+    def _seal_later(self) -> None:
+        world, share = self.host.world, LARGE_FLUSH_SHARE if self.tree.large else 1
+        self._seal_timer = world.call_at(world.now() + share * self._limits.flush_after_s, self._seal_unless_behind)
+
+    def _seal_unless_behind(self) -> None:
+        """Each memtable of a large B-tree may cost a checkpoint, so a slow disk gets fewer and larger ones."""
+        if self.tree.large and self.rows.sealed and self.readable:
+            self._seal_later()
+        else:
+            self.seal()
 
     def _apply_special(self, slot: int, body: payload.Payload) -> None:
         if body.kind == entry_kinds.BARRIER:

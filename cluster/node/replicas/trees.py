@@ -119,10 +119,13 @@ class Trees:
                     await self.flush(replica)
 
     async def flush(self, replica: Replica) -> None:
-        """Write a replica's sealed memtables to its B-tree, and start a digest at each scrub barrier."""
+        """Write a replica's sealed memtables to its B-tree, and start a digest at each scrub barrier.
+
+        Those with later writes wait for their own turn, or a busy replica on a slow disk would starve all others."""
+        applied = replica.applied
         while True:
             async with replica.tree_lock:
-                if replica.damaged or (memtable := replica.rows.oldest_sealed()) is None:
+                if replica.damaged or (memtable := replica.rows.oldest_sealed()) is None or memtable.upto > applied:
                     return
                 await self._guard(replica, self._write(replica, memtable), "write")
             if replica.tree.overgrown:

@@ -10,6 +10,8 @@ from chaos.systems.dynamo.faults.drain import STUCK_S, Draining
 from chaos.systems.dynamo.simulated.scrub import SimCalls
 from cluster.node.config import Limits
 from cluster.node.replicas.pacing import Pacer
+from cluster.node.replicas.transfer import CALL_TIMEOUT_S, SESSIONS_MAX
+from cluster.node.replicas.trees import Trees
 from cluster.node.storage.scrub_group import scrub_group
 from cluster.store import btree
 from tests.helpers.database import SimDatabase
@@ -54,7 +56,12 @@ def test_a_scrub_waits_for_digests_that_make_progress(monkeypatch):
 
 @pytest.mark.parametrize(
     ("bytes_per_s", "restart_s", "said"),
-    [(1000, 999, "1 replica moved away"), (0, 999, "could not be moved yet"), (1000, 5, "could not be moved yet")],
+    [
+        (1000, 999, "1 replica moved away"),
+        (1000, 30, "1 replica moved away"),
+        (0, 999, "could not be moved yet"),
+        (1000, 5, "could not be moved yet"),
+    ],
 )
 def test_a_drain_waits_for_a_copy_that_makes_progress(bytes_per_s, restart_s, said):
     pauses = []
@@ -69,3 +76,31 @@ def test_a_drain_waits_for_a_copy_that_makes_progress(bytes_per_s, restart_s, sa
         }
 
     assert Draining(call, ["admin"], pauses.append).drain(["old"]).endswith(said)
+
+
+def test_many_slow_copies_do_not_rest_until_their_calls_time_out():
+    world = SimpleNamespace(now=lambda: 0.0, sleep=AsyncMock())
+    pacer = Pacer(world, SimpleNamespace(is_busy=lambda: True), Limits())
+    for _ in range(SESSIONS_MAX):
+        asyncio.run(pacer.copied([(b"k", b"v")], took_s=1.0))
+    assert world.sleep.await_args.args[0] < CALL_TIMEOUT_S / 2
+
+
+def test_memtables_do_not_pile_up_behind_the_slow_checkpoints_of_large_trees(monkeypatch):
+    monkeypatch.setattr(btree, "LARGE_BYTES", 0)
+    monkeypatch.setattr(btree, "OVERGROWN_BYTES", 0)
+    checkpoint = Trees._checkpoint_tree
+
+    async def slowly(trees, replica):
+        await asyncio.sleep(1)
+        return await checkpoint(trees, replica)
+
+    db = SimDatabase(1, partitions=4, limits=Limits())
+    with db.sim:
+        monkeypatch.setattr(Trees, "_checkpoint_tree", slowly)
+        db.rate = 60
+        db.sim.run_for(10)
+        applied = {leader: leader.applied for leader in db.leaders()}
+        db.sim.run_for(10)
+        assert all(leader.tree_position >= slot > 20 for leader, slot in applied.items())
+        assert max(leader.rows.sealed for leader in applied) <= 2

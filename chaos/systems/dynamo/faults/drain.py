@@ -26,6 +26,8 @@ ACTING_TIMEOUT_S = 30.0
 POLL_S = 0.25
 STUCK_S = 20.0
 """Stop waiting after this long without progress. A member that was not ready to lead is asked again after 10 s."""
+RESTARTS_MAX = 2
+"""A copy that starts over more often makes no progress."""
 
 
 class DrainProgress(NamedTuple):
@@ -76,7 +78,7 @@ class Draining:
     def drain(self, nodes: Sequence[str], tell: Callable[[DrainProgress], None] = lambda now: None) -> str:
         """Drain nodes, wait until nothing more moves, and return a summary."""
         before = now = self.ask(nodes=list(nodes))
-        still_s, furthest = 0.0, 0
+        still_s, furthest, restarts = 0.0, 0, 0
         while not now.is_over and still_s < STUCK_S:
             tell(now)
             self._pause(POLL_S)
@@ -84,8 +86,12 @@ class Draining:
             if now.nodes == last.nodes:
                 now = now._replace(copied_bytes=self._copied_bytes(now))
             still_s += POLL_S
-            if now.nodes != last.nodes or now.copied_bytes > furthest:  # a copy that starts over makes no progress
+            if now.nodes != last.nodes:
+                still_s, furthest, restarts = 0.0, 0, 0
+            elif now.copied_bytes > furthest:
                 still_s, furthest = 0.0, now.copied_bytes
+            elif 0 < now.copied_bytes < furthest and restarts < RESTARTS_MAX:  # a slow answer counts as 0
+                furthest, restarts = now.copied_bytes, restarts + 1
         return what_left(before, now)
 
     def _copied_bytes(self, progress: DrainProgress) -> int:

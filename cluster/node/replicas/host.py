@@ -24,7 +24,7 @@ from cluster.core.paxos.effects import LivenessEffects
 from cluster.core.paxos.errors import BrokenHistory
 from cluster.core.paxos.group import Group, GroupOptions, HardState
 from cluster.core.paxos.lease import LeaseOptions, Liveness
-from cluster.core.paxos.messages import Gone, Heartbeat, Message, Snapshot
+from cluster.core.paxos.messages import Accept, Gone, Heartbeat, Message, Snapshot
 from cluster.core.probes import probe
 from cluster.node import calls
 from cluster.node.config import NodeConfig
@@ -35,7 +35,7 @@ from cluster.node.replicas.log_replica import STREAM_MARK, LogReplica, LogReplic
 from cluster.node.replicas.neighbours import Neighbours
 from cluster.node.replicas.payload import Payload
 from cluster.node.replicas.replica import Replica
-from cluster.node.replicas.term import Terms
+from cluster.node.replicas.term import SEALED_MAX, Terms
 from cluster.node.replicas.transfer import Transfer
 from cluster.node.replicas.trees import Trees
 from cluster.node.rpc import MALFORMED, Responder, Rpc, RpcError
@@ -438,6 +438,9 @@ class ReplicaHost:
                     gone = (group, origin, to, codec.tag_of(Gone()), msgspec.Raw(codec.encode(Gone())))
                     self.rpc.notify(sender, calls.GROUP_MESSAGES, [gone])
                 continue
+            if isinstance(message, Accept) and message.commit > message.prev_slot and _floods(message, replica):
+                self.world.probe("catch-up-throttled")
+                continue  # these entries are committed without it, and the leader sends them again
             replica.group.step(origin, message, now)
             replica.stepped()
 
@@ -569,6 +572,12 @@ class ReplicaHost:
 
     def offer_snapshot(self, replica: Replica, member: Member) -> None:
         self.transfer.offer(replica, member)
+
+
+def _floods(message: Accept, replica: GroupDriver) -> bool:
+    """Whether entries reach a replica faster than its B-tree takes the rows, which would fill the memory."""
+    behind = isinstance(replica, Replica) and replica.rows.sealed > SEALED_MAX and replica.readable
+    return behind and bool(message.entries)
 
 
 __all__ = ["ReplicaHost", "ReplicaSpec"]

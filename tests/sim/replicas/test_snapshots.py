@@ -13,7 +13,9 @@ from cluster.core.paxos.group import Group
 from cluster.node.config import Limits
 from cluster.node.replicas import transfer
 from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.term import SEALED_MAX
 from cluster.node.replicas.transfer import CALL_TIMEOUT_S, Transfer
+from cluster.node.replicas.trees import Trees
 from cluster.node.rpc import RpcError
 from cluster.store import btree
 from cluster.store.btree import Tree
@@ -27,8 +29,8 @@ SMALL = Limits(snapshot_rows=4)
 class Play:
     """A follower that hears nothing of its group's log for a while, and is then offered the leader's rows."""
 
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, seed: int = 1) -> None:
-        self.db = db = SimDatabase(seed, partitions=1, limits=SMALL)
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, seed: int = 1, limits: Limits = SMALL) -> None:
+        self.db = db = SimDatabase(seed, partitions=1, limits=limits)
         db.rate = 60
         db.sim.run_for(5)
         self.leader = db.leaders()[0]
@@ -312,3 +314,23 @@ def test_a_late_request_for_a_snapshot_does_not_end_the_one_being_read():
     for chunk in (1, 2):
         assert db.sim.run(giver._on_read("receiver", (number, chunk)))
         db.sim.run(giver._on_open("receiver", group))
+
+
+def test_a_follower_catches_up_no_faster_than_its_tree_takes_the_rows(monkeypatch):
+    play = Play(monkeypatch, limits=Limits(flush_bytes=2000, message_bytes=1000, window_bytes=2000))
+    write, waiting = Trees._write, []
+
+    async def slowly(trees, replica, memtable):
+        if replica is play.follower:
+            waiting.append(replica.rows.sealed)
+            await replica.host.world.sleep(0.1)
+        await write(trees, replica, memtable)
+
+    play.fall_behind()
+    play.db.sim.run_for(10)
+    monkeypatch.setattr(Trees, "_write", slowly)
+    play.deaf, missed = False, play.leader.applied
+    play.run_until(lambda: play.follower.tree_position >= missed)
+    assert len(waiting) > 10
+    assert max(waiting) <= SEALED_MAX + 2
+    play.judged()

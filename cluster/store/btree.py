@@ -37,8 +37,8 @@ from cluster.world import DiskFailed, PageFiles
 
 CONNECTIONS_MAX = 128
 SCAN_ITEMS_MAX = 10_000
-FILLED_BYTES_MAX = 4 << 20
-"""A B-tree that is being filled is checkpointed after so much: the log's syncs wait behind a large one."""
+FILLED_BYTES_MAX = 1 << 20
+"""A B-tree that is being filled is synced after so much: the log's syncs wait behind a large one."""
 OVERGROWN_BYTES = 1 << 20
 LARGE_BYTES = 32 << 20
 NAME = re.compile(r"[A-Za-z0-9._-]{1,128}")
@@ -362,11 +362,15 @@ class Tree:
         self.large = main > LARGE_BYTES
         self.overgrown = wal > OVERGROWN_BYTES and (wal > 4 * main or self.large)
 
+    @_locked
     def fill(self, position: int, writes: Iterable[Write]) -> None:
         """Apply one of many batches to a B-tree that nobody else checkpoints."""
         self.apply(position, writes)
-        if self.wal_bytes > FILLED_BYTES_MAX:
+        image = self._session()
+        if image.wal_bytes > FILLED_BYTES_MAX:
             self.checkpoint()
+        elif image.unverified_bytes > FILLED_BYTES_MAX:
+            image.verify()
 
     def _preserve(self, writes: Mapping[bytes, bytes | None], cursor: apsw.Cursor) -> None:
         """Copy the values that are about to be overwritten into the open snapshots that still need them."""

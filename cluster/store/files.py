@@ -16,7 +16,7 @@ import threading
 from collections.abc import Awaitable, Callable
 from functools import cache
 from pathlib import Path
-from typing import Any, Protocol, runtime_checkable
+from typing import Any
 
 from cluster.world import DiskFailed, LogFile, PageFile, Space
 
@@ -38,15 +38,6 @@ ASIDE_SUFFIX = ".new"
 """Small files are written beside their final name first; such names are never listed."""
 PROOF_NAME = "proof" + ASIDE_SUFFIX
 PROOF_BYTES = 4096
-
-
-@runtime_checkable
-class Uncached(Protocol):
-    """A file that sits behind a cache of the operating system's."""
-
-    def drop_cache(self, offset: int = 0, length: int = 0) -> None:
-        """Make the next reads of a range (0: to the end) come from the disk. Best effort: pages still dirty stay."""
-        ...
 
 
 @cache

@@ -4,7 +4,8 @@
 
 An image that is to replace another is made *beside* it, an image like any other under a name of its own, and takes its
 place in one step, :func:`replace_image`. A crash before that step leaves the old one as it was, a crash after it the
-new one; :func:`settle` tells the two by the new one's label, and cleans up.
+new one; :func:`settle` tells the two by the new one's label, and cleans up. Since a crash discards it anyway, such an
+image is *unlogged* until its first checkpoint: pages go straight to the main file, which halves the writes.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from itertools import chain, groupby
 import apsw
 import google_crc32c
 
-from cluster.store.files import RealPageFile, Uncached
+from cluster.store.files import RealPageFile
 from cluster.store.label import LabelFile, Phase
 from cluster.store.page_vfs import (
     LOCK_PAGE,
@@ -27,6 +28,7 @@ from cluster.store.page_vfs import (
     PageCorrupt,
     PageTrouble,
     PageVFS,
+    WalFile,
     check_page,
 )
 from cluster.world import PageFile, PageFiles
@@ -98,12 +100,6 @@ def settle(files: PageFiles, name: str) -> None:
         files.rename(beside + MAIN_SUFFIX, main)
 
 
-def drop_cache(file: PageFile, offset: int = 0, length: int = 0) -> None:
-    """Evict a byte range from the file's cache, if it has one, so that the next read comes from the disk."""
-    if isinstance(file, Uncached):
-        file.drop_cache(offset, length)
-
-
 def drop_caches(files: PageFiles, name: str) -> None:
     """Evict the files of a B-tree from the cache, which may still hold what a failed sync has lost.
 
@@ -112,7 +108,7 @@ def drop_caches(files: PageFiles, name: str) -> None:
     for suffix in (LABEL_SUFFIX, MAIN_SUFFIX, MAIN_SUFFIX + WAL_SUFFIX):
         if files.exists(name + suffix):
             with closing(files.open(name + suffix, create=False)) as file:
-                drop_cache(file)
+                file.drop_cache()
 
 
 def _checksum(file: PageFile, size: int) -> tuple[int, int]:
@@ -136,6 +132,8 @@ class Image:
         self._vfs = vfs
         self._main_name = name + MAIN_SUFFIX
         self._connection: apsw.Connection | None = None
+        self._wal: WalFile | None = None
+        """None while the image is unlogged."""
         self._label = LabelFile(files.open(name + LABEL_SUFFIX, create=True))
         try:
             self._open()
@@ -160,19 +158,19 @@ class Image:
     def _open(self) -> None:
         phase = self._examine()
         self.fault.header_may_be_torn = phase is Phase.CHECKPOINTING
+        unlogged = phase is Phase.CREATING and self.name.endswith(BESIDE)
         self._vfs.faults[self._main_name] = self.fault
-        self.connection = self._connect(phase)
+        self.connection = self._connect(phase, unlogged=unlogged)
         self.cursor = self.connection.cursor()
         label = self._label.label
         assert label is not None
-        self._wal = self._vfs.wal(self._main_name)
         ((self.position,),) = self.cursor.execute("SELECT value FROM meta WHERE name = ?", (POSITION,))
         if self.position < label.position:
             raise ImageDamaged(
                 f"{self.name} is at position {self.position} but was durable at {label.position}: {REBUILD}"
             )
         self.checkpointed = label.position if phase is Phase.LIVE else -1
-        if phase is not Phase.LIVE:
+        if phase is not Phase.LIVE and not unlogged:
             self.checkpoint()
             self.fault.header_may_be_torn = False
 
@@ -205,7 +203,7 @@ class Image:
         if found != (size, check):
             raise ImageDamaged(f"{name} is damaged and a checkpoint from it was cut short: {REBUILD}")
 
-    def _connect(self, phase: Phase) -> apsw.Connection:
+    def _connect(self, phase: Phase, *, unlogged: bool) -> apsw.Connection:
         new = phase is Phase.CREATING
         flags = apsw.SQLITE_OPEN_READWRITE | apsw.SQLITE_OPEN_CREATE
         self._connection = connection = apsw.Connection(self._main_name, flags=flags, vfs=self._vfs.vfs_name)
@@ -217,9 +215,11 @@ class Image:
         connection.pragma("locking_mode", "EXCLUSIVE")
         # No rollback journal, ever: not even for the one page that the change to WAL mode writes.
         connection.pragma("journal_mode", "MEMORY" if new else "WAL")
-        mode = connection.pragma("journal_mode", "WAL")
-        if mode != "wal":
-            raise ImageDamaged(f"{self.name} cannot be opened in WAL mode (it says {mode}): {REBUILD}")
+        if unlogged:
+            # Or a page that one transaction adds and frees would never be written, and so have no checksum.
+            connection.pragma("secure_delete", 1)
+        else:
+            self._start_wal(connection)
         connection.pragma("synchronous", "NORMAL")
         connection.pragma("wal_autocheckpoint", 0)
         connection.pragma("mmap_size", 0)
@@ -231,10 +231,24 @@ class Image:
                 connection.execute(SCHEMA)
         return connection
 
+    def _start_wal(self, connection: apsw.Connection) -> WalFile:
+        mode = connection.pragma("journal_mode", "WAL")
+        if mode != "wal":
+            raise ImageDamaged(f"{self.name} cannot be opened in WAL mode (it says {mode}): {REBUILD}")
+        connection.pragma("secure_delete", 0)
+        connection.pragma("schema_version")  # SQLite opens the -wal with the first read
+        self._wal = self._vfs.wal(self._main_name)
+        return self._wal
+
     @property
     def wal_bytes(self) -> int:
         """The size of the -wal file: roughly the bytes that the next checkpoint has to copy."""
-        return self._wal.xFileSize()
+        return 0 if self._wal is None else self._wal.xFileSize()
+
+    @property
+    def unverified_bytes(self) -> int:
+        """Written to the main file of an unlogged image since the last :meth:`verify`."""
+        return len(self._main.written) * PAGE_BYTES
 
     @property
     def main_bytes(self) -> int:
@@ -242,7 +256,7 @@ class Image:
 
     def flush(self) -> None:
         """Hand a committed transaction to the operating system."""
-        self._wal.flush()
+        (self._wal or self._main).flush()
 
     def checkpoint(self, allowing_reads: Callable[[], AbstractContextManager[None]] = nullcontext) -> int:
         """Make the database durable, verify it by reading it back, and return the position the log may be trimmed to.
@@ -252,22 +266,22 @@ class Image:
         every page written is read back from the disk. The label says the image is whole at its new position. Only then
         the -wal is emptied. The steps that wait for the disk do not use the connection, and run in ``allowing_reads``.
         """
-        size = self._wal.xFileSize()
+        wal = self._wal or self._start_wal(self.connection)
+        size = wal.xFileSize()
         if self.position == self.checkpointed and size == 0:
             return self.checkpointed
         position = self.position
         with allowing_reads():
-            self._wal.sync()
+            wal.sync()
             assert self._label.label is not None
             if self._label.label.phase is not Phase.CREATING:
-                _, check = _checksum(self._wal.file, size)
+                _, check = _checksum(wal.file, size)
                 self._label.write(Phase.CHECKPOINTING, position, wal_bytes=size, wal_check=check)
         frames, copied = self.connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_FULL)
         if frames != copied:
             raise ImageDamaged(f"{self.name}: a checkpoint copied {copied} of {frames} frames: {REBUILD}")
         with allowing_reads():
-            self._main.sync()
-            self._read_back()
+            self.verify()
             self._label.write(Phase.LIVE, position)
         if self.fault.error is not None:  # a read has found damage meanwhile, and the rebuild may need the log
             raise self.fault.error
@@ -275,14 +289,15 @@ class Image:
         self.connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_TRUNCATE)
         return position
 
-    def _read_back(self) -> None:
-        """Compare every page that the checkpoint wrote with what the disk has."""
+    def verify(self) -> None:
+        """Sync the main file, and compare every page written since the last call with what the disk has."""
         main, runs = self._main, []
+        main.sync()
         for _, run in groupby(enumerate(sorted(main.written)), lambda it: it[1] - it[0]):
             pages = [page for _, page in run]
             runs.append(range(pages[0], pages[-1] + 1))
             extent = (pages[0] - 1) * PAGE_BYTES, len(pages) * PAGE_BYTES
-            drop_cache(main.file, *extent)  # not the whole file, or no read would ever find a page in the cache
+            main.file.drop_cache(*extent)  # not the whole file, or no read would ever find a page in the cache
             if isinstance(main.file, RealPageFile):  # one at a time, scattered pages would each wait for the disk
                 main.file.prefetch(*extent)
         for page, data in chain.from_iterable(map(main.read_pages, runs)):
@@ -297,12 +312,12 @@ class Image:
         """
         main, wal = self._main, self._wal
         pages = -(-main.xFileSize() // PAGE_BYTES)
-        frames = sorted(wal.checks)
+        frames = sorted(wal.checks) if wal else []
         total = pages + len(frames)
         stop = total if count is None else min(start + count, total)
         corrupt = []
         if start < pages:
-            drop_cache(main.file, start * PAGE_BYTES, (min(stop, pages) - start) * PAGE_BYTES)
+            main.file.drop_cache(start * PAGE_BYTES, (min(stop, pages) - start) * PAGE_BYTES)
         for page, data in main.read_pages(range(start + 1, min(stop, pages) + 1)):
             if page == LOCK_PAGE:
                 continue
@@ -310,8 +325,8 @@ class Image:
                 check_page(page, data, main.name)
             except PageCorrupt as error:
                 corrupt.append(error)
-        if offsets := frames[max(0, start - pages) : max(0, stop - pages)]:
-            drop_cache(wal.file, offsets[0], offsets[-1] + PAGE_BYTES - offsets[0])
+        if wal and (offsets := frames[max(0, start - pages) : max(0, stop - pages)]):
+            wal.file.drop_cache(offsets[0], offsets[-1] + PAGE_BYTES - offsets[0])
             corrupt += wal.scrub(offsets)
         return corrupt, None if stop >= total else stop
 

@@ -28,7 +28,6 @@ from struct import Struct
 import google_crc32c
 
 from cluster.store.batch import ALIGN_BYTES, HARD_STATE, Batch, Record, end_of_sound, parse
-from cluster.store.files import Uncached
 from cluster.world import LogDirectory, LogFile
 
 STATE_NAME = "wal-state"
@@ -227,9 +226,8 @@ def _scan(directory: LogDirectory, name: str, store: int) -> Iterator[_Found]:
     assert number is not None
     file = directory.open(name)
     try:
-        if isinstance(file, Uncached):
-            # What a failed sync lost may still be cached, and would pass for durable: the next sync succeeds.
-            file.drop_cache()
+        # What a failed sync lost may still be cached, and would pass for durable: the next sync succeeds.
+        file.drop_cache()
         data = file.read_all()
     finally:
         file.close()

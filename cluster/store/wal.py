@@ -29,7 +29,7 @@ from typing import Any
 
 from cluster.core.probes import probe
 from cluster.store.batch import ENTRY, GROUP_BYTES_MAX, HARD_STATE, seal
-from cluster.store.files import Offload, Uncached
+from cluster.store.files import Offload
 from cluster.store.recovery import (
     STATE_NAME,
     LogState,
@@ -423,8 +423,7 @@ class Wal:
         except FileNotFoundError:
             return []  # trimmed meanwhile
         try:
-            if isinstance(file, Uncached):
-                file.drop_cache()
+            file.drop_cache()
             sound = sound_bytes(file, size, self._store)
             if sound == size:
                 return []

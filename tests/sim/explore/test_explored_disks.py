@@ -11,7 +11,6 @@ from chaos.explore.cluster import ExploredCluster
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.play import ScenarioOutcome, play
 from chaos.explore.scenario import LEADER, Action, Scenario
-from cluster.store.files import Uncached
 from cluster.store.memory import MemoryDisk
 from cluster.world import DiskFailed
 
@@ -139,6 +138,5 @@ def test_what_a_failed_sync_lost_is_seen_until_the_cache_forgets_it_and_no_later
     again.sync()
     assert again.read(0, 11) == b"onetwothree"
     assert disk.pages.contents["rows"].synced_end == 3
-    assert isinstance(again, Uncached)
     again.drop_cache()
     assert again.read(0, 11) == b"one\0\0\0three"

@@ -91,7 +91,7 @@ def test_a_follower_that_is_behind_takes_the_rows_whole(monkeypatch: pytest.Monk
     def watched(tree: Tree, position: int, writes: Any) -> None:
         nonlocal largest
         fill(tree, position, writes)
-        largest = max(largest, tree.wal_bytes)
+        largest = max(largest, tree._image.unverified_bytes)
 
     monkeypatch.setattr(Tree, "fill", watched)
     play = Play(monkeypatch)
@@ -99,7 +99,7 @@ def test_a_follower_that_is_behind_takes_the_rows_whole(monkeypatch: pytest.Monk
     old = play.follower.tree
     play.offer()
     play.run_until(lambda: play.db.sim.count("snapshot-installed", node=play.name) == 1)
-    assert (largest == 0) == (filled_bytes == 1), "what waits for a checkpoint is bounded"
+    assert (largest == 0) == (filled_bytes == 1), "what waits for a sync is bounded"
     assert play.follower.tree is not old
     assert not play.filling()
     play.deaf = False

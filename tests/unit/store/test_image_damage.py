@@ -267,7 +267,7 @@ def test_a_read_neither_waits_for_a_checkpoint_nor_sees_a_page_that_it_failed_to
 def test_a_checkpoint_fails_if_a_concurrent_read_has_found_damage(monkeypatch):
     tree, damage = Tree.open(Pool(MemoryDisk().pages), "g"), ImageDamaged("a page that the checkpoint did not write")
     tree.apply(1, [(b"k", b"v")])
-    monkeypatch.setattr(Image, "_read_back", lambda image: image.fault.note(damage))
+    monkeypatch.setattr(Image, "verify", lambda image: image.fault.note(damage))
     with pytest.raises(ImageDamaged, match="did not write"):
         tree.checkpoint()
 

@@ -6,6 +6,7 @@ from random import Random
 
 import pytest
 
+from cluster.store import btree
 from cluster.store.btree import Pool, Tree
 from cluster.store.image import LABEL_SUFFIX, MAIN_SUFFIX
 from cluster.store.memory import MemoryDisk
@@ -30,8 +31,8 @@ def with_an_old_one(disk: MemoryDisk, *, checkpointed: bool = True) -> tuple[Poo
 
 def fill(pool: Pool) -> Tree:
     new = Tree.beside(pool, "g")
-    for start in range(0, len(NEW), 10):
-        new.apply(0, NEW[start : start + 10])
+    for start in range(0, len(NEW), 2):
+        new.apply(0, NEW[start : start + 2])
     new.apply(NEW_POSITION, [], {"snapshot": b"whence"})
     return new
 
@@ -172,3 +173,35 @@ def test_a_new_image_that_the_disk_does_not_keep_leaves_the_old_one_in_use() -> 
     new.destroy()
     assert old.scan() == OLD
     assert names(disk) == ["g" + MAIN_SUFFIX, "g" + LABEL_SUFFIX]
+
+
+def test_a_staging_tree_writes_its_rows_once() -> None:
+    disk = MemoryDisk()
+    pool, old = with_an_old_one(disk)
+    new, before = Tree.beside(pool, "g"), disk.synced_bytes
+    for first in range(0, 1000, 100):
+        new.fill(0, [(b"%04d" % n, bytes(4000)) for n in range(first, first + 100)])
+    found = new.replace(old)
+    assert 4_000_000 < disk.synced_bytes - before < 1.1 * found.bytes_on_disk()
+    found.apply(1, [(b"logged", b"again")])
+    assert found.wal_bytes
+
+
+def test_every_page_of_a_staging_tree_has_a_checksum_although_rows_were_deleted() -> None:
+    pool, old = with_an_old_one(MemoryDisk())
+    new, keys = Tree.beside(pool, "g"), [b"%04d" % n * 50 for n in range(1000)]
+    new.fill(0, [(key, b"") for key in keys])
+    new.fill(0, [*((key + b"+", b"") for key in keys[::20]), *((key, None) for key in keys)])  # splits, then merges
+    assert new.replace(old).scrub() == []
+
+
+@pytest.mark.parametrize("filled_bytes", [0, btree.FILLED_BYTES_MAX])
+def test_a_lost_write_to_a_staging_tree_is_found_before_it_replaces_anything(monkeypatch, filled_bytes) -> None:
+    monkeypatch.setattr(btree, "FILLED_BYTES_MAX", filled_bytes)
+    pool, old = with_an_old_one(MemoryDisk())
+    new = fill(pool)
+    pool.vfs.main(new.name + MAIN_SUFFIX).file.write = lambda offset, data: None
+    with pytest.raises(ImageDamaged):  # noqa: PT012
+        new.fill(NEW_POSITION, [(NEW[0][0], b"x" * 700)])
+        new.replace(old)
+    assert old.scan() == OLD

@@ -8,8 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Awaitable, Callable, Iterable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import msgspec
@@ -37,6 +36,7 @@ from cluster.node.replicas.payload import Payload
 from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.term import SEALED_MAX, Terms
 from cluster.node.replicas.transfer import Transfer
+from cluster.node.replicas.tree_lock import GroupLocks
 from cluster.node.replicas.trees import Trees
 from cluster.node.rpc import MALFORMED, Responder, Rpc, RpcError
 from cluster.store import lost_votes
@@ -54,14 +54,6 @@ BORN = "born"
 """Small file: when the data directory was formatted, by the wall clock."""
 BORN_PER_S = 100
 """Units of that time in a second: no node starts twice within one, and the numbers stay below 2**38 until 2057."""
-
-
-@dataclass(slots=True)
-class _Placing:
-    """A lock, with a count of its users, that serializes requests to create or destroy a group's replica."""
-
-    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    plans: int = 0
 
 
 class ReplicaHost:
@@ -126,8 +118,8 @@ class ReplicaHost:
         rpc.register_async(calls.CREATE_REPLICA, self._on_create, tuple[int, str, str, str, bytes, bytes, int, Any])
         rpc.register_async(calls.DESTROY_REPLICA, self._on_destroy, tuple[int, str, int])
         self._plan_version = 0
-        self._placing: dict[str, _Placing] = {}
-        """By group for which plans are being carried out."""
+        self._placing = GroupLocks()
+        """Held while a replica is created or destroyed, since a retry may overlap the first request."""
         self._lost_votes: dict[str, int] = {}
         """By group that was quarantined here: the replica whose votes are lost; 0 where its id is lost with them."""
 
@@ -289,23 +281,13 @@ class ReplicaHost:
     async def create(self, spec: ReplicaSpec) -> None:
         """Create a replica, durably; idempotent. Raises :class:`RpcError` where another one of that group is here, or
         this one was, and its votes are lost."""
-        await self._alone(spec.group, lambda: self._create(spec))
+        async with self._placing.of(spec.group):
+            await self._create(spec)
 
     async def destroy(self, group: str, replica_id: int) -> None:
         """Remove a replica and its rows; idempotent."""
-        await self._alone(group, lambda: self._destroy(group, replica_id))
-
-    async def _alone(self, group: str, work: Callable[[], Awaitable[None]]) -> None:
-        """Run a replica creation or removal under its group's lock, since a retry may overlap the first request."""
-        placing = self._placing.setdefault(group, _Placing())
-        placing.plans += 1
-        try:
-            async with placing.lock:
-                await work()
-        finally:
-            placing.plans -= 1
-            if not placing.plans:
-                del self._placing[group]
+        async with self._placing.of(group):
+            await self._destroy(group, replica_id)
 
     async def _create(self, spec: ReplicaSpec) -> None:
         known = self.replicas.get(spec.group)

@@ -10,8 +10,7 @@ reads, and needs no snapshot any more. One whose B-tree is not to be trusted ser
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Mapping
-from contextlib import asynccontextmanager
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import msgspec
@@ -249,18 +248,6 @@ class Transfer:
             return True  # the leader offers again
         return replica.group.first_slot == 1 and await self._replay(replica)
 
-    @asynccontextmanager
-    async def _beside(self, group: str) -> AsyncIterator[Tree]:
-        """Provide a temporary B-tree to fill. It is deleted on exit unless it has replaced the group's B-tree."""
-        offload = self._world.offload
-        tree = await offload(Tree.beside, self._trees.pool, group)
-        try:
-            yield tree
-        except (RpcError, ImageDamaged):  # what else there is ends the node, whose next start clears it away
-            await offload(tree.destroy)
-            raise
-        await offload(tree.destroy)
-
     async def _replay(self, replica: Replica) -> bool:
         """Fill a new B-tree from this replica's own log, which still reaches back to the group's first entry: the way
         out when no peer has a whole B-tree either. False where the disk would not have it, or where it is the child
@@ -268,7 +255,7 @@ class Transfer:
         group, upto = replica.spec.group, replica.applied
         birth = payload.birth_in(replica.group.decided(1, upto))
         try:
-            async with self._beside(group) as tree:
+            async with self._trees.staging(group) as tree:
                 if birth is not None and not await self._inherit(tree, birth, group):
                     return False
                 for first in range(1, upto + 1, REPLAY_ENTRIES):
@@ -311,7 +298,7 @@ class Transfer:
         slot = snapshot.slot
         if not self._wanted(replica, slot):
             return
-        async with self._beside(group) as tree:
+        async with self._trees.staging(group) as tree:
             count = await self._fill(replica, tree, source, session)
             self._world.probe("snapshot-copied")
             # What the state was replaced with stands beside it: a restart may come before the log has recorded that.

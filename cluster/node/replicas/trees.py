@@ -7,7 +7,8 @@ synchronous and runs in ``offload``, under the replica's :class:`TreeLock`.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager
 from typing import Any, TypeVar
 
 import msgspec
@@ -21,6 +22,8 @@ from cluster.node.config import Limits
 from cluster.node.pace import next_turn
 from cluster.node.replicas.pacing import ClientLoad, Pacer
 from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.tree_lock import GroupLocks
+from cluster.node.rpc import RpcError
 from cluster.store.btree import Pool, Tree
 from cluster.store.digest import Digester
 from cluster.store.page_vfs import ImageDamaged, PageCorrupt
@@ -68,6 +71,7 @@ class Trees:
         self.on_written: Callable[[Replica], None] = lambda replica: None
         """Called with a replica whose B-tree has taken rows."""
         self._wanted: dict[str, Replica] = {}
+        self._staging = GroupLocks()
         self._wake = asyncio.Event()
         self._checkpointed_at = 0
         self._checkpoint_due = asyncio.Event()
@@ -102,6 +106,20 @@ class Trees:
         """An empty B-tree; whatever was there under the name is removed."""
         await self._world.offload(Tree.discard, self.pool, group)
         return await self._world.offload(Tree.open, self.pool, group)
+
+    @asynccontextmanager
+    async def staging(self, group: str) -> AsyncIterator[Tree]:
+        """Provide a temporary B-tree to fill, once no other is in use for the group. It is deleted on exit unless it
+        has replaced the group's B-tree."""
+        offload = self._world.offload
+        async with self._staging.of(group):
+            tree = await offload(Tree.beside, self.pool, group)
+            try:
+                yield tree
+            except (RpcError, ImageDamaged):  # what else there is ends the node, whose next start clears it away
+                await offload(tree.destroy)
+                raise
+            await offload(tree.destroy)
 
     # --- rows ---
 

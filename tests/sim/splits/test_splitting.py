@@ -7,8 +7,9 @@ import pytest
 from chaos.explore.database import TABLE
 from cluster.core.formats import SPLITS
 from cluster.core.paxos.messages import DATA
-from cluster.core.side import TXN
+from cluster.core.side import TXN, is_side
 from cluster.core.transactions import Pending, pack_pending, record, record_key
+from cluster.node.config import Limits
 from cluster.node.control.repair import GIVEN_UP_AFTER_S
 from cluster.node.replicas import payload
 from cluster.node.rpc import RpcError
@@ -210,3 +211,35 @@ def test_the_record_of_a_transaction_from_before_splits_is_let_go_of_first(age_s
     if waits:
         hold(None)
         db.sim.run_until(lambda: db.sim.count("partition-split") == 1, 5)
+
+
+def copying_slowly():
+    db = SimDatabase(1, partitions=1, limits=Limits(scan_rows=2, copy_bytes_per_s=4000))
+    db.rate = 60
+    db.sim.run_for(4)
+    parent, names = db.leaders()[0], plan(db)
+    db.sim.run_until(lambda: parent.tap is not None, 10)
+    db.sim.run_for(0.3)
+    assert parent.host.world.pages.exists(f"{names['left']}~.db")
+    return db, parent, [parent.host.replicas[names[side]] for side in ("left", "right")]
+
+
+def test_writes_before_and_behind_the_cursor_of_a_copy_reach_the_children():
+    db, parent, children = copying_slowly()
+    copy, applied = db.nodes[parent.host.name].role.splits._copies[parent.spec.group], parent.applied
+    db.sim.run_until(lambda: copy.ready, 60)
+    assert parent.applied > applied + 20
+    db.rate = 0
+    db.sim.run_until(lambda: all(child.birth for child in children), 20)
+    rows = [[row for row in db.sim.run(it.rows_all()) if not is_side(row[0])] for it in (parent, *children)]
+    assert rows[0] == rows[1] + rows[2] != []
+    judge(db)
+
+
+def test_a_child_is_rebuilt_during_the_copy():
+    """Both want the child's staging tree."""
+    db, parent, (left, _) = copying_slowly()
+    parent.host.transfer.rebuild(left, "test")
+    db.sim.run_until(lambda: not left.damaged, 20)
+    judge(db)
+    assert [name for name in parent.host.world.pages.list() if "~" in name] == []

@@ -1,17 +1,20 @@
 """Copies a parent's rows into its children's B-trees on the same node, while the parent goes on serving.
 
-Rows are read page by page, and whatever the parent applies meanwhile is written behind them. So at the split the
-children lack only the writes of the last moment, which they take over in memory. A child's B-tree counts for nothing
-until those are in it, too: its position stays before the birth. Nothing of a copy survives a restart.
+Rows are read page by page into staging B-trees, and whatever the parent applies meanwhile is written behind them. The
+staging trees then replace the children's, and go on following the parent. So at the split the children lack only the
+writes of the last moment, which they take over in memory. A child's B-tree counts for nothing until those are in it,
+too: its position stays before the birth. No copy is continued after a restart.
 """
 
 from __future__ import annotations
 
+from contextlib import AsyncExitStack
 from typing import TYPE_CHECKING
 
 from cluster.core.partition.memtable import Write
 from cluster.core.side import META, TXN
 from cluster.core.splits.lineage import Split, inherited
+from cluster.node.replicas.trees import SNAPSHOT
 from cluster.store.btree import Tree
 from cluster.store.page_vfs import ImageDamaged
 
@@ -60,27 +63,44 @@ class SplitCopy:
 
     async def run(self) -> None:
         """Copy the parent partition's rows, then keep copying its new writes until no child needs them."""
-        world = self._host.world
-        at: bytes | None = b""
-        await self._write(None)
-        while self.wanted:
-            if at is not None:
-                page = await self._host.trees.read_rows(self.parent, at, b"")
-                if page is None:
-                    break
-                await self._write([*page[0]])
-                self.rows, at = self.rows + len(page[0]), page[1]
-                await self._host.trees.pacer.copied(page[0])
-            if self._changed:
-                self._writing = list(self._changed.items())
-                self._changed.clear()
-                await self._write(self._writing)
-                self._writing = []
-            self.ready = at is None
-            await world.sleep(FOLLOW_S if self.ready else PAGE_PAUSE_S)
+        try:
+            await self._copy_pages()
+        except ImageDamaged as error:  # of a staging tree; the next request for this split starts another copy
+            self._host.world.event("split-copy-failed", group=self.plan.parent.group, why=str(error))
+        while self.ready and self.wanted:
+            await self._host.world.sleep(FOLLOW_S)
+            await self._follow()
         self._trees.clear()
         if self.parent.tap is self._changed:
             self.parent.tap = None
+
+    async def _copy_pages(self) -> None:
+        """Fill the staging trees and swap them in. Ends early if a child drops out, since a split needs both."""
+        world, trees = self._host.world, self._host.trees
+        async with AsyncExitStack() as stack:
+            staged = {child: await stack.enter_async_context(trees.staging(child.spec.group)) for child in self._trees}
+            at: bytes | None = b""
+            while at is not None:
+                began = world.now()
+                page = await trees.read_rows(self.parent, at, b"") if all(map(self.serves, staged)) else None
+                if page is None:
+                    return
+                # The page is as new as these writes, and later pages will be newer.
+                rows = [*(write for write in self._changed.items() if write[0] < at), *page[0]]
+                self._changed.clear()
+                self._note(rows)
+                for child, tree in staged.items():
+                    if share := self.share(child, rows):
+                        await world.offload(tree.fill, 0, share)
+                self.rows, at = self.rows + len(page[0]), page[1]
+                await trees.pacer.copied(page[0], took_s=world.now() - began)
+                await world.sleep(PAGE_PAUSE_S)
+            for child, tree in staged.items():
+                async with child.tree_lock:
+                    if not self.serves(child):
+                        return
+                    self._trees[child] = child.tree = await world.offload(_swap_in, tree, child.tree)
+        self.ready = True
 
     def share(self, child: Replica, rows: list[Write]) -> list[Write]:
         """Those of the parent's rows that are a child's."""
@@ -103,24 +123,24 @@ class SplitCopy:
             elif key.startswith((TXN, META)):
                 self._own[key] = row
 
-    async def _write(self, rows: list[Write] | None) -> None:
-        """Give each child its share of some rows. None: remove what an earlier copy has left."""
-        self._note(rows or [])
-        offload = self._host.world.offload
+    async def _follow(self) -> None:
+        """Give each child its share of what the parent has applied since the last call."""
+        self._writing = list(self._changed.items())
+        self._changed.clear()
+        self._note(self._writing)
         for child, tree in list(self._trees.items()):
             async with child.tree_lock:
                 try:
                     if not self.serves(child):
                         self._trees.pop(child, None)
-                    elif rows is None:
-                        await offload(_empty, tree, self._host.config.limits.scan_rows)
-                    elif share := self.share(child, rows):
-                        await offload(tree.fill, tree.position, share)
+                    elif share := self.share(child, self._writing):
+                        await self._host.world.offload(tree.fill, tree.position, share)
                 except ImageDamaged as error:
                     self._trees.pop(child, None)
                     self._host.trees.give_up(child, error, "write")
+        self._writing = []
 
 
-def _empty(tree: Tree, rows_max: int) -> None:
-    while rows := tree.page(None, rows_max)[0]:
-        tree.fill(tree.position, [(key, None) for key, _ in rows])
+def _swap_in(staged: Tree, old: Tree) -> Tree:
+    staged.apply(old.position, [], {SNAPSHOT: old.meta(SNAPSHOT)})
+    return staged.replace(old)

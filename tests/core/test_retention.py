@@ -5,6 +5,7 @@ from math import inf
 import pytest
 
 from cluster.core.partition.budget import fair_limit, tail_limits
+from cluster.core.partition.memtable import BacklogBudget, Rows
 from cluster.core.partition.retention import STALLED_S, Hold, LogRetention, SnapshotHolds
 
 
@@ -54,3 +55,28 @@ def test_only_the_largest_replicas_give_up_memory(sizes, limit):
 def test_many_idle_logs_leave_a_busy_one_half_of_the_budget():
     busy, *idle = tail_limits([100] * 50, [7] + [0] * 49, 100)
     assert (busy, set(idle)) == (51, {1})
+
+
+def sealed(budget, *sizes):
+    rows = Rows(0, backlogs=budget)
+    for position, size in enumerate(sizes, 1):
+        rows.apply(position, b"key", bytes(size))
+        rows.seal()
+    return rows
+
+
+@pytest.mark.parametrize(
+    "relieve", [lambda it: it.written(it.oldest_sealed()), lambda it: it.covered(1), lambda it: it.clear(9), Rows.close]
+)
+def test_the_largest_backlogs_are_congested_while_the_sum_exceeds_the_budget(relieve):
+    budget = BacklogBudget(20_000)
+    small, medium = sealed(budget, 500, 500), sealed(budget, 6000, 6000)
+    assert not medium.congested
+    large = sealed(budget, 30_000, 100, 100)
+    assert [it.congested for it in (small, medium, large)] == [False, True, True]
+    relieve(large)
+    assert [it.congested for it in (small, medium, large)] == [False, False, False]
+
+
+def test_one_memtable_congests_nothing():
+    assert not sealed(BacklogBudget(10), 1000).congested

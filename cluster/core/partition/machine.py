@@ -127,7 +127,7 @@ class Proposer:
         if not self._serving():
             done(NOT_LEADER, None)
             return
-        if len(self._in_flight) >= UNCOMMITTED_BATCHES_MAX:
+        if len(self._in_flight) >= UNCOMMITTED_BATCHES_MAX or (self._rows.congested and command.kind != "get"):
             done(OVERLOADED, None)
             return
         key = command.key
@@ -251,7 +251,7 @@ class Proposer:
         """Whether a command of several items can be decided now; else ``done`` is told why not."""
         if not self._serving():
             done(NOT_LEADER, None)
-        elif len(self._in_flight) >= UNCOMMITTED_BATCHES_MAX:
+        elif len(self._in_flight) >= UNCOMMITTED_BATCHES_MAX or self._rows.congested:
             done(OVERLOADED, None)
         elif self.cipher is not None and self.cipher.refusal is not None and needs_key:
             done(*self.cipher.refusal)

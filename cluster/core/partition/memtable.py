@@ -20,6 +20,8 @@ from cluster.core.probes import probe
 from cluster.core.ranges import Row, overlay
 
 ROW_OVERHEAD_BYTES = 120
+SEALED_MAX = 2
+"""Memtables that may wait for a B-tree before bulk writes do."""
 
 Write = tuple[bytes, bytes | None]
 """A key and its new row, or None for a deletion."""
@@ -43,6 +45,8 @@ class Memtable:
     barrier: bool = False
     """Sealed by a scrub barrier: the B-tree is digested at exactly ``upto``, before the next memtable is written."""
     rows: dict[bytes, bytes | None] = field(default_factory=dict)
+    size: int = 0
+    """Of the rows in memory; known once it is sealed."""
     _order: list[bytes] = field(default_factory=list)
 
     def order(self) -> list[bytes]:
@@ -80,11 +84,33 @@ class CacheBudget:
             self.bytes = sum(self._sizes.values())
 
 
+class BacklogBudget:
+    """Limits the sum of a node's sealed memtables, by marking the replicas with the largest backlogs as congested."""
+
+    def __init__(self, bytes_max: float = inf) -> None:
+        self._bytes_max = bytes_max
+        self._sizes: dict[Rows, int] = {}
+
+    def charge(self, rows: Rows, size: int) -> None:
+        """Record the size of a backlog. A single memtable is the normal case, and so never congests its replica."""
+        self._sizes[rows] = size
+        limit = fair_limit(self._sizes.values(), self._bytes_max)
+        for each, backlog in self._sizes.items():
+            each.congested = backlog > limit and each.sealed > 1
+        if not size:
+            del self._sizes[rows]
+
+
 class Rows:
     """The rows of one replica that are in memory."""
 
-    def __init__(self, cache_bytes: int, budget: CacheBudget | None = None) -> None:
+    def __init__(
+        self, cache_bytes: int, budget: CacheBudget | None = None, backlogs: BacklogBudget | None = None
+    ) -> None:
         self._budget = budget or CacheBudget()
+        self._backlogs = backlogs or BacklogBudget()
+        self.congested = False
+        """Whether further writes must wait for the B-tree, or they would exceed the node's memory."""
         self.cache_bytes_max = cache_bytes
         self._cache_bytes = 0
         self._cache: OrderedDict[bytes, bytes | None] = OrderedDict()
@@ -101,6 +127,14 @@ class Rows:
     def sealed(self) -> int:
         """The number of memtables that wait for the B-tree."""
         return len(self._memtables) - 1
+
+    @property
+    def keeps_up(self) -> bool:
+        """Whether the B-tree keeps up with the log. Bulk writers wait for this, well before clients are refused."""
+        return self.sealed <= SEALED_MAX and not self.congested
+
+    def _charge_backlog(self) -> None:
+        self._backlogs.charge(self, sum(memtable.size for memtable in self._memtables))
 
     @property
     def newest_rows(self) -> int:
@@ -145,11 +179,14 @@ class Rows:
         if newest.rows or barrier or even_empty:
             newest.sealed = True
             newest.barrier = barrier
+            newest.size = size_of(newest.rows.items())
             self._memtables.append(Memtable(upto=newest.upto))
+            self._charge_backlog()
 
     def underlay(self, position: int, rows: dict[bytes, bytes | None]) -> None:
         """Insert rows as the oldest memtable. Writing it makes the B-tree complete as of ``position``."""
-        self._memtables.insert(0, Memtable(position, sealed=True, rows=rows))
+        self._memtables.insert(0, Memtable(position, sealed=True, rows=rows, size=size_of(rows.items())))
+        self._charge_backlog()
 
     def oldest_sealed(self) -> Memtable | None:
         """What is to be written to the B-tree next."""
@@ -160,6 +197,7 @@ class Rows:
         """Move the oldest memtable's rows to the clean cache, after they were written to the B-tree."""
         assert memtable is self._memtables[0]
         self._memtables.pop(0)
+        self._charge_backlog()
         for key, image in memtable.rows.items():
             if key in self._loading:
                 self._loading[key] = False
@@ -190,13 +228,15 @@ class Rows:
         those last written at or before ``position`` that is what the image holds too.
         """
         self._memtables = [g for g in self._memtables if not g.sealed or g.upto > position]
-        self._cache.clear()
-        self._cache_bytes = 0
-        self._loading = dict.fromkeys(self._loading, False)
+        self._replaced()
 
     def clear(self, position: int) -> None:
         """Forget everything: the B-tree was replaced by a snapshot at ``position``."""
         self._memtables = [Memtable(upto=position)]
+        self._replaced()
+
+    def _replaced(self) -> None:
+        self._charge_backlog()
         self._cache.clear()
         self._cache_bytes = 0
         self._loading = dict.fromkeys(self._loading, False)
@@ -219,7 +259,9 @@ class Rows:
         return self._cache_bytes
 
     def close(self) -> None:
-        """Return the cache's memory to the node."""
+        """Return the replica's share of the memory to the node."""
+        self._backlogs.charge(self, 0)
+        self._backlogs = BacklogBudget()  # a flush may still be under way
         self.cache_bytes_max = 0
         self.evict()
 

@@ -15,8 +15,8 @@ import msgspec
 
 from cluster.core.backups.clock import WallClocks
 from cluster.core.formats import BACKUPS
-from cluster.core.partition.budget import CACHE_SHARE
-from cluster.core.partition.memtable import CacheBudget
+from cluster.core.partition.budget import BACKLOG_SHARE, CACHE_SHARE
+from cluster.core.partition.memtable import BacklogBudget, CacheBudget
 from cluster.core.paxos import causes
 from cluster.core.paxos.configuration import LOG_REPLICAS_FROM, Configuration, Member
 from cluster.core.paxos.effects import LivenessEffects
@@ -34,7 +34,7 @@ from cluster.node.replicas.log_replica import STREAM_MARK, LogReplica, LogReplic
 from cluster.node.replicas.neighbours import Neighbours
 from cluster.node.replicas.payload import Payload
 from cluster.node.replicas.replica import Replica
-from cluster.node.replicas.term import SEALED_MAX, Terms
+from cluster.node.replicas.term import Terms
 from cluster.node.replicas.transfer import Transfer
 from cluster.node.replicas.tree_lock import GroupLocks
 from cluster.node.replicas.trees import Trees
@@ -69,6 +69,7 @@ class ReplicaHost:
         self.wal: Wal
         self.liveness: Liveness
         self.caches = CacheBudget(config.limits.memory_bytes * CACHE_SHARE)
+        self.backlogs = BacklogBudget(config.limits.memory_bytes * BACKLOG_SHARE)
         self.trees = Trees(world, self.replicas, config.limits)
         self.transfer = Transfer(
             world, rpc, self.name, self.trees, self.replicas, self._hears_from, config.limits.snapshot_rows
@@ -420,7 +421,7 @@ class ReplicaHost:
                     gone = (group, origin, to, codec.tag_of(Gone()), msgspec.Raw(codec.encode(Gone())))
                     self.rpc.notify(sender, calls.GROUP_MESSAGES, [gone])
                 continue
-            if isinstance(message, Accept) and message.commit > message.prev_slot and _floods(message, replica):
+            if isinstance(replica, Replica) and replica.rows.sealed > 1 and _floods(message, replica):
                 self.world.probe("catch-up-throttled")
                 continue  # these entries are committed without it, and the leader sends them again
             replica.group.step(origin, message, now)
@@ -556,10 +557,13 @@ class ReplicaHost:
         self.transfer.offer(replica, member)
 
 
-def _floods(message: Accept, replica: GroupDriver) -> bool:
-    """Whether entries reach a replica faster than its B-tree takes the rows, which would fill the memory."""
-    behind = isinstance(replica, Replica) and replica.rows.sealed > SEALED_MAX and replica.readable
-    return behind and bool(message.entries)
+def _floods(message: Message, replica: Replica) -> bool:
+    """Whether entries reach a follower faster than its B-tree takes the rows, which would fill the memory. It falls
+    behind on committed entries early, since that delays no client."""
+    if not isinstance(message, Accept) or not message.entries:
+        return False
+    committed = message.commit > message.prev_slot
+    return replica.rows.congested or (committed and replica.readable and not replica.rows.keeps_up)
 
 
 __all__ = ["ReplicaHost", "ReplicaSpec"]

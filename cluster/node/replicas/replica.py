@@ -21,7 +21,7 @@ from cluster.core.partition import entry_kinds
 from cluster.core.partition.budget import SNAPSHOT_SHARE
 from cluster.core.partition.lifecycle import INACTIVE, READABLE, Lifecycle, Pause, ReplicaState
 from cluster.core.partition.machine import Done, Proposer
-from cluster.core.partition.memtable import MISS, CacheBudget, Memtable, Rows, Write
+from cluster.core.partition.memtable import MISS, BacklogBudget, CacheBudget, Memtable, Rows, Write
 from cluster.core.partition.retention import Hold, LogRetention, SnapshotHolds
 from cluster.core.paxos import causes
 from cluster.core.paxos.errors import Busy, NotLeader
@@ -62,6 +62,7 @@ class HostServices(Carrier, Protocol):
     replicas: dict[str, Replica]
     clocks: WallClocks
     caches: CacheBudget
+    backlogs: BacklogBudget
     on_missing_log: Callable[[Replica], None]
     on_birth: Callable[[Replica, int, payload.Payload], None]
 
@@ -92,7 +93,7 @@ class Replica(GroupDriver):
         self.host = host
         self.tree = tree
         self.tree_lock = TreeLock()
-        self.rows = Rows(host.config.limits.cache_bytes, host.caches)
+        self.rows = Rows(host.config.limits.cache_bytes, host.caches, host.backlogs)
         self.rows.advance(applied)
         self.time = GroupTime(host.world, host.clocks, group)
         self.proposer = Proposer(self.rows, payload.ENCODING, lambda: self.serving, self._load, self.time.wall)

@@ -28,7 +28,6 @@ from cluster.node.rpc import Rpc, RpcError
 from cluster.world import World
 
 RETRY_S = 0.1
-SEALED_MAX = 2
 
 T = TypeVar("T")
 Found = dict[bytes, bytes | None]
@@ -82,7 +81,7 @@ class Term:
 
     def keeps_up(self) -> bool:
         """Whether the B-tree keeps up with the log. Bulk writers wait for it, or their rows would fill the memory."""
-        return self._replica.rows.sealed <= SEALED_MAX
+        return self._replica.rows.keeps_up
 
     def as_long_as(self, condition: Callable[[], bool]) -> Term:
         """A view of this term that also ends when ``condition`` becomes false."""

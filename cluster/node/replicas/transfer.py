@@ -236,8 +236,10 @@ class Transfer:
             async with replica.tree_lock:
                 await self._world.offload(replica.tree.destroy)
         sources = self._taking[group]
+        leader = replica.group.leader_node  # only it can hold the log for a replica that falls behind during the copy
         for source in sorted(
-            self._peers(replica) if sources is None else sources, key=lambda node: not self._hears_from(node)
+            self._peers(replica) if sources is None else sources,
+            key=lambda node: (not self._hears_from(node), node != leader),
         ):
             try:
                 await self._pull(replica, source)

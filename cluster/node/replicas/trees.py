@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from cluster.core.partition.budget import TAIL_SHARE, UNCHECKPOINTED_SHARE, tail_limits
-from cluster.core.partition.memtable import Memtable, MergedRange, size_of
+from cluster.core.partition.memtable import Memtable, MergedRange
 from cluster.core.paxos.messages import Snapshot
 from cluster.core.ranges import Row
 from cluster.core.side import META, TXN, bounds
@@ -153,7 +153,7 @@ class Trees:
         world, tree = self._world, replica.tree
         await world.offload(tree.apply, memtable.upto, list(memtable.rows.items()))
         replica.wrote(memtable)
-        self._flushed_bytes += size_of(memtable.rows.items())
+        self._flushed_bytes += memtable.size
         if self._is_behind():
             self._checkpoint_due.set()
         self.on_written(replica)

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
+from cluster.core.partition.memtable import SEALED_MAX
 from cluster.core.paxos.group import Group
 from cluster.node.config import Limits
 from cluster.node.replicas import transfer
 from cluster.node.replicas.replica import Replica
-from cluster.node.replicas.term import SEALED_MAX
 from cluster.node.replicas.transfer import CALL_TIMEOUT_S, Transfer
 from cluster.node.replicas.trees import Trees
 from cluster.node.rpc import RpcError
@@ -333,4 +333,49 @@ def test_a_follower_catches_up_no_faster_than_its_tree_takes_the_rows(monkeypatc
     play.run_until(lambda: play.follower.tree_position >= missed)
     assert len(waiting) > 10
     assert max(waiting) <= SEALED_MAX + 2
+    play.judged()
+
+
+TIGHT = Limits(flush_bytes=2000, memory_bytes=80_000)
+"""Leaves 10,000 bytes for memtables that wait."""
+
+
+def backlog(replica):
+    return sum(memtable.size for memtable in replica.rows._memtables)
+
+
+@pytest.mark.parametrize("slow", ["leader", "followers"])
+def test_clients_write_no_faster_than_the_trees_of_a_quorum(monkeypatch, slow):
+    play = Play(monkeypatch, limits=TIGHT)
+    write, backlogs = Trees._write, []
+
+    async def slowly(trees, replica, memtable):
+        if replica.spec.table and replica.leading == (slow == "leader"):
+            await replica.host.world.sleep(3)
+            backlogs.append(backlog(replica))
+        await write(trees, replica, memtable)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Trees, "_write", slowly)
+        play.db.rate = 100
+        play.db.sim.run_for(20)
+    assert 10_000 < max(backlogs) < 25_000
+    play.judged()
+
+
+def test_a_replica_that_is_being_rebuilt_does_not_keep_all_writes_in_memory(monkeypatch):
+    play = Play(monkeypatch, limits=TIGHT)
+    chunk, backlogs = transfer.Transfer._chunk, []
+
+    async def slowly(receiver, *given):
+        await receiver._world.sleep(5)
+        backlogs.append(backlog(play.follower))
+        return await chunk(receiver, *given)
+
+    monkeypatch.setattr(transfer.Transfer, "_chunk", slowly)
+    play.db.rate = 100
+    play.follower.host.transfer.rebuild(play.follower, "test")
+    play.run_until(lambda: play.db.sim.count("snapshot-installed") == 1, 120)
+    assert 10_000 < max(backlogs) < 15_000
+    assert play.db.sim.count("snapshot-installed", source=play.leader.host.name) == 1
     play.judged()

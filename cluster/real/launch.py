@@ -12,22 +12,20 @@ import signal
 import sys
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any
 
 from cluster.core.partition.budget import PAGE_SHARE
 from cluster.node.config import NodeConfig, load
 from cluster.node.metrics import NodeMetrics
+from cluster.node.pace import until_next_turn
 from cluster.node.process import Node
-from cluster.real.memory import keep_heap_small, release_memory
+from cluster.real.memory import MemoryWatch, keep_heap_small
 from cluster.real.open_files import raise_open_files_limit
 from cluster.real.scheduling import BatchScheduling
 from cluster.real.world import RealWorld
 
-if TYPE_CHECKING:
-    from cluster.node.storage.node import StorageNode
-
 USAGE_ERROR = 2
-COLLECT_AFTER_S = 20.0
+MEMORY_LOOK_S = 1.0
 GC_YOUNG_MAX = 20_000
 """New objects before the collector looks for cycles among them; Python's own 700 is a few requests."""
 
@@ -38,10 +36,13 @@ def _memory_figures() -> int:
     return os.open("/proc/self/statm", os.O_RDONLY)
 
 
+def resident_bytes() -> int:
+    return int(os.pread(_memory_figures(), 256, 0).split()[1]) * os.sysconf("SC_PAGE_SIZE")
+
+
 def usage() -> dict[str, Any]:
     """What this process has used: seconds of CPU and bytes of memory."""
-    pages = int(os.pread(_memory_figures(), 256, 0).split()[1])
-    return {"cpu_s": time.process_time(), "rss_bytes": pages * os.sysconf("SC_PAGE_SIZE"), "pid": os.getpid()}
+    return {"cpu_s": time.process_time(), "rss_bytes": resident_bytes(), "pid": os.getpid()}
 
 
 def install_plant(config: NodeConfig, node: Node) -> None:
@@ -69,14 +70,12 @@ async def start(node: Node) -> None:
     await node.run()
 
 
-async def collect_removed_replicas(node: StorageNode) -> None:
-    """A removed replica is cyclic garbage that holds megabytes of log, and full collections hardly ever come due."""
-    removed = asyncio.Event()
-    node.host.on_gone.append(lambda group: removed.set())
-    while await removed.wait():
-        removed.clear()
-        await asyncio.sleep(COLLECT_AFTER_S)
-        release_memory()
+async def keep_within_budget(world: RealWorld, budget_bytes: int) -> None:
+    """Release garbage and free pages as the process nears its budget."""
+    watch = MemoryWatch(budget_bytes, resident_bytes)
+    while True:
+        await until_next_turn(world, MEMORY_LOOK_S)
+        watch.look()
 
 
 async def serve(config: NodeConfig) -> None:
@@ -91,7 +90,7 @@ async def serve(config: NodeConfig) -> None:
         # For the whole process, and so not for simulated nodes, which share one.
         apsw.soft_heap_limit(int(config.limits.memory_bytes * PAGE_SHARE))
         keep_heap_small()
-        world.spawn(collect_removed_replicas(cast("StorageNode", node.role)), "collect")
+        world.spawn(keep_within_budget(world, config.limits.memory_bytes), "memory")
     stopped = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
     # A signal that is ignored by default: it may come while the node starts.

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import ctypes
 import gc
+from collections.abc import Callable
 
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_ARENA_MAX = -1, -3, -8
 MAPPED_BYTES = 2 << 20
+RELEASE_FROM_SHARE = 5 / 8
+"""Of a budget. The rest is for peaks, such as the copy of all retained log with which a log segment begins."""
+RELEASE_STEP_SHARE = 1 / 16
 
 
 def keep_heap_small() -> None:
@@ -22,3 +26,25 @@ def release_memory() -> None:
     gc.collect()
     if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
         trim(0)
+
+
+class MemoryWatch:
+    """Releases memory only when the budget calls for it, because a full collection stalls the node. Without one,
+    removed replicas, which are cyclic garbage with megabytes of log, would stay for hours."""
+
+    def __init__(
+        self, budget_bytes: int, resident_bytes: Callable[[], int], release: Callable[[], None] = release_memory
+    ) -> None:
+        self._budget_bytes = budget_bytes
+        self._resident_bytes = resident_bytes
+        self._release = release
+        self._needed_bytes = 0
+        """The least that the process has had since the last release."""
+
+    def look(self) -> None:
+        budget, resident = self._budget_bytes, self._resident_bytes()
+        if resident > max(RELEASE_FROM_SHARE * budget, self._needed_bytes + RELEASE_STEP_SHARE * budget):
+            self._release()
+            self._needed_bytes = self._resident_bytes()
+        else:
+            self._needed_bytes = min(self._needed_bytes, resident)

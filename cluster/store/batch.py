@@ -15,6 +15,7 @@ all batches up to that sequence were known to be synced when this one was writte
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import reduce
 from struct import Struct
@@ -31,6 +32,7 @@ ENTRY = Struct("<qQI?B")
 HARD_STATE = -1
 """The slot of records that state a group's hard state; log entries have slots from 0."""
 GROUP_BYTES_MAX = 255
+JOINED_BYTES = 4 << 20
 
 _crc = google_crc32c.value
 _extend = google_crc32c.extend
@@ -74,8 +76,8 @@ def seal(
     previous: int,
     entries: list[bytes],
     bodies: list[bytes],
-) -> tuple[bytes, int, int]:
-    """Encode a write-ahead log batch. Return its bytes, the number of zeros that pad it to a multiple of 4096, and its
+) -> tuple[list[bytes], int, int]:
+    """Encode a write-ahead log batch. Return its pieces, the number of zeros that pad it to a multiple of 4096, and its
     header CRC (the next batch's ``previous``)."""
     directory = b"".join(entries)
     size = sum(map(len, bodies))
@@ -96,7 +98,19 @@ def seal(
     )[CHECKED_FROM:]
     front = rest + directory
     check: int = _crc(front)
-    return b"".join((MAGIC, check.to_bytes(4, "little"), front, *bodies)), zeros, check
+    pieces = [MAGIC, check.to_bytes(4, "little"), front, *bodies]
+    return [b"".join(pieces)] if size <= JOINED_BYTES else list(_joined(pieces)), zeros, check
+
+
+def _joined(pieces: list[bytes]) -> Iterator[bytes]:
+    """Join runs of small pieces. The first batch of a segment has tens of megabytes, too many to copy at once."""
+    start = size = 0
+    for at, piece in enumerate(pieces):
+        if size and size + len(piece) > JOINED_BYTES:
+            yield b"".join(pieces[start:at])
+            start, size = at, 0
+        size += len(piece)
+    yield b"".join(pieces[start:])
 
 
 class _Front(NamedTuple):

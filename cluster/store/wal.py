@@ -293,7 +293,7 @@ class Wal:
         """Encode the pending records as one batch and write it to the log file, without syncing."""
         if self._entries:
             sequence = self._sequence + 1
-            data, zeros, check = seal(
+            pieces, zeros, check = seal(
                 self._store,
                 self._number,
                 self._file.size,
@@ -303,7 +303,9 @@ class Wal:
                 self._entries,
                 self._bodies,
             )
-            self._file.append(data, zeros)
+            for piece in pieces[:-1]:
+                self._file.append(piece)
+            self._file.append(pieces[-1], zeros)
             self._sequence = sequence
             self._check = check
             self._entries.clear()

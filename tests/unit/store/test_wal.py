@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from cluster.store import batch
 from cluster.store.batch import HARD_STATE
 from cluster.store.recovery import DamageKind
 from cluster.world import DiskFailed
@@ -444,5 +445,24 @@ def test_a_segment_goes_on_while_all_that_it_has_is_still_held() -> None:
             wal.append("g", slot, bytes(1 << 20))
             await wal.sync()
         assert len(wal.segments()) == 2
+
+    run(main())
+
+
+def test_a_large_batch_is_written_in_pieces_and_recovered_whole(monkeypatch) -> None:
+    monkeypatch.setattr(batch, "JOINED_BYTES", 1000)
+    records = [bytes([n]) * size for n, size in enumerate((10, 5000, 600, 600, 0, 300))]
+    pieces, _, _ = batch.seal(1, 1, 0, 1, 0, 0, [], records)
+    assert pieces[1] is records[1], "what is large is not copied"
+
+    async def main() -> None:
+        node = Node()
+        wal, _ = node.open()
+        for slot, record in enumerate(records):
+            wal.append("g", slot, record)
+        await wal.sync()
+        node.disk.crash()
+        _, recovery = node.open()
+        assert ([record.body for record in recovery.records], recovery.damage) == (records, [])
 
     run(main())

@@ -1,0 +1,16 @@
+"""Memory is released near the budget, and not again and again for what the process really needs."""
+
+from cluster.real.memory import MemoryWatch
+
+
+def test_memory_is_released_near_the_budget_and_again_only_after_growth():
+    size, releases = [0], []
+
+    def release():
+        releases.append(size[0])
+        size[0] = min(size[0], 170)
+
+    watch = MemoryWatch(256, lambda: size[0], release)
+    for size[0] in (100, 160, 200, 170, 186, 187, 100, 161):
+        watch.look()
+    assert releases == [200, 187, 161]

@@ -19,7 +19,7 @@ from typing import NamedTuple, Protocol
 import msgspec
 
 from cluster.core import archive
-from cluster.core.archive import IMAGE, ChainOwner, Damaged, Manifest, ManifestChain
+from cluster.core.archive import IMAGE, ChainOwner, Damaged, Manifest, ManifestChain, ManifestPart
 from cluster.core.cut_short import Attempt, CutShort, GroupEnd, Torn
 from cluster.core.items import image_body
 from cluster.core.partition import entry_kinds
@@ -223,13 +223,12 @@ class _Reading:
         left = remains_of(place, manifests, lost)
         if left.gaps:
             return True
-        async for manifest, parts in self._contents(place, left.steps):
-            for part, data in zip(manifest.parts, parts, strict=True):
-                try:
-                    if data is None or is_done(rows_of(manifest, part, data)):
-                        return True
-                except Damaged:
+        async for manifest, part, data in self._contents(place, left.steps):
+            try:
+                if data is None or is_done(rows_of(manifest, part, data)):
                     return True
+            except Damaged:
+                return True
         return False
 
     async def _unknown(self, catalog: Catalog, own: Remains) -> list[str]:
@@ -263,11 +262,10 @@ class _Reading:
         """Return the split that ends a group's archived log, if any. Unreadable data is reported later as a gap."""
         newest = sorted(self._names.get(place.prefix, []))[-1:]
         manifests, _ = read_manifests([fetched async for fetched in self._fetch(newest)])
-        async for manifest, parts in self._contents(place, manifests):
-            with suppress(Damaged):
-                for part, data in zip(manifest.parts, parts, strict=True):
-                    if row := rows_of(manifest, part, data or b"").get(SPLIT):
-                        return payload.decode_split(row)
+        with suppress(Damaged):
+            async for manifest, part, data in self._contents(place, manifests):
+                if row := rows_of(manifest, part, data or b"").get(SPLIT):
+                    return payload.decode_split(row)
         return None
 
     async def _ancestors(self, catalog: Catalog, place: ChainOwner, left: Remains) -> tuple[tuple[Split, Remains], ...]:
@@ -300,38 +298,36 @@ class _Reading:
 
     async def _broken(self, place: ChainOwner, manifests: Sequence[Manifest]) -> dict[int, str]:
         """Verify archived segments and snapshots; return the errors found, by first log position."""
-        broken = {}
-        async for manifest, parts in self._contents(place, manifests):
+        broken: dict[int, str] = {}
+        async for manifest, part, data in self._contents(place, manifests):
             try:
-                for part, data in zip(manifest.parts, parts, strict=True):
-                    if data is None:
-                        raise Damaged("it is gone")
-                    if manifest.kind != IMAGE:
-                        archive.read_segment(manifest, data)
-                    elif archive.sha256_of(data) != part.sha256:
-                        raise Damaged("the image is damaged")
+                if data is None:
+                    raise Damaged("it is gone")
+                if manifest.kind != IMAGE:
+                    archive.read_segment(manifest, data)
+                elif archive.sha256_of(data) != part.sha256:
+                    raise Damaged("the image is damaged")
             except Damaged as error:
-                broken[manifest.first] = str(error)
+                broken.setdefault(manifest.first, str(error))
         return broken
 
     async def _follow(self, place: ChainOwner, steps: Sequence[Manifest], group: GroupEnd, cut: CutShort) -> None:
         """Follow the transactions through the log of a group, or of one of its ancestors."""
-        async for manifest, parts in self._contents(place, steps):
-            for data in parts:
-                assert data is not None, "what is gone is no step"
-                if manifest.kind == IMAGE:
-                    group.image(archive.decode_rows(data), manifest.ended_ms * 1000)
-                else:
-                    _follow_segment(manifest, data, group, cut if place.table == LEDGER else None)
+        async for manifest, _, data in self._contents(place, steps):
+            assert data is not None, "what is gone is no step"
+            if manifest.kind == IMAGE:
+                group.image(archive.decode_rows(data), manifest.ended_ms * 1000)
+            else:
+                _follow_segment(manifest, data, group, cut if place.table == LEDGER else None)
 
     async def _contents(
         self, place: ChainOwner, manifests: Sequence[Manifest]
-    ) -> AsyncIterator[tuple[Manifest, list[bytes | None]]]:
-        """Yield each archive manifest with the contents of its objects."""
-        names = [archive.object_name(place, m.first, part.suffix) for m in manifests for part in m.parts]
-        fetched = self._fetch(names)
-        for manifest in manifests:
-            yield manifest, [(await anext(fetched))[1] for _ in manifest.parts]
+    ) -> AsyncIterator[tuple[Manifest, ManifestPart, bytes | None]]:
+        """Yield the objects of archive manifests one at a time, since an image is a whole partition."""
+        parts = [(manifest, part) for manifest in manifests for part in manifest.parts]
+        fetched = self._fetch([archive.object_name(place, manifest.first, part.suffix) for manifest, part in parts])
+        for manifest, part in parts:
+            yield manifest, part, (await anext(fetched))[1]
 
     async def _fetch(self, names: Sequence[str]) -> AsyncIterator[tuple[str, bytes | None]]:
         """Fetch archive objects in concurrent batches, and yield them in order."""

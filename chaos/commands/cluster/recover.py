@@ -315,7 +315,7 @@ def ask(control: Control, admins: Sequence[str], method: str, params: Any = None
 
 def follow(control: Control, admins: Sequence[str], tell: Tell) -> None:
     """Wait until all tables serve. Raises :class:`PlatformError` if the restore stalls."""
-    before, moved_at = None, time.monotonic()
+    before, moved_at, batches = None, time.monotonic(), dict[str, int]()
     while True:
         told = ask(control, admins, "recovery")
         groups, tables = told["groups"], told["tables"]
@@ -324,7 +324,10 @@ def follow(control: Control, admins: Sequence[str], tell: Tell) -> None:
             return
         done = sum(group["position"] for group in groups)
         # A snapshot is one step in the archived log, and may take minutes. Earlier releases do not report "written".
-        written = sum(group.get("written", 0) for group in groups if not group["done"] and not group["problem"])
+        for group in groups:
+            if not group["done"] and not group["problem"]:  # the most seen, since a group may lack a leader
+                batches[group["group"]] = max(batches.get(group["group"], 0), group.get("written", 0))
+        written = sum(batches.values())
         tell(f"restoring: {written:,} batches written, log position", done, sum(group["upto"] for group in groups))
         if (done, written, waiting) != before:
             before, moved_at = (done, written, waiting), time.monotonic()

@@ -215,8 +215,10 @@ class Restoration:
                 known = self._groups.get(group.group, Restored())
                 upto, done = group.source.length, known.done or table.status != RESTORING
                 leader = self._state.fleet.leading(group.group)
+                # An election adds an entry, too, but at least one round.
+                written = max(0, leader[1].applied - leader[1].round) if leader else 0
                 shown.append({"table": group.table, "group": group.group, "upto": upto, "done": done,
-                              "written": leader[1].applied if leader else 0,
+                              "written": written,
                               "position": upto if done else known.position, "problem": known.problem})  # fmt: skip
         tables = {table.name: table.status for table in catalog.tables.values()}
         return {"awaited": False, "tables": tables, "groups": shown}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cluster.node.config import ScrubConfig
 from cluster.node.metrics import NodeMetrics
+from cluster.node.storage import scrub_service
 from tests.helpers.database import SimDatabase
 from tests.helpers.in_process.scrubbing import ScrubbedDatabase
 
@@ -70,3 +71,14 @@ def test_an_idle_group_is_compared_again_and_its_age_shows_when():
         assert db.scrubber._verification.ages_s()["replicas"] >= 10
         assert db.await_event("healed", 60 * db.scrubber._config.every_s)["node_healed"] == db.follower
         assert db.scrubber._verification.ages_s()["replicas"] < 1
+
+
+def test_many_groups_that_are_due_at_once_are_compared_at_a_limited_rate(monkeypatch):
+    monkeypatch.setattr(scrub_service, "COMPARISONS_BURST", 2)
+    db = SimDatabase(1, partitions=48, scrub=ScrubConfig(bytes_per_s=1000, every_s=60.0))
+    with db.sim:
+        scrubber = db.nodes["storage-a1"].role.scrubber
+        db.sim.run_until(lambda: scrubber.compared > 0, 70)
+        db.sim.run_for(2.5)
+        assert 3 <= scrubber.compared <= 5
+        db.sim.run_until(lambda: scrubber.compared >= 8, 10)

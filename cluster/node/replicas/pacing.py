@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
+from cluster.core.capacity.buckets import Bucket
 from cluster.core.partition.budget import SNAPSHOT_SHARE
 from cluster.core.partition.memtable import Write, size_of
 from cluster.node.config import Limits
@@ -82,6 +83,21 @@ class Pacer:
             self._free_at = max(self._free_at, now) + seconds / (1 + (now - self._begun_at) / HURRY_S)
             if self._free_at - now >= at_least_s:
                 await self._world.sleep(self._free_at - now)
+
+
+class RateLimit:
+    """Spaces out a long series of small tasks, whose cost is not in their bytes. A burst passes at once."""
+
+    def __init__(self, world: World, per_s: float, burst: int) -> None:
+        self._world = world
+        self._bucket = Bucket(per_s, world.now(), burst / per_s)
+
+    async def wait(self) -> None:
+        bucket = self._bucket
+        bucket.refill(self._world.now())
+        bucket.tokens -= 1
+        if bucket.tokens < 0:
+            await self._world.sleep(-bucket.tokens / bucket.rate)
 
 
 class PacedStore:

@@ -14,6 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from cluster.core.probes import probe
+from cluster.node.replicas.pacing import RateLimit
 from cluster.node.rpc import Method
 from cluster.node.storage.scrub_group import DIGEST_S, ReplicaDifference, Scrubbed, scrub_group
 from cluster.node.storage.verification import Verification
@@ -24,6 +25,9 @@ if TYPE_CHECKING:
 
 REST_S = 1.0
 """Between two rounds over the disk."""
+COMPARISONS_PER_INTERVAL = 60
+COMPARISONS_BURST = 16
+"""Even an empty group costs three syncs and an archived segment, and one fault makes hundreds of groups due."""
 DIGEST_MAX_S = 1200.0
 """The limit of the doubling: a node compares one group at a time, and the others wait."""
 
@@ -87,12 +91,14 @@ class ScrubService:
         world = self._partitions.world
         # Nodes begin at different moments, or all groups would be digested at once.
         await world.sleep(world.rng.uniform(0.2, 1.0) * self._config.every_s)
+        limit = RateLimit(world, COMPARISONS_PER_INTERVAL / self._config.every_s, COMPARISONS_BURST)
         while True:
             for partition in sorted(self._partitions, key=lambda it: it.spec.group):
                 if self._due(partition):
                     world.probe("scrub-began", partition)
                     await self._compare(partition)
                     world.probe("scrub-ended", partition)
+                    await limit.wait()
             await world.sleep(min(REST_S, self._config.every_s))
 
     def _due(self, partition: Partition) -> bool:

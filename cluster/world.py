@@ -236,6 +236,8 @@ class World(Protocol):
     """The region's object store, where this node was told of one."""
     object_files: ObjectFiles | None
     """What the region's object store keeps itself; None on any other node."""
+    tick_offset_s: float
+    """Shifts the node's periodic work (:mod:`cluster.node.pace`)."""
     on_disk_failed: Callable[[str], None]
     """Told why, whenever a task of this node ended by :class:`DiskFailed`. Until a node sets it, it is :meth:`exit`."""
 

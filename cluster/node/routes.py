@@ -267,7 +267,7 @@ class Routes:
     def _await_turn(self, *, may_leave_out: bool = True) -> None:
         if not self._turn_comes:
             self._turn_comes = True
-            self._world.call_at(next_turn(self._world.now(), TURN_S), lambda: self._turn(may_leave_out))
+            self._world.call_at(next_turn(self._world, TURN_S), lambda: self._turn(may_leave_out))
 
     def _turn(self, may_leave_out: bool) -> None:
         """Send or skip this tick's batch of MemDS lookups. Never skip two in a row: replies keep routes fresh."""

@@ -45,6 +45,8 @@ PEER_PORT: Final = 7000
 OBJECT_STORE: Final = "archive"
 """The role of the node that is the object store, instead of having one."""
 OFFLOAD_THREADS: Final = 4
+GOLDEN_RATIO: Final = (1 + math.sqrt(5)) / 2
+"""The fractional parts of its multiples are evenly spread, however many are taken."""
 STRAY_ERRORS_MAX: Final = 100
 """Recorded in one life; the first tell the story, and a record must not fill a disk."""
 EXIT_STATUS: Final = 70
@@ -114,6 +116,7 @@ class RealWorld:
         # No methods of ours stand before these: a request asks for the time half a dozen times.
         self.now: Callable[[], float] = partial(time.clock_gettime, time.CLOCK_BOOTTIME)
         self.wall: Callable[[], float] = self.wall_clock.now
+        self.tick_offset_s = sum(peer.name < config.name for peer in config.peers) * GOLDEN_RATIO % 1.0
         self._core_wait = CoreWait()
         self._port = port
         self.on_disk_failed: Callable[[str], None] = self.exit

@@ -50,6 +50,7 @@ class SimWorld:
         self._probes = simulation.probes
         self._disk = disk
         self._memory = disk.memory
+        self.tick_offset_s = 0.0  # simulated nodes do not compete for cores
         self.rng: Rng = Random(seed)
         self.log: LogDirectory = disk.memory.log
         self.pages: PageFiles = disk.memory.pages

@@ -22,8 +22,8 @@ the control plane's included, look once a second for log to archive."""
 DARK_CALLBACKS_PER_S_MAX = 240
 """With a zone dark: log replicas make more nodes exchange heartbeats."""
 MESSAGES_PER_S_MAX = 100
-CALLS_PER_GROUP_MAX = 40
-"""Calls of Python functions a second, on all nodes, for a group that nobody uses: some ten microseconds."""
+CALLS_PER_GROUP_MAX = 10
+"""Calls of Python functions a second, on all nodes, for a group that nobody uses: a few microseconds."""
 
 
 def idle(install: Install | None = None) -> tuple[float, float]:

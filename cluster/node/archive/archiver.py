@@ -67,6 +67,7 @@ class Archiver:
         self._hold_bytes = config.hold_bytes
         self._span_ms = config.span_ms
         self._lanes: dict[str, ArchiveLane] = {}
+        self._pending = host.activity.subscribe()
         self._away_since: float | None = None
         self._wake = asyncio.Event()
         self.spool = Spool(host.world, config.spool_share)
@@ -133,26 +134,31 @@ class Archiver:
 
     async def _run(self) -> None:
         while True:
-            timer = self._world.call_at(next_turn(self._world.now(), LOOK_S), self._wake.set)
+            timer = self._world.call_at(next_turn(self._world, LOOK_S), self._wake.set)
             await self._wake.wait()
             timer.cancel()
             self._wake.clear()
             await self.spool.clear(
                 lambda one: one.group in self._host.replicas and one.last > self._archived(one.group)
             )
+            groups = self._pending.take()
             try:
-                for name, replica in sorted(self._host.replicas.items()):
-                    lane = self._lanes.get(name)
-                    if lane is not None and lane.at_rest(replica):
-                        continue
-                    if self._host.replicas.get(name) is replica:
-                        await self._step(self._lane(replica))
+                for name in groups:
+                    if self._has_work(name):
+                        await self._step(self._lane(self._host.replicas[name]))
                 self._answers()
             except ObjectFailed as error:
                 self._silent(error)
                 await self._world.sleep(AWAY_RETRY_S)
-            for name in [name for name in self._lanes if name not in self._host.replicas]:
-                del self._lanes[name]
+            for name in groups:
+                if self._has_work(name):
+                    self._pending.add(name)
+                elif name not in self._host.replicas:
+                    self._lanes.pop(name, None)
+
+    def _has_work(self, group: str) -> bool:
+        replica, lane = self._host.replicas.get(group), self._lanes.get(group)
+        return replica is not None and (lane is None or not lane.at_rest(replica))
 
     def _answers(self) -> None:
         if self._away_since is not None:

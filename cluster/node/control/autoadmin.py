@@ -137,7 +137,7 @@ class AutoAdmin:
         no work and no tick; it is woken when leadership changes."""
         replica = self._host.replicas.get(SYSTEM_GROUP)
         idle = self.state.catalog is None and (replica is None or not replica.leading)
-        timer = None if idle else self._world.call_at(next_turn(self._world.now(), LOOP_S), self.state.kick)
+        timer = None if idle else self._world.call_at(next_turn(self._world, LOOP_S), self.state.kick)
         await self.state.kicked.wait()
         if timer is not None:
             timer.cancel()

@@ -6,7 +6,7 @@ receivers refuse an older one, so that a plan that was overtaken can never be ap
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import msgspec
@@ -148,6 +148,10 @@ _drain = msgspec.json.Decoder(DrainRecord)
 _encode = msgspec.json.Encoder().encode
 
 
+def is_changing(table: TableRecord) -> bool:
+    return table.status != "ACTIVE"
+
+
 class Catalog:
     """An in-memory copy of the control plane's catalog, valid while this node leads the system group."""
 
@@ -171,6 +175,7 @@ class Catalog:
         self._load: dict[str, int] | None = None
         self._exported: dict[str, Table] = {}
         """The tables that have not changed since :meth:`export` made them."""
+        self._selections: dict[Callable[[TableRecord], object], dict[str, TableRecord]] = {}
         for key, image in rows:
             if key == VERSION_KEY:
                 self.version = int(image)
@@ -254,6 +259,7 @@ class Catalog:
                 self.access.take(key, image, self.version)
             elif kind == "table":
                 _take(self.tables, name, image, _table)
+                self._reselect(name)
             elif kind == "drained":
                 _take(self.drains, name, image, _drain)
             elif kind == "split":
@@ -270,6 +276,21 @@ class Catalog:
                 self.groups.pop(name, None)
             else:
                 self.groups[name] = _group.decode(image)
+
+    def tables_where(self, test: Callable[[TableRecord], object]) -> list[TableRecord]:
+        """The tables that pass a test, without looking at the others: the result is kept up to date like an index.
+        ``test`` must be a module-level function of the record alone."""
+        if test not in self._selections:
+            self._selections[test] = {name: table for name, table in self.tables.items() if test(table)}
+        return list(self._selections[test].values())
+
+    def _reselect(self, name: str) -> None:
+        table = self.tables.get(name)
+        for test, selected in self._selections.items():
+            if table is not None and test(table):
+                selected[name] = table
+            else:
+                selected.pop(name, None)
 
     def lineage(self, table: TableRecord) -> list[Split]:
         """The splits that led to a table's groups, parents before their children."""

@@ -161,8 +161,8 @@ class Fleet:
         """Return the latest item counts and sizes of these groups, even from former leaders or nodes now down."""
         found: dict[str, Counted] = {}
         for heard in self._heard.values():
-            for replica in heard.report.replicas:
-                if replica.counted is not None and replica.group in groups:
+            for replica in filter(None, map(heard.held.get, sorted(groups))):
+                if replica.counted is not None:
                     known = found.get(replica.group)
                     if known is None or known.slot < replica.counted.slot:
                         found[replica.group] = replica.counted

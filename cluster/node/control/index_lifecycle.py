@@ -93,6 +93,11 @@ def activated(record: TableRecord | None) -> TableRecord:
     return msgspec.structs.replace(record, status="ACTIVE", description=description)
 
 
+def _has_changing_index(table: TableRecord) -> bool:
+    changing = any(entry["IndexStatus"] != "ACTIVE" for entry in entries(table.description))
+    return changing and not is_index_table(table.name) and table.status != "DELETING"
+
+
 class IndexLifecycle:
     """Creates, backfills, updates and deletes global secondary indexes, one step per pass of the control loop."""
 
@@ -117,9 +122,7 @@ class IndexLifecycle:
 
     async def step(self) -> None:
         """Take every index in transition one step further."""
-        for record in list(self._state.acting().tables.values()):
-            if is_index_table(record.name) or record.status == "DELETING":
-                continue
+        for record in self._state.acting().tables_where(_has_changing_index):
             for entry in entries(record.description):
                 if entry["IndexStatus"] != "ACTIVE":
                     await self._advance(record, entry)

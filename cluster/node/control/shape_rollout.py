@@ -29,6 +29,8 @@ class ShapeRollout:
         self._state = state
         self._confirmed: dict[str, int] = {}
         """By group: the version it has confirmed to this node. A successor asks again; asking costs a group nothing."""
+        self._at_rest = -1
+        """The version of the catalog in which every group had its schema."""
 
     def installed(self, record: TableRecord) -> bool:
         """Whether every replication group of the table has confirmed the current partition schema."""
@@ -37,11 +39,15 @@ class ShapeRollout:
     async def step(self) -> None:
         """Send partition schemas concurrently to all groups that lack them. Unreachable groups are retried later."""
         catalog = self._state.acting()
+        if self._at_rest == catalog.version:
+            return
         wanted = [(g, r.shape) for r in catalog.tables.values() if r.shape is not None for g in self._wanting(r)]
         if wanted:
             confirmed = await asyncio.gather(*(self._tell(group, shape) for group, shape in wanted))
             if any(confirmed):
                 self._state.kick()
+        else:
+            self._at_rest = catalog.version
         for group in [group for group in self._confirmed if group not in catalog.groups]:
             del self._confirmed[group]
 

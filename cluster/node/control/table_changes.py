@@ -154,7 +154,7 @@ class TableChanges:
     async def step(self) -> None:
         """Complete pending table changes: apply the new descriptions of UPDATING tables, and finish a time-to-live
         change once every leader has it."""
-        records = list(self._state.acting().tables.values())
+        records = self._state.acting().tables_where(_is_unsettled)
         changing = [record for record in records if record.status == "UPDATING" and record.pending is not None]
         changing = [record for record in changing if await self._encryption.settle(record)]
         updated = [record.name for record in changing if stream_settled(self._state.acting(), record)]
@@ -188,3 +188,7 @@ def _finished(record: TableRecord | None) -> TableRecord:
         return record
     description = with_entries(record.pending, entries(record.description))  # indexes have states of their own
     return msgspec.structs.replace(record, status="ACTIVE", description=description, pending=None)
+
+
+def _is_unsettled(table: TableRecord) -> bool:
+    return table.status == "UPDATING" or (table.ttl is not None and not table.ttl.settled)

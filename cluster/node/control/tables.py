@@ -41,7 +41,7 @@ from cluster.node.control.access.encryption import envelope_for, with_envelope
 from cluster.node.control.access.resource_policies import POLICY_ANSWERS, first_policy, with_policy
 from cluster.node.control.backups.requests import BackupRequests
 from cluster.node.control.backups.supervisor import JobSupervisor
-from cluster.node.control.catalog import CREATING, FILLING, Catalog, GroupRecord, Placed, TableRecord
+from cluster.node.control.catalog import CREATING, FILLING, Catalog, GroupRecord, Placed, TableRecord, is_changing
 from cluster.node.control.concurrency import concurrently, portion
 from cluster.node.control.counts import described
 from cluster.node.control.fleet import SILENT_AFTER_S
@@ -247,10 +247,10 @@ class TableWork:
         """Take tables in transition one step further."""
         catalog = self._state.acting()
         self._turn += 1
-        new = [it for it in catalog.tables.values() if it.status in (CREATING, RESTORING)]
+        new = [it for it in catalog.tables_where(is_changing) if it.status in (CREATING, RESTORING)]
         await concurrently(portion(new, self._turn), self._make)
-        doomed = [it for it in catalog.tables.values() if it.status == "DELETING" and stream_settled(catalog, it)]
-        await concurrently(portion(doomed, self._turn), self._unmake)
+        doomed = [it for it in catalog.tables_where(is_changing) if it.status == "DELETING"]
+        await concurrently(portion([it for it in doomed if stream_settled(catalog, it)], self._turn), self._unmake)
         await self._changes.step()
         await self._jobs.step()
 

@@ -35,6 +35,10 @@ class Gauge:
         self._admins = [peer.name for peer in host.config.of_role("autoadmin")]
         self._echoes: dict[str, deque[float]] = {}
         self._measuring = False
+        self._followers: list[str] | None = None
+        """Nodes that follow a group led here; None after a change."""
+        host.on_change.append(self._forget_followers)
+        host.on_gone.append(self._forget_followers)
         host.rpc.register(calls.ECHO, self._on_echo)
 
     def look(self) -> None:
@@ -44,6 +48,9 @@ class Gauge:
             self._measuring = True
             self._world.spawn(self._measure(median(syncs)), "gauge")
         syncs.clear()
+
+    def _forget_followers(self, changed: object) -> None:
+        self._followers = None
 
     def _on_echo(self, sender: str, params: Any, responder: Responder) -> None:
         responder.reply(None)
@@ -56,8 +63,10 @@ class Gauge:
 
     async def _links(self) -> dict[str, float]:
         """Measure the median round-trip time to each node with a follower of a group that this node leads."""
-        led = [replica for replica in self._host.replicas.values() if replica.leading]
-        peers = sorted({m.node for replica in led for m in replica.group.config.voters} - {self._host.name})
+        if self._followers is None:
+            led = [replica for replica in self._host.replicas.values() if replica.leading]
+            self._followers = sorted({m.node for one in led for m in one.group.config.voters} - {self._host.name})
+        peers = self._followers
         took = await asyncio.gather(*(self._echo(peer) for peer in peers))
         self._echoes = {peer: self._echoes.get(peer, deque(maxlen=ECHOES)) for peer in peers}
         for peer, took_s in zip(peers, took, strict=True):

@@ -47,8 +47,10 @@ class GroupServices:
         self._memds = [peer.name for peer in config.of_role("memds")] if config.role == "storage" else []
         self._said: dict[str, GroupStanding] = {}
         """By group that is led here: what MemDS was told of it."""
-        self._found: dict[str, tuple[Replica, int, ReplicaReport]] = {}
-        """By group: its replica here, and what was reported of it after so many changes."""
+        self._reports: dict[str, ReplicaReport] = {}
+        self._outdated = host.activity.subscribe()
+        self._leases_steady_at = 0.0
+        """Until then any lease may end, because a peer has come or gone."""
         self._reported: tuple[tuple[object, ...], msgspec.Raw] = ((), msgspec.Raw())
         """What the last report said, and its bytes."""
         self.disk_scrub = DiskScrub(host)
@@ -56,6 +58,7 @@ class GroupServices:
         self.stand_ins = StandIns(host)
         self.gauge = Gauge(host)
         host.on_change.append(self._changed)
+        host.on_support.append(self._support_changed)
         host.on_gone.append(lambda group: self._said.pop(group, None))
         rpc = host.rpc
         rpc.register_async(calls.CAMPAIGN, self._campaign, str)
@@ -74,24 +77,29 @@ class GroupServices:
 
     # --- reports ---
 
-    def replicas(self) -> list[ReplicaReport]:
-        now, before, reports = self._world.now(), self._found, []
-        self._found = {}
-        for name, replica in sorted(self._host.replicas.items()):
-            leading = replica.leading and replica.group.lease_until(now) > now
-            known = before.get(name)
-            if known is None or known[:2] != (replica, replica.changes) or known[2].leading != leading:
-                known = replica, replica.changes, _report(replica, leading)
-            self._found[name] = known
-            reports.append(known[2])
-        return reports
+    def _support_changed(self, nodes: list[str]) -> None:
+        self._leases_steady_at = self._world.now() + self._host.config.timing.lease_s
+
+    def _refresh_reports(self) -> None:
+        now, replicas, reports = self._world.now(), self._host.replicas, self._reports
+        if self._leases_steady_at:
+            for name in replicas:
+                self._outdated.add(name)
+            if now > self._leases_steady_at:
+                self._leases_steady_at = 0.0
+        for name in self._outdated.take():
+            if (replica := replicas.get(name)) is None:
+                reports.pop(name, None)
+                continue
+            reports[name] = _report(replica, now)
+            if replica.leading and not reports[name].leading:  # it may get its lease without a turn
+                self._outdated.add(name)
 
     def status(self) -> list[dict[str, Any]]:
         """The status of each replica on this node, for the controller."""
         found = []
-        for report in self.replicas():
-            replica = self._host.replicas[report.group]
-            group, config = replica.group, replica.group.config
+        for _, replica in sorted(self._host.replicas.items()):
+            report, group, config = _report(replica, self._world.now()), replica.group, replica.group.config
             found.append(
                 {"group": report.group, "replica": report.replica, "leader": report.leading, "ballot":
                 list(group.ballot),
@@ -115,9 +123,10 @@ class GroupServices:
     async def _report_forever(self) -> None:
         config = self._host.config
         while True:
+            self._refresh_reports()
             report = Report(
                 config.name, config.role, config.az, config.rack, self._host.disk,
-                self._host.superblock.incarnation, tuple(self.replicas()),
+                self._host.superblock.incarnation, tuple(sorted(self._reports.values())),
             )  # fmt: skip
             if report != self._reported[0]:
                 self._reported = report, msgspec.Raw(_encode(report))
@@ -142,9 +151,8 @@ class GroupServices:
         """Periodically resend leader announcements to MemDS, in case one was lost or a MemDS node restarted."""
         while True:
             await until_next_turn(self._world, STANDING_INTERVAL_S)
-            led = [(name, self._said[name]) for name, r in sorted(self._host.replicas.items()) if r.leading]
-            if led:
-                said = msgspec.Raw(_encode(led))
+            if self._said:
+                said = msgspec.Raw(_encode(sorted(self._said.items())))
                 for node in self._memds:
                     self._host.rpc.notify(node, calls.STANDING, said)
 
@@ -296,8 +304,9 @@ def _split_status(replica: Replica) -> dict[str, Any]:
     return {"unborn": True} if replica.lifecycle.phase is ReplicaState.UNINITIALISED else {}
 
 
-def _report(replica: Replica, leading: bool) -> ReplicaReport:
+def _report(replica: Replica, now: float) -> ReplicaReport:
     group, config = replica.group, replica.group.config
+    leading = replica.leading and group.lease_until(now) > now
     return ReplicaReport(
         replica.spec.group, replica.spec.replica, leading, group.ballot.round, group.commit, replica.applied,
         tuple(m.replica for m in config.voters), tuple(m.replica for m in config.learners), config.joint,

@@ -28,6 +28,7 @@ from cluster.core.probes import probe
 from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.replicas import codec
+from cluster.node.replicas.activity import Activity
 from cluster.node.replicas.codec import Parcel, ReplicaSpec
 from cluster.node.replicas.driver import GroupDriver
 from cluster.node.replicas.log_replica import STREAM_MARK, LogReplica, LogReplicas
@@ -65,6 +66,7 @@ class ReplicaHost:
         self.rpc = rpc
         self.name = config.name
         self.replicas: dict[str, Replica] = {}
+        self.activity = Activity()
         self.superblock: Superblock
         self.wal: Wal
         self.liveness: Liveness
@@ -255,6 +257,7 @@ class ReplicaHost:
     ) -> Replica:
         group = self.group_of(spec, hard, applied, snapshot)
         replica = self.replicas[spec.group] = Replica(self, spec, group, tree, applied)
+        self.activity.note(spec.group)
         self.neighbours.note(replica.stream, spec.replica, group.config)
         for listener in self.on_replica:
             listener(replica)
@@ -322,6 +325,7 @@ class ReplicaHost:
         if replica is None or replica.spec.replica != replica_id:
             return
         del self.replicas[group]
+        self.activity.note(group)
         self.neighbours.forget(replica.stream)
         replica.close()
         self.terms.update(replica)
@@ -423,7 +427,7 @@ class ReplicaHost:
                 continue
             if isinstance(replica, Replica) and replica.rows.sealed > 1 and _floods(message, replica):
                 self.world.probe("catch-up-throttled")
-                continue  # these entries are committed without it, and the leader sends them again
+                continue  # the leader sends these entries again
             replica.group.step(origin, message, now)
             replica.stepped()
 

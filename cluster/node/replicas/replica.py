@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from cluster.core.backups.clock import WallClocks
     from cluster.core.paxos.configuration import Member
     from cluster.node.config import NodeConfig
+    from cluster.node.replicas.activity import Activity
     from cluster.store.btree import Tree
     from cluster.store.digest import Digest
 
@@ -60,6 +61,7 @@ class HostServices(Carrier, Protocol):
 
     config: NodeConfig
     replicas: dict[str, Replica]
+    activity: Activity
     clocks: WallClocks
     caches: CacheBudget
     backlogs: BacklogBudget
@@ -121,8 +123,6 @@ class Replica(GroupDriver):
         """Of the snapshot that it is receiving."""
         self.counted: Counted | None = None
         """What was last counted here, while it led."""
-        self.changes = 0
-        """Higher whenever what is reported of this replica may have changed, but for the end of a lease."""
         self.watched_leaf: int | None = None
         """Rows of this range of keys are kept with the next digest, for who looks for a difference."""
         self._shape_slot = 0
@@ -142,7 +142,7 @@ class Replica(GroupDriver):
 
     def turn(self, now: float) -> None:
         """Process pending work without blocking: propose, persist, send, apply committed entries and respond."""
-        self.changes += 1
+        self.host.activity.note(self.stream)
         if self.proposer.batch_due:
             self._propose(now)
         elif self.proposer.lingering and self.proposer.gathering:
@@ -567,7 +567,7 @@ class Replica(GroupDriver):
 
     def digested(self, slot: int, digest: Digest, census: Census | None = None) -> None:
         """Record the digest of the rows at a scrub barrier, and the row counts if they were taken."""
-        self.changes += 1
+        self.host.activity.note(self.stream)
         self.digests[slot] = digest
         if census is not None:
             self.counted = census.counted(slot)

@@ -55,6 +55,12 @@ def own_rows(tree: Tree) -> dict[bytes, bytes]:
     return found
 
 
+def _needs_checkpoint(replica: Replica) -> bool:
+    rows, tree = replica.rows, replica.tree
+    unsaved = rows.sealed or rows.newest_rows or tree.checkpointed != tree.position
+    return bool(unsaved or replica.holds or replica.retention.trimmable(tree.checkpointed))
+
+
 class Trees:
     """One flusher and one checkpointer for all replicas of a node."""
 
@@ -285,7 +291,7 @@ class Trees:
     async def _checkpoint_forever(self) -> None:
         limits, segment = self._limits, self._wal.segments()[-1].number
         while True:
-            timer = self._world.call_at(next_turn(self._world.now(), limits.checkpoint_s), self._checkpoint_due.set)
+            timer = self._world.call_at(next_turn(self._world, limits.checkpoint_s), self._checkpoint_due.set)
             await self._checkpoint_due.wait()
             timer.cancel()
             self._checkpoint_due.clear()
@@ -298,7 +304,7 @@ class Trees:
             segment, self._flushed_bytes = newest, 0
             self._checkpointed_at = written
             self._limit_tails()
-            for replica in list(self._replicas.values()):
+            for replica in list(filter(_needs_checkpoint, self._replicas.values())):
                 await self.checkpoint(replica)
                 if self._is_behind() and self._replicas:  # a round over hundreds of B-trees takes seconds
                     self._flushed_bytes = 0

@@ -93,8 +93,8 @@ class ScrubService:
         await world.sleep(world.rng.uniform(0.2, 1.0) * self._config.every_s)
         limit = RateLimit(world, COMPARISONS_PER_INTERVAL / self._config.every_s, COMPARISONS_BURST)
         while True:
-            for partition in sorted(self._partitions, key=lambda it: it.spec.group):
-                if self._due(partition):
+            for group in sorted(self._partitions.terms.current):
+                if (partition := self._partitions.get(group)) is not None and self._due(partition):
                     world.probe("scrub-began", partition)
                     await self._compare(partition)
                     world.probe("scrub-ended", partition)

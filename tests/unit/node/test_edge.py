@@ -22,6 +22,7 @@ class FakeWorld:
         self.clock = 0.0
         self.port = 0
         self.tasks: list[asyncio.Task[Any]] = []
+        self.tick_offset_s = 0.0
         self.server: asyncio.Server | None = None
         self.events: list[tuple[str, dict[str, Any]]] = []
 

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.node.pace import next_turn
+from cluster.node import pace
 
 times = st.floats(0, 1e9)
 intervals = st.sampled_from([0.5, 1.0, 2.0, 5.0])
+
+
+def next_turn(now, interval, offset=0.0):
+    return pace.next_turn(SimpleNamespace(now=lambda: now, tick_offset_s=offset), interval)
 
 
 @given(times, intervals)
@@ -29,3 +35,10 @@ def test_the_turn_after_a_turn_is_one_interval_later_though_it_began_late_or_by_
 @given(times)
 def test_whoever_has_a_longer_interval_takes_no_moments_of_its_own(now: float) -> None:
     assert next_turn(now, 5.0) % 1.0 == 0.0
+
+
+@given(times, intervals)
+def test_an_offset_shifts_every_turn(now: float, interval: float) -> None:
+    turn = next_turn(now, interval, 0.25)
+    assert turn % interval == 0.25
+    assert next_turn(turn, interval, 0.25) == turn + interval

@@ -34,6 +34,10 @@ PAUSE_S = 0.01
 RETRY_S = 0.5
 
 
+def _is_due(table: TableRecord) -> bool:
+    return table.status == "ACTIVE" and bool(customer_key(table.description)) and not is_all_encrypted(table)
+
+
 class EncryptionSweeps:
     """Runs one background encryption task for each table that has a key but may still hold plaintext items."""
 
@@ -43,9 +47,8 @@ class EncryptionSweeps:
         self._running: set[str] = set()
 
     def step(self) -> None:
-        for table in self._state.acting().tables.values():
-            due = table.status == "ACTIVE" and customer_key(table.description) and not is_all_encrypted(table)
-            if due and table.id not in self._running and has_format(self._state, LATE_ENCRYPTION):
+        for table in self._state.acting().tables_where(_is_due):
+            if table.id not in self._running and has_format(self._state, LATE_ENCRYPTION):
                 self._running.add(table.id)
                 self._state.world.spawn(self._run(table), "late-encryption")
 

@@ -26,7 +26,7 @@ from cluster.core.formats import STREAMS
 from cluster.core.shape import Shape, StreamShape, key_of, types_of
 from cluster.core.streams.shards import DISABLED, DISABLING, ENABLED, ENABLING, Descent, Shard, Stream, followed
 from cluster.node import calls
-from cluster.node.control.catalog import CREATING, Catalog, TableRecord
+from cluster.node.control.catalog import CREATING, Catalog, TableRecord, is_changing
 from cluster.node.control.shape_rollout import ShapeRollout, next_version
 from cluster.node.control.state import ControlState
 from cluster.node.rpc import Method, RpcError
@@ -89,8 +89,8 @@ class StreamLifecycle:
                 await self._state.commit(drop_streams=(stream.name,))
             elif stream.status != DISABLED:
                 await self._advance(catalog, stream, now)
-        for table in list(catalog.tables.values()):
-            wanted = wanted_stream(table) if table.status != "ACTIVE" else None
+        for table in catalog.tables_where(is_changing):
+            wanted = wanted_stream(table)
             if wanted is not None and wanted.name not in catalog.streams:
                 await self._begin(table, wanted)
 

@@ -124,7 +124,7 @@ class Admission:
 
     def _begin_interval(self) -> None:
         self._since = self._world.now()
-        self._world.call_at(next_turn(self._since, REPORT_INTERVAL_S), self._end_interval)
+        self._world.call_at(next_turn(self._world, REPORT_INTERVAL_S), self._end_interval)
 
     def _estimate(self, group: str, least: list[float]) -> list[float]:
         """The units of throttled requests. Their sizes are never known, so they count like those that were served."""

@@ -437,3 +437,11 @@ def test_an_image_is_restored_part_by_part(monkeypatch: pytest.MonkeyPatch) -> N
         finish(db)
         assert rows(db) == held
         assert 0 < max(sizes) < len(held) / 2
+
+
+def test_a_table_that_was_never_written_is_not_taken_for_lost() -> None:
+    db = SimDatabase(1, nodes=peers(archive=True))
+    db.sim.run_for(ARCHIVED_S)
+    found = inventory(db)
+    assert found.found
+    assert found.lost() == []

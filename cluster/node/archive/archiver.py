@@ -235,17 +235,17 @@ class Archiver:
         that the last writes before a pause are archived as promptly as any others.
 
         The wall clock may have been set back since, or be behind the last leader's, so the boot clock counts, too.
+        A group that was never written gets a first segment in the same way, or a recovery would take it for lost.
         """
         replica, begun_ms, now = lane.replica, lane.cutter.begun_ms, self._world.now()
-        if not begun_ms:
-            return
-        if lane.open_since is None:
-            lane.open_since = now
-        age_ms = max(replica.time.now_ms() - begun_ms, (now - lane.open_since) * 1000)
-        known = lane.cutter.next > replica.group.last_slot
-        if known and replica.serving and age_ms >= self._span_ms:
+        due = lane.tip == archive.ORIGIN
+        if begun_ms:
+            if lane.open_since is None:
+                lane.open_since = now
+            due = max(replica.time.now_ms() - begun_ms, (now - lane.open_since) * 1000) >= self._span_ms
+        if due and lane.cutter.next > replica.group.last_slot and replica.serving:
             with contextlib.suppress(NotLeader, Busy):  # the next look finds the same, or another leader does
-                replica.tell_time(begun_ms + self._span_ms)
+                replica.tell_time(begun_ms and begun_ms + self._span_ms)
 
     @probe("segment-cut")
     def _cut(self, lane: ArchiveLane) -> Segment | None:

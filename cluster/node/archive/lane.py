@@ -62,6 +62,8 @@ class ArchiveLane:
     def at_rest(self, replica: Replica) -> bool:
         """Whether the archiver has examined all of a replica's log, and no segment is open or pending."""
         cutter = self.cutter
+        if self.tip == archive.ORIGIN and replica.leading:  # it has yet to begin the first segment
+            return False
         known = self.replica is replica and self.tip is not None and self.whole is None and not cutter.begun_ms
         return known and replica.applied < cutter.next and replica.group.first_slot <= cutter.first
 

@@ -450,6 +450,7 @@ class Tree:
         """Checkpoint and close the connection; a later call opens it again."""
         if self._image is not None:
             self.checkpoint()
+            self._image.release_wal()
             self._disconnect()
 
     def destroy(self) -> None:

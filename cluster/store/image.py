@@ -134,6 +134,7 @@ class Image:
         self._connection: apsw.Connection | None = None
         self._wal: WalFile | None = None
         """None while the image is unlogged."""
+        self._truncated: WalFile | None = None
         self._label = LabelFile(files.open(name + LABEL_SUFFIX, create=True))
         try:
             self._open()
@@ -287,7 +288,13 @@ class Image:
             raise self.fault.error
         self.checkpointed = position
         self.connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_TRUNCATE)
+        self._truncated = wal
         return position
+
+    def release_wal(self) -> None:
+        """Sync the truncation of the -wal. Until then a disk in memory keeps the old frames, for a power failure."""
+        if self._truncated is not None:
+            self._truncated.sync()
 
     def verify(self) -> None:
         """Sync the main file, and compare every page written since the last call with what the disk has."""

@@ -4,14 +4,15 @@ from collections import Counter, deque
 from functools import partial
 from itertools import count
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
 from cluster.core.commands import Command
 from cluster.core.items import image_body
 from cluster.core.partition import participant
-from cluster.core.partition.machine import UNKNOWN, Proposer
-from cluster.core.partition.memtable import Rows
+from cluster.core.partition.machine import OVERLOADED, UNKNOWN, Proposer
+from cluster.core.partition.memtable import BacklogBudget, Rows
 from cluster.core.paxos.ballot import Ballot
 from cluster.core.transactions import Finish, PrepareItems
 from cluster.node.replicas import payload
@@ -26,7 +27,7 @@ class Fuzzer:
 
     def __init__(self, seed):
         self.rng = Random(seed)
-        self.rows, self.tree = Rows(self.rng.choice([0, 400, 1 << 20])), {}
+        self.rows, self.tree = Rows(self.rng.choice([0, 400, 1 << 20]), backlogs=BacklogBudget(1000)), {}
         self.machine = Proposer(self.rows, payload.ENCODING, lambda: True, self.want, lambda: self.rng.random() / 1e4)
         self.wanted, self.reading, self.in_flight, self.slots, self.ids = {}, {}, deque(), count(1), count()
         self.items, self.intents, self.transactions = {}, {}, []
@@ -152,7 +153,8 @@ def fuzz():
 
 
 def test_every_answer_and_the_final_rows_agree_with_a_dictionary():
-    assert fuzz().keys() == {"", "unknown", "not-leader", "commit", "cancel", "TransactionConflictException"}
+    outcomes = {"", "unknown", "not-leader", "overloaded", "commit", "cancel", "TransactionConflictException"}
+    assert fuzz().keys() == outcomes
 
 
 @pytest.mark.parametrize(
@@ -178,3 +180,26 @@ def test_a_refused_batch_leaves_the_write_in_flight_visible():
     leader.do(Command("get", "t", b"a", consistent=True))
     leader.commit(writes)
     assert leader.answers[-1][1].attributes == b'{"v":{"S":"first"}}'
+
+
+def test_congestion_refuses_new_writes_but_neither_reads_nor_commits():
+    fuzzer = Fuzzer(1)
+    machine, codes, keys = fuzzer.machine, [], (b"a",)
+    machine.cipher = SimpleNamespace(refusal=None, encrypt=lambda it: it, decrypt=lambda it: it)
+
+    def ask(step, *request):
+        step(*request, lambda code, _: codes.append(code))
+        for _ in range(3):
+            fuzzer.read_tree()
+            fuzzer.propose()
+            fuzzer.commit()
+        return codes.pop()
+
+    assert ask(participant.prepare, machine, PrepareItems("1", 10, (put(b"a", "1"),)), keys) == ""
+    fuzzer.rows.congested = True
+    assert ask(machine.execute, put(b"b", "2")) == OVERLOADED
+    assert ask(participant.prepare, machine, PrepareItems("2", 20, (put(b"b", "2"),)), (b"b",)) == OVERLOADED
+    assert ask(machine.execute, Command("get", "t", b"b", consistent=True)) == ""
+    assert ask(participant.read, machine, (b"b",)) == ""
+    assert ask(participant.commit, machine, Finish("1", 10, keys)) == ""
+    assert not machine.intents

@@ -247,11 +247,12 @@ class Proposer:
 
     # --- what transactions need, see participant.py ---
 
-    def admits(self, done: Done, *, needs_key: bool = True) -> bool:
-        """Whether a command of several items can be decided now; else ``done`` is told why not."""
+    def admits(self, done: Done, *, needs_key: bool = True, new_writes: bool = False) -> bool:
+        """Whether a command of several items can be decided now; else ``done`` is told why not. Congestion refuses only
+        ``new_writes``: reads add nothing to it, and commits only what was prepared."""
         if not self._serving():
             done(NOT_LEADER, None)
-        elif len(self._in_flight) >= UNCOMMITTED_BATCHES_MAX or self._rows.congested:
+        elif len(self._in_flight) >= UNCOMMITTED_BATCHES_MAX or (new_writes and self._rows.congested):
             done(OVERLOADED, None)
         elif self.cipher is not None and self.cipher.refusal is not None and needs_key:
             done(*self.cipher.refusal)

@@ -46,7 +46,7 @@ def _ask(
 ) -> _Accepted | None:
     """Vote on a group's part of a transaction. None: it was refused and ``done`` is told, or rows must be read first,
     after which ``again`` is called."""
-    if not machine.admits(done):
+    if not machine.admits(done, new_writes=True):
         return None
     current = machine.gather(keys, again)
     if current is None:

@@ -150,7 +150,7 @@ class Term:
         machine, again = self.machine, partial(self._decide, keys, act, done)
         if not self.lasts:  # reading the rows took time
             done(NOT_LEADER, None)
-        elif machine.admits(done) and (found := machine.gather(keys, again)) is not None:
+        elif machine.admits(done, new_writes=True) and (found := machine.gather(keys, again)) is not None:
             machine.after_proposals(keys, act(dict(zip(keys, found, strict=True))), done)
 
     async def decide(self, keys: Sequence[bytes], act: Callable[[Found], T]) -> T:

@@ -96,11 +96,25 @@ class SplitCopy:
                 await trees.pacer.copied(page[0], took_s=world.now() - began)
                 await world.sleep(PAGE_PAUSE_S)
             for child, tree in staged.items():
-                async with child.tree_lock:
-                    if not self.serves(child):
-                        return
-                    self._trees[child] = child.tree = await world.offload(_swap_in, tree, child.tree)
+                if not await self._swap_in(child, tree):
+                    return
         self.ready = True
+
+    async def _swap_in(self, child: Replica, staged: Tree) -> bool:
+        """Replace a child's B-tree with one that has its rows, and is otherwise the same."""
+        offload = self._host.world.offload
+        async with child.tree_lock:
+            if not self.serves(child):
+                return False
+            old = child.tree
+            try:
+                snapshot = await offload(old.meta, SNAPSHOT)
+            except ImageDamaged as error:
+                self._host.trees.give_up(child, error, "read")
+                return False
+            await offload(staged.apply, old.position, [], {SNAPSHOT: snapshot})
+            self._trees[child] = child.tree = await offload(staged.replace, old)
+        return True
 
     def share(self, child: Replica, rows: list[Write]) -> list[Write]:
         """Those of the parent's rows that are a child's."""
@@ -139,8 +153,3 @@ class SplitCopy:
                     self._trees.pop(child, None)
                     self._host.trees.give_up(child, error, "write")
         self._writing = []
-
-
-def _swap_in(staged: Tree, old: Tree) -> Tree:
-    staged.apply(old.position, [], {SNAPSHOT: old.meta(SNAPSHOT)})
-    return staged.replace(old)

@@ -54,7 +54,7 @@ class IndexReceiver:
             if received.marks is None and not received.proposed:
                 received.marks = Marks([row async for rows in term.walk(MARK, MARK_END) for row in rows])
         term.check()
-        if (marks := received.marks) is None or not changes:
+        if (marks := received.marks) is None or not changes or not term.keeps_up():
             raise RpcError("not-yet", group)
         keys, units = [c.key for c in changes], sum(c.units for c in changes)
         if self._admission.admit(self._partitions.of(group), keys, True, units) is None:

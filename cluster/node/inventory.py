@@ -152,6 +152,8 @@ class _Reading:
         self._names: dict[str, list[str]] = {}
         """Manifests by the path of their chain."""
         self._parents: dict[ChainOwner, Remains] = {}
+        self._bytes_read = 0
+        self._manifests_done = self._manifests_total = 0
 
     async def run(self) -> Inventory:
         for name in await self._store.list(archive.safe(self._cluster)):
@@ -165,7 +167,7 @@ class _Reading:
         ends = [max((m.ended_ms for m in manifests), default=0) for manifests, _ in chains.values()]
         since = min((end for end in ends if end), default=0) * 1000 - IN_FLIGHT_US
         cut = CutShort(since)
-        total, done, read = sum(len(manifests) for manifests, _ in chains.values()), 0, []
+        self._manifests_total, read = sum(len(manifests) for manifests, _ in chains.values()), []
         for group, place in places.items():
             manifests, lost = chains[group]
             lost |= await self._broken(place, manifests)
@@ -178,8 +180,7 @@ class _Reading:
                 late = [step for step in taken.steps if not step.ended_ms or step.ended_ms * 1000 >= since]
                 await self._follow(log, late, end, cut)
             read.append((one, end))
-            done += len(manifests)
-            self._tell("reading the archive", done, total)
+            self._manifests_done += len(manifests)
         found = [one._replace(carried=cut.to_finish(end)) for one, end in read]
         unknown = await self._unknown(catalog, remains)
         return Inventory(self._cluster, generation, rows, remains, found, cut.torn(), unknown)
@@ -334,7 +335,10 @@ class _Reading:
         for at in range(0, len(names), AT_ONCE):
             some = names[at : at + AT_ONCE]
             for name, data in zip(some, await asyncio.gather(*map(self._store.get, some)), strict=True):
+                self._bytes_read += len(data or b"")
                 yield name, data
+            read = f"reading the archive ({self._bytes_read / 1e6:,.0f} MB so far)"
+            self._tell(read, self._manifests_done, self._manifests_total)
 
 
 def _generation(path: str) -> int:

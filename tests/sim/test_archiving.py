@@ -13,6 +13,7 @@ from cluster.core.archive import ChainOwner, Manifest
 from cluster.node.archive.reader import read_manifests
 from cluster.node.archive.reference import Reference
 from cluster.node.config import Limits, ScrubConfig
+from cluster.node.replicas.codec import ReplicaSpec
 from cluster.sim.deploy import ARCHIVE, peers
 from tests.helpers.database import SimDatabase
 
@@ -350,3 +351,16 @@ def test_the_image_of_a_split_group_is_at_its_split():
     db.sim.restart("archive")
     db.sim.run_until(lambda: db.sim.count("archive-restarted"), 40)
     assert db.sim.count("archive-restarted", hole=[1, parent.split.slot]) == 1
+
+
+def test_idle_replicas_take_no_share_of_the_log_that_is_held_for_the_archive() -> None:
+    db = archived(5, limits=SMALL, archive=msgspec.structs.replace(ARCHIVE, hold_bytes=20_000), partitions=1)
+    with db.sim:
+        host = db.leaders()[0].host
+        db.sim.partition(["archive", "autoadmin-a", "autoadmin-b", "autoadmin-c"])  # which would remove the strays
+        for number in range(20):
+            host.world.spawn(host.create(ReplicaSpec(f"idle-{number}", "idle", b"", b"", 9, None)), "create")
+        db.rate = 60
+        db.sim.run_until(lambda: db.sim.count("archive-limit", node=host.name) > 0, 40)
+        assert len(host.replicas) > 20
+        assert {event["bytes"] for event in events(db, "archive-limit")} == {20_000}

@@ -5,8 +5,8 @@ while. Whoever finds a segment there already compares it with its own log: every
 *second agent*) the whole segment, downloaded. What is compared is what was decided: positions and payloads.
 
 While the store is away, log goes to the node's :mod:`.spool`. Once that is full, it is kept in memory up
-to a stated limit (``hold_bytes`` of the node, shared by its replicas). All of it is archived when the store returns.
-Beyond the limit it is let go of, and the archive has a hole (:mod:`cluster.node.archive.holes`).
+to a stated limit (``hold_bytes`` of the node, shared by the replicas that need it). All of it is archived when the
+store returns. Beyond the limit it is let go of, and the archive has a hole (:mod:`cluster.node.archive.holes`).
 
 Nothing here is on the way of a write: the agent looks at the log once a second, in memory.
 """
@@ -72,6 +72,9 @@ class Archiver:
         self._wake = asyncio.Event()
         self.spool = Spool(host.world, config.spool_share)
         self._spooling: dict[str, None] = {}
+        self._holding: set[str] = set()
+        """Groups that keep log beyond their tails for the archive. Idle ones get no share of that memory."""
+        host.on_gone.append(self._holding.discard)
         self.holes = Holes(host, store, self._lanes)
         MissingLogReader(host, store)
         host.trees.trim = self.trim
@@ -102,6 +105,8 @@ class Archiver:
         tree = replica.tree
         await self.spool.keep(replica.spec.group, entries)
         del self._spooling[replica.spec.group]
+        if self.spool.last(replica.spec.group) >= entries[-1].slot:
+            checkpoint = entries[-1].slot  # what left the tail meanwhile goes to the spool next time
         if replica.tree is tree and not (replica.closed or replica.damaged):  # else the checkpoint is gone
             self._let_go(replica, checkpoint)
 
@@ -113,7 +118,11 @@ class Archiver:
 
     def _let_go(self, replica: Replica, checkpoint: int) -> None:
         lane, archived = self._lanes.get(replica.spec.group), self._saved(replica)
-        share = self._hold_bytes // max(1, len(self._host.replicas))
+        if replica.retention.trimmable(checkpoint) > archived:
+            self._holding.add(replica.spec.group)
+        else:
+            self._holding.discard(replica.spec.group)
+        share = self._hold_bytes // max(1, len(self._holding))
         gone = replica.trim_below(checkpoint, Hold(archived, share))
         if gone > archived and (lane is None or lane.limit_told != archived):
             if lane is not None:

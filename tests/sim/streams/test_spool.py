@@ -9,6 +9,7 @@ import pytest
 
 from cluster.node.archive.lane import ArchiveLane
 from cluster.node.archive.reader import ChainReader
+from cluster.node.archive.spool import Spool
 from cluster.store.memory import DISK_BYTES
 from loadgen.streams.consumer import CallRefused
 from tests.sim.streams.test_streams import QUICK, Streamed
@@ -92,3 +93,18 @@ def test_it_gives_way_on_a_disk_that_fills_up() -> None:
     db.sim.nodes[STORAGE[0]].disk.memory.fill(DISK_BYTES // 6)
     db.sim.run_for(6)
     assert [spool.bytes > 0 for spool in spools(db)] == [False, True, True]
+
+
+def test_log_that_leaves_the_tail_while_the_spool_is_written_is_not_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
+    keep = Spool.keep
+
+    async def slowly(spool: Spool, group: str, entries: Any) -> None:
+        await spool._world.sleep(2)
+        await keep(spool, group, entries)
+
+    monkeypatch.setattr(Spool, "keep", slowly)
+    db = Streamed(archive=msgspec.structs.replace(QUICK, hold_bytes=0, spool_share=0.5))
+    db.sim.partition(["archive"])
+    db.write_for(12)
+    assert all(spool.bytes for spool in spools(db))
+    assert db.sim.count("archive-limit") == 0

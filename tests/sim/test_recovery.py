@@ -28,8 +28,10 @@ from cluster.core.remains import Lost
 from cluster.core.side import TXN
 from cluster.core.transactions import unpack_pending
 from cluster.node.archive import holes
+from cluster.node.archive.archiver import Archiver
+from cluster.node.config import Limits
 from cluster.node.inventory import FoundGroup
-from cluster.node.replicas import payload
+from cluster.node.replicas import payload, term
 from cluster.node.rpc import RpcError
 from cluster.node.storage.restore import Restorer
 from cluster.sim.deploy import peers
@@ -445,3 +447,24 @@ def test_a_table_that_was_never_written_is_not_taken_for_lost() -> None:
     found = inventory(db)
     assert found.found
     assert found.lost() == []
+
+
+def test_a_restore_does_not_outrun_the_archive(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(archive, "SEGMENT_BYTES", 500)
+    monkeypatch.setattr(term, "UNARCHIVED_BYTES_MAX", 2500)
+    db, put, ahead = used(3, partitions=1, limits=Limits(tail_step_bytes=500)), Archiver._put, []
+
+    async def slowly(archiver: Archiver, lane: Any, *given: Any) -> None:
+        await archiver._world.sleep(0.2)
+        if lane.replica.spec.table:
+            ahead.append(lane.replica.retention.bytes_after(lane.tip.last))
+        await put(archiver, lane, *given)
+
+    with db.sim:
+        held = rows(db)
+        monkeypatch.setattr(Archiver, "_put", slowly)
+        lose(db, STORAGE, CONTROL)
+        begin(db, inventory(db), STORAGE, CONTROL)
+        finish(db)
+        assert rows(db) == held
+        assert 2500 <= max(ahead) < 4000

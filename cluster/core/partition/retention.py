@@ -69,6 +69,10 @@ class LogRetention:
             last, excess = slot, excess - size
         return last
 
+    def bytes_after(self, slot: int) -> int:
+        """The size of the log after ``slot``, rounded up to whole steps."""
+        return sum(size for last, size in (*self._steps, self._open) if last > slot)
+
     def trimmed(self, slot: int) -> None:
         """Record that the log up to ``slot`` is gone."""
         while self._steps and self._steps[0][0] <= slot:

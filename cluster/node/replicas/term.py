@@ -16,6 +16,7 @@ from copy import copy
 from functools import partial
 from typing import Any, Generic, TypeVar
 
+from cluster.core.archive import SEGMENT_BYTES
 from cluster.core.partition.machine import NOT_LEADER, Done
 from cluster.core.partition.memtable import Write
 from cluster.core.paxos.errors import Busy, NotLeader
@@ -28,6 +29,9 @@ from cluster.node.rpc import Rpc, RpcError
 from cluster.world import World
 
 RETRY_S = 0.1
+ROOM_LOOK_S = 0.02
+UNARCHIVED_BYTES_MAX = 5 * SEGMENT_BYTES
+"""Less than the tail of a log, so that no replica need spool what a bulk writer is ahead."""
 
 T = TypeVar("T")
 Found = dict[bytes, bytes | None]
@@ -80,8 +84,19 @@ class Term:
         return self._replica.applied
 
     def keeps_up(self) -> bool:
-        """Whether the B-tree keeps up with the log. Bulk writers wait for it, or their rows would fill the memory."""
+        """Whether the B-tree keeps up with the log. If not, more rows would fill the memory."""
         return self._replica.rows.keeps_up
+
+    async def until_room(self) -> None:
+        """Wait until a bulk writer may go on: it must outrun neither the B-tree nor the archive."""
+        await self.until(self._has_room, ROOM_LOOK_S)
+
+    def _has_room(self) -> bool:
+        archived = self._replica.host.archived(self.spec.group)
+        unarchived = 0 if archived is None else self._replica.retention.bytes_after(archived)
+        if unarchived > SEGMENT_BYTES:
+            self._replica.host.archive_soon()
+        return unarchived < UNARCHIVED_BYTES_MAX and self.keeps_up()
 
     def as_long_as(self, condition: Callable[[], bool]) -> Term:
         """A view of this term that also ends when ``condition`` becomes false."""

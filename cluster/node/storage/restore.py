@@ -155,7 +155,7 @@ class Restorer:
 
 
 async def _commit(term: Term, rows: Rows, clock: int) -> None:
-    await term.until(term.keeps_up)
+    await term.until_room()
     await term.run(lambda done: term.machine.take_over(rows, clock, lambda code: done(code, None)))
 
 

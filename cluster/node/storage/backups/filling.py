@@ -22,8 +22,6 @@ FILLED = META + b"filled"
 """The row that says how many items are in, 8 bytes big-endian."""
 ALL = (1 << 64) - 1
 WRITE_BYTES = 256 * 1024
-UNARCHIVED_MAX = 16
-"""Entries by which filling may be ahead of the archive: a node keeps only so much log for it."""
 LOOK_S = 0.02
 
 
@@ -42,7 +40,6 @@ class _Filling:
         self._bench = bench
         self._task = task
         self._term = term
-        self._slots: list[int] = []
 
     async def run(self) -> None:
         term, shape, outbox = self._term, self._term.shape, self._term.machine.outbox
@@ -89,18 +86,11 @@ class _Filling:
                 machine.stage(key, found.get(key), image)
             machine.write([(FILLED, count.to_bytes(8))])
 
-        await term.until(self._has_room, LOOK_S)
+        await term.until_room()
+        await term.until(lambda: machine.outbox is None or not machine.outbox.full, LOOK_S)
         if machine.locked:
             raise without_key(machine.locked[1])
         if machine.cipher is None and any(map(is_encrypted, items.values())):
             raise encrypted_meanwhile()
         replaced = items if self._task.repeats and machine.outbox is not None else ()
         await term.try_decide([*replaced, FILLED], stage)
-        self._slots.append(term.applied)
-        self._bench.partitions.archive_soon()
-
-    def _has_room(self) -> bool:
-        archived = self._bench.partitions.archived(self._task.group) or 0
-        self._slots = [slot for slot in self._slots if slot > archived]
-        outbox = self._term.machine.outbox
-        return len(self._slots) < UNARCHIVED_MAX and self._term.keeps_up() and (outbox is None or not outbox.full)

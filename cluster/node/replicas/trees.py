@@ -40,6 +40,8 @@ SNAPSHOT = "snapshot"
 PIECE_BYTES = 128 * 1024
 """How much of a key range is read before other work has its turn."""
 
+READ_AHEAD_ROWS = 32
+
 DIGEST_PAUSE_S = 0.002
 """Between two pieces of a digest, each of some hundred rows."""
 
@@ -148,12 +150,21 @@ class Trees:
         Those with later writes wait for their own turn, or a busy replica on a slow disk would starve all others."""
         applied = replica.applied
         while True:
+            if replica.tree.large and (oldest := replica.rows.oldest_sealed()) is not None:
+                await self._read_ahead(replica, list(oldest.rows))
             async with replica.tree_lock:
                 if replica.damaged or (memtable := replica.rows.oldest_sealed()) is None or memtable.upto > applied:
                     return
                 await self._guard(replica, self._write(replica, memtable), "write")
             if replica.tree.overgrown:
                 await self._checkpoint_tree(replica)
+
+    async def _read_ahead(self, replica: Replica, keys: list[bytes]) -> None:
+        """Bring the pages of many rows into the cache, a few at a time. Their write would otherwise read them from the
+        disk under the lock, which holds up clients' reads for seconds. Rows in key order share their pages."""
+        if len(keys) > 4 * READ_AHEAD_ROWS and keys[:READ_AHEAD_ROWS] != sorted(keys[:READ_AHEAD_ROWS]):
+            for at in range(0, len(keys), READ_AHEAD_ROWS):
+                await self.read_tree(replica, keys[at : at + READ_AHEAD_ROWS])
 
     async def _write(self, replica: Replica, memtable: Memtable) -> None:
         world, tree = self._world, replica.tree

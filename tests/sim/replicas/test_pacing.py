@@ -104,3 +104,23 @@ def test_memtables_do_not_pile_up_behind_the_slow_checkpoints_of_large_trees(mon
         db.sim.run_for(10)
         assert all(leader.tree_position >= slot > 20 for leader, slot in applied.items())
         assert max(leader.rows.sealed for leader in applied) <= 2
+
+
+@pytest.mark.parametrize(("order", "first_calls"), [(-1, [32, 1, 32, 32, 32, 32, 32, 8, "write"]), (1, ["write", 1])])
+def test_reads_do_not_wait_for_all_the_disk_reads_of_a_large_memtable(monkeypatch, order, first_calls):
+    monkeypatch.setattr(btree, "LARGE_BYTES", 0)
+    db = SimDatabase(1, partitions=1, limits=Limits())
+    with db.sim:
+        leader = db.leaders()[0]
+        leader.tree.large, trees, keys = True, leader.host.trees, [b"\xff%04d" % n for n in range(200)][::order]
+        calls, get_many, apply = [], btree.Tree.get_many, leader.tree.apply
+        monkeypatch.setattr(btree.Tree, "get_many", lambda tree, some: calls.append(len(some)) or get_many(tree, some))
+        leader.tree.apply = lambda *given: calls.append("write") or apply(*given)
+        for key in keys:
+            leader.rows.apply(leader.applied, key, b"row")
+        leader.rows.seal()
+        flush = leader.host.world.spawn(trees.flush(leader), "flush")
+        leader.host.world.spawn(trees.read_tree(leader, [b"wanted"]), "read")
+        db.sim.run_until(flush.done, 5)
+        db.sim.run_for(0.1)
+        assert calls[: len(first_calls)] == first_calls

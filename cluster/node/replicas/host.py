@@ -76,7 +76,7 @@ class ReplicaHost:
         self.transfer = Transfer(
             world, rpc, self.name, self.trees, self.replicas, self._hears_from, config.limits.snapshot_rows
         )
-        self.terms = Terms(world, config, rpc, self.trees, self.replicas)
+        self.terms = Terms(world, config, rpc, self.trees, self.replicas, self)
         self.log_replicas = LogReplicas(self)
         self.archived: Callable[[str], int | None] = lambda group: None
         """Up to where a group's log is archived, as far as is known here; None where there is no archive."""

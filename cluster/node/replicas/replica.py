@@ -65,8 +65,6 @@ class HostServices(Carrier, Protocol):
     clocks: WallClocks
     caches: CacheBudget
     backlogs: BacklogBudget
-    archived: Callable[[str], int | None]
-    archive_soon: Callable[[], None]
     on_missing_log: Callable[[Replica], None]
     on_birth: Callable[[Replica, int, payload.Payload], None]
 

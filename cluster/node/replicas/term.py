@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mappi
 from contextlib import suppress
 from copy import copy
 from functools import partial
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Protocol, TypeVar
 
 from cluster.core.archive import SEGMENT_BYTES
 from cluster.core.partition.machine import NOT_LEADER, Done
@@ -50,6 +50,13 @@ class TermOver(NotServing):
     """The term has ended."""
 
 
+class ArchiveProgress(Protocol):
+    """What a node knows of its archiver (:class:`~cluster.node.replicas.host.ReplicaHost`)."""
+
+    archived: Callable[[str], int | None]
+    archive_soon: Callable[[], None]
+
+
 class Term:
     """Access to a group's rows and state machine during one term."""
 
@@ -61,7 +68,7 @@ class Term:
         self.wall, self.now_ms = replica.time.wall, replica.time.now_ms
         self.locals: dict[object, Any] = {}
         self.on_end: list[Callable[[], object]] = []
-        self._trees = node.trees
+        self._trees, self._archive = node.trees, node.archive
         self._ballot = replica.group.ballot
         self._condition: Callable[[], bool] = lambda: True
 
@@ -92,10 +99,10 @@ class Term:
         await self.until(self._has_room, ROOM_LOOK_S)
 
     def _has_room(self) -> bool:
-        archived = self._replica.host.archived(self.spec.group)
+        archived = self._archive.archived(self.spec.group)
         unarchived = 0 if archived is None else self._replica.retention.bytes_after(archived)
         if unarchived > SEGMENT_BYTES:
-            self._replica.host.archive_soon()
+            self._archive.archive_soon()
         return unarchived < UNARCHIVED_BYTES_MAX and self.keeps_up()
 
     def as_long_as(self, condition: Callable[[], bool]) -> Term:
@@ -244,8 +251,15 @@ class Terms:
     """The terms of the groups that a node leads."""
 
     def __init__(
-        self, world: World, config: NodeConfig, rpc: Rpc, trees: Trees, replicas: Mapping[str, Replica]
+        self,
+        world: World,
+        config: NodeConfig,
+        rpc: Rpc,
+        trees: Trees,
+        replicas: Mapping[str, Replica],
+        archive: ArchiveProgress,
     ) -> None:
+        self.archive = archive
         self.world, self.config, self.rpc, self.trees = world, config, rpc, trees
         self.current: dict[str, Term] = {}
         self.on_change: list[Callable[[Term], object]] = []

@@ -249,7 +249,7 @@ class Proposer:
 
     def admits(self, done: Done, *, needs_key: bool = True, new_writes: bool = False) -> bool:
         """Whether a command of several items can be decided now; else ``done`` is told why not. Congestion refuses only
-        ``new_writes``: reads add nothing to it, and commits only what was prepared."""
+        ``new_writes``: a read adds no rows, and a commit adds only those that were prepared."""
         if not self._serving():
             done(NOT_LEADER, None)
         elif len(self._in_flight) >= UNCOMMITTED_BATCHES_MAX or (new_writes and self._rows.congested):

@@ -21,7 +21,7 @@ from cluster.core.ranges import Row, overlay
 
 ROW_OVERHEAD_BYTES = 120
 SEALED_MAX = 2
-"""Memtables that may wait for a B-tree before bulk writes do."""
+"""Bulk writers pause while more sealed memtables than this wait for the B-tree."""
 
 Write = tuple[bytes, bytes | None]
 """A key and its new row, or None for a deletion."""
@@ -46,7 +46,7 @@ class Memtable:
     """Sealed by a scrub barrier: the B-tree is digested at exactly ``upto``, before the next memtable is written."""
     rows: dict[bytes, bytes | None] = field(default_factory=dict)
     size: int = 0
-    """Of the rows in memory; known once it is sealed."""
+    """The bytes that its rows take in memory; 0 until it is sealed."""
     _order: list[bytes] = field(default_factory=list)
 
     def order(self) -> list[bytes]:

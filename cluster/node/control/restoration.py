@@ -215,7 +215,7 @@ class Restoration:
                 known = self._groups.get(group.group, Restored())
                 upto, done = group.source.length, known.done or table.status != RESTORING
                 leader = self._state.fleet.leading(group.group)
-                # An election adds an entry, too, but at least one round.
+                # Each election adds one entry and at least one round, so elections do not count as progress.
                 written = max(0, leader[1].applied - leader[1].round) if leader else 0
                 shown.append({"table": group.table, "group": group.group, "upto": upto, "done": done,
                               "written": written,

@@ -12,11 +12,13 @@ import pytest
 from chaos.plants import DIRECTORY, load_plant
 from cluster.core.commands import Command
 from cluster.core.partition import participant
+from cluster.core.partition.machine import OVERLOADED
 from cluster.core.side import TXN
 from cluster.core.transactions import LEDGER, PrepareItems
 from cluster.node.config import NodeConfig
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
+from cluster.node.router.dispatch import BACKOFF_S
 from cluster.node.router.node import Router
 from cluster.node.storage import transaction_participant
 from cluster.sim.client import ErrorAnswer, NoAnswer, SimClient
@@ -446,3 +448,19 @@ def test_a_table_last_seen_as_creating_is_unavailable_without_memds_and_not_miss
     cached.table = cached.table._replace(status="CREATING")
     scene.sim.partition([name for name in scene.nodes if name.startswith("memds")])
     assert scene.refused("PutItem", {"TableName": "accounts", "Item": item("k0", 2)}).status == 503
+
+
+def test_a_decision_is_sent_again_to_an_overloaded_leader_after_a_pause(monkeypatch: pytest.MonkeyPatch) -> None:
+    scene, commit, refused = Scene(), participant.commit, []
+    scene.write(*[put(key, 1) for key in KEYS])
+
+    def overloaded_at_first(machine, request, done):
+        if refused and scene.sim.now > refused[0] + 1:
+            return commit(machine, request, done)
+        refused.append(scene.sim.now)
+        return done(OVERLOADED, None)
+
+    monkeypatch.setattr(transaction_participant, "commit", overloaded_at_first)
+    scene.write(*[put(key, 2) for key in KEYS])
+    assert [scene.get(key) for key in KEYS] == [2] * len(KEYS)
+    assert 4 < len(refused) <= 4 * (1 / BACKOFF_S + 1)

@@ -42,7 +42,7 @@ from cluster.core.transactions import (
     unchanged,
 )
 from cluster.node import calls
-from cluster.node.router.dispatch import Dispatch, Parted, may_have_happened, unavailable
+from cluster.node.router.dispatch import BACKOFF_S, Dispatch, Parted, may_have_happened, unavailable
 from cluster.node.router.transaction_ledger import LedgerRow, TransactionLedger
 from cluster.node.routes import CachedTable
 from cluster.node.rpc import Method
@@ -325,11 +325,13 @@ class TransactionCoordinator:
             ]
             answers = await self._services.each(asked)
             left = [group for group, answer in zip(left, answers, strict=True) if isinstance(answer, ApiError)]
-            if any(isinstance(answer, Parted) for answer in answers):
-                left = _apart(left, actions)
             locked = any(isinstance(answer, ApiError) and is_key_disabled(answer) for answer in answers)
             if left and (locked or self._world.now() > deadline):
                 return False
+            if any(isinstance(answer, Parted) for answer in answers):
+                left = _apart(left, actions)
+            elif left:
+                await self._world.sleep(BACKOFF_S)  # an overloaded leader refuses at once
         return True
 
     async def _complete(self, row: LedgerRow, committed: bool) -> None:

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, closing, contextmanager, suppress
@@ -36,7 +37,8 @@ class Sample(NamedTuple):
     due: float
     seconds: float
     put: bool
-    ok: bool
+    failure: str
+    """Empty if the request succeeded."""
 
 
 class Scale:
@@ -64,7 +66,7 @@ class Scale:
         samples: list[Sample] = []
         with self.load(inf, 1.0, samples):
             time.sleep(QUIET_S)
-        self._top_rate = sum(sample.ok for sample in samples) / QUIET_S
+        self._top_rate = sum(not sample.failure for sample in samples) / QUIET_S
         self._remark = f"{self._top_rate:,.0f} puts a second"
 
     def _more_puts(self) -> AbstractContextManager[None]:
@@ -197,10 +199,11 @@ class Scale:
                 request = signer.request(
                     "PutItem" if put else "GetItem", encode({"TableName": TABLE, **body}), time.time()
                 )
-                ok = False
-                with suppress(MaybeSent, NotSent):
-                    ok = connection.exchange(request).status == 200
-                samples.append(Sample(due, time.monotonic() - due, put, ok))
+                try:
+                    failure = "" if (status := connection.exchange(request).status) == 200 else f"HTTP {status}"
+                except (MaybeSent, NotSent):
+                    failure = "no answer"
+                samples.append(Sample(due, time.monotonic() - due, put, failure))
                 number += CLIENTS
 
     def _processes(self) -> list[Path]:
@@ -221,7 +224,8 @@ class Scale:
         until(lambda: all(sample.due > ended for sample in self._samples[-4 * CLIENTS :]))
         samples = [sample for sample in self._samples if began <= sample.due < ended]
         gets, puts = (quantiles([1000 * it.seconds for it in samples if it.put == put], n=100)[98] for put in (0, 1))
-        failed = f"{sum(not sample.ok for sample in samples):,} of {len(samples):,}"
+        failures = Counter(sample.failure for sample in samples if sample.failure)
+        failed = f"{failures.total():,} of {len(samples):,}" + "".join(f", {why}: {n}" for why, n in failures.items())
         cells = phase, f"{ended - began:.0f} s", f"{gets:.0f} ms", f"{puts:.0f} ms", failed, f"{self.peak_mib()} MiB"
         return f"| {' | '.join(cells)} | {self._remark} |"
 

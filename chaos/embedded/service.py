@@ -64,9 +64,10 @@ COLLECT_AFTER_S: Final = 3.0
 """Until a second collection, for the replicas that reports and the archiver still held at the first."""
 LIMITS: Final = Limits(
     log_segment_bytes=2 << 20, checkpoint_log_bytes=1 << 20, tail_step_bytes=64 << 10, tail_steps=8,
-    checkpoint_s=1.0, flush_bytes=1 << 20, cache_bytes=2 << 20, open_trees=32,
+    checkpoint_s=1.0, flush_bytes=1 << 20, cache_bytes=2 << 20, open_trees=32, new_partitions_per_s=0,
 )  # fmt: skip
-"""A fraction of what real nodes keep of their logs and rows, since all of this is in the memory of one process."""
+"""A fraction of what real nodes keep of their logs and rows, since all of this is in the memory of one process. Test
+suites create tables as fast as they can."""
 
 _to_json = msgspec.json.Encoder(enc_hook=str).encode
 

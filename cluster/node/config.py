@@ -105,6 +105,9 @@ class Limits(msgspec.Struct, frozen=True):
     """Rows in a message of a snapshot."""
     copy_bytes_per_s: int = 16 << 20
     """For all snapshots, splits and digests of a node together, while it serves clients."""
+    new_partitions_per_s: float = 4.0
+    new_partitions_burst: int = 100
+    """How fast the partitions of new tables are created while the cluster serves clients. A rate of 0 is no limit."""
     snapshot_look_s: float = 60.0
     snapshot_log_bytes: int = 16 << 20
     """How often the archive is searched for partitions with at least so much log behind their last snapshot."""

@@ -52,6 +52,7 @@ from cluster.node.control.state import ControlState, NotActing
 from cluster.node.control.streams.answers import STREAM_ANSWERS
 from cluster.node.control.streams.lifecycle import check_format, stream_settled
 from cluster.node.control.table_changes import TableChanges
+from cluster.node.replicas.pacing import RateLimit
 from cluster.node.rpc import RpcError
 
 CREATE_TIMEOUT_S = 2.0
@@ -87,6 +88,10 @@ class TableWork:
         self._attempts: dict[str, int] = {}  # how often a group's first election was asked for
         self._turn = 0
         self._creating = asyncio.Lock()
+        per_s, burst = state.config.limits.new_partitions_per_s, state.config.limits.new_partitions_burst
+        self._limit = RateLimit(state.world, per_s, burst) if per_s else None
+        self._admitted: set[str] = set()
+        """The ids of the new tables that have passed that limit."""
         self._lost_votes: set[str] = set()
         """Groups of which a node lost a replica again before their table was ACTIVE."""
         self._jobs = JobSupervisor(state)
@@ -248,11 +253,20 @@ class TableWork:
         catalog = self._state.acting()
         self._turn += 1
         new = [it for it in catalog.tables_where(is_changing) if it.status in (CREATING, RESTORING)]
+        new = [it for it in new if it.id in self._admitted or self._admits(it)]
+        self._admitted = {it.id for it in new}
         await concurrently(portion(new, self._turn), self._make)
         doomed = [it for it in catalog.tables_where(is_changing) if it.status == "DELETING"]
         await concurrently(portion([it for it in doomed if stream_settled(catalog, it)], self._turn), self._unmake)
         await self._changes.step()
         await self._jobs.step()
+
+    def _admits(self, record: TableRecord) -> bool:
+        """Whether to begin creating a table. Unlimited, one client that creates table after table would take all the
+        time that nodes have for the others. The ledger and a recovery never wait: requests are waiting for them."""
+        if self._limit is None or record.name == LEDGER or record.status == RESTORING or not self._state.heat.warm():
+            return True
+        return self._limit.admits(len(record.groups))
 
     async def _make(self, record: TableRecord) -> None:
         catalog = self._state.acting()

@@ -99,6 +99,15 @@ class RateLimit:
         if bucket.tokens < 0:
             await self._world.sleep(-bucket.tokens / bucket.rate)
 
+    def admits(self, tasks: int) -> bool:
+        """Whether so many tasks may begin now. They begin together or not at all, and later ones wait the longer."""
+        bucket = self._bucket
+        bucket.refill(self._world.now())
+        if bucket.tokens < 1:
+            return False
+        bucket.tokens -= tasks
+        return True
+
 
 class PacedStore:
     """A :class:`cluster.world.ObjectStore` wrapper whose requests are rate-limited by a :class:`Pacer`."""

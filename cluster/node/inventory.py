@@ -200,7 +200,7 @@ class _Reading:
             copy = Reference(place)
             for wanted in copy.wanted(ManifestChain(None, steps, archive.ORIGIN, (), ())):
                 copy.take(wanted, await self._store.get(wanted.name))
-            rows = sorted(copy.rows.items())
+            rows = list(copy.rows)
             if rows and Catalog(rows).generation == generation:
                 return generation, rows, left
         there = "nothing at all" if not self._names else "partitions, but no catalog that says which tables they are"

@@ -103,7 +103,7 @@ def test_a_copy_from_the_archive_is_what_replicas_hold() -> None:
     with db.sim:
         run_some(db, 14)
         copies = agree(db)
-        assert all(copy.rows and copy.segments >= 2 for copy in copies.values())
+        assert all(list(copy.rows) and copy.segments >= 2 for copy in copies.values())
         assert not events(db, "archive-refused")
         assert not events(db, "archive-disagrees")
         # The leader's replica uploads, and the others find that they would have said the same.
@@ -327,7 +327,7 @@ def test_the_control_planes_group_is_archived_although_it_rests() -> None:
         for wanted in copy.wanted(archive.plan_rebuild(place, made, last)):
             copy.take(wanted, stored.get(wanted.name))
         assert copy.problems == []
-        assert copy.rows == dict(db.sim.run(leader.rows_all()))
+        assert dict(copy.rows) == dict(db.sim.run(leader.rows_all()))
         before = leader.applied
         db.sim.run_for(25)
         assert leader.applied == before  # and one entry is enough to say so

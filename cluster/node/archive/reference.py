@@ -7,20 +7,22 @@ theirs, no B-tree, no cache. Fetching is left to the caller, who may block (the 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
 from cluster.core import archive
 from cluster.core.archive import ChainOwner, Damaged, Manifest, ManifestChain
 from cluster.core.paxos.messages import DATA, Entry
-from cluster.core.splits.lineage import Split, inherited
+from cluster.core.splits.lineage import Split, inherits
 from cluster.node.replicas import payload
 from cluster.store.digest import Digest, Digester
+from cluster.store.scratch import ScratchRows
 
 if TYPE_CHECKING:
     from cluster.node.config import NodeConfig
     from cluster.node.replicas.codec import ReplicaSpec
 
-DIGEST_ROWS = 1000
+DIGEST_ROWS = 100
 
 
 class NextObject(NamedTuple):
@@ -36,7 +38,7 @@ class Reference:
 
     def __init__(self, place: ChainOwner) -> None:
         self.place = place
-        self.rows: dict[bytes, bytes] = {}
+        self.rows = ScratchRows()
         self.position = 0
         self.birth: Split | None = None
         """Set once the log has pointed to a parent, until :meth:`inherit` is given that one's rows."""
@@ -70,7 +72,7 @@ class Reference:
             elif archive.sha256_of(data) != part.sha256:
                 raise Damaged(f"its {len(data)} bytes are not those that its manifest sums up")
             else:
-                self.rows.update(archive.decode_rows(data))
+                self.rows.apply(archive.decode_rows(data))
         except Damaged as error:
             self.damaged.append(name)
             self.problems.append(f"{name}: {error}")
@@ -79,7 +81,8 @@ class Reference:
     def inherit(self, parent: Reference) -> None:
         """Copy a child's share of its parent's rows as of the split. Call before applying further archive objects."""
         assert self.birth is not None
-        self.rows.update(inherited(self.birth.child(self.place.group), parent.rows.items()))
+        child = self.birth.child(self.place.group)
+        self.rows.apply(row for row in parent.rows if inherits(child, *row))
         self.birth = None
         self.segments += parent.segments
         self.bytes += parent.bytes
@@ -88,21 +91,13 @@ class Reference:
 
     def _apply(self, entries: list[Entry]) -> None:
         self.birth = self.birth or payload.birth_in(entries)
-        rows = self.rows
-        for entry in entries:
-            if entry.kind == DATA:
-                for key, image in payload.decode(entry.payload).writes:
-                    if image is None:
-                        rows.pop(key, None)
-                    else:
-                        rows[key] = image
+        self.rows.apply(write for it in entries if it.kind == DATA for write in payload.decode(it.payload).writes)
 
     def digest(self, watch: int | None = None) -> Digest:
         """Compute the digest of the rows rebuilt from the archive, in the same way as replicas do."""
-        digester = Digester(watch)
-        keys = sorted(self.rows)
-        for at in range(0, len(keys), DIGEST_ROWS):
-            digester.add([(key, self.rows[key]) for key in keys[at : at + DIGEST_ROWS]])
+        digester, rows = Digester(watch), iter(self.rows)
+        while page := list(islice(rows, DIGEST_ROWS)):
+            digester.add(page)
         return digester.digest(self.position)
 
 

@@ -115,7 +115,7 @@ def test_a_copy_is_rebuilt_from_an_archive(tmp_path: Path) -> None:
         for wanted in copy.wanted(archive.plan_rebuild(place, manifests, max(m.last for m in manifests))):
             copy.take(wanted, stored.get(wanted.name))
         assert copy.problems == []
-        items += sum(not is_side(key) for key in copy.rows)
+        items += sum(not is_side(key) for key, _ in copy.rows)
     assert items == len(ORDERS) + 20  # so many deletions were not archived yet when the power went
 
 

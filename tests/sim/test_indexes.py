@@ -13,6 +13,10 @@ from cluster.api.tables import TableSchema
 from cluster.core.commands import Command
 from cluster.core.errors import ApiError
 from cluster.core.keys import KeyAttribute, KeySchema
+from cluster.core.partition.memtable import SEALED_MAX
+from cluster.core.shape import is_index_table
+from cluster.node.config import Limits
+from cluster.node.replicas.trees import Trees
 from cluster.sim.disk import DiskProfile
 from tests.helpers.indexed import BODY, LATER, NAME, IndexedDatabase
 
@@ -131,6 +135,23 @@ def test_an_index_with_too_few_units_throttles_its_table() -> None:
             "GlobalSecondaryIndexUpdates": [{"Update": {"IndexName": "by-g", "ProvisionedThroughput": units}}],
         },
     )
+    assert database.judge().result == "ok"
+
+
+def test_an_index_takes_changes_no_faster_than_its_tree(monkeypatch: pytest.MonkeyPatch) -> None:
+    database, write, sealed = IndexedDatabase(1, limits=Limits(flush_bytes=100)), Trees._write, []
+
+    async def slowly(trees: Trees, replica: Any, memtable: Any) -> None:
+        if is_index_table(replica.spec.table):
+            await replica.host.world.sleep(1)
+            sealed.append(replica.rows.sealed)
+        await write(trees, replica, memtable)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Trees, "_write", slowly)
+        database.rate = 40
+        database.sim.run_for(6)
+    assert SEALED_MAX <= max(sealed) <= SEALED_MAX + 2
     assert database.judge().result == "ok"
 
 

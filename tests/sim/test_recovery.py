@@ -10,6 +10,7 @@ import pytest
 from chaos.explore.recovering import (
     CONTROL,
     STORAGE,
+    ArchiveDisk,
     RecoverableCluster,
     begin,
     finish,
@@ -420,18 +421,35 @@ def test_a_transaction_of_which_a_part_is_lost_is_named() -> None:
         assert not scene.held()
 
 
-def test_an_image_is_restored_part_by_part(monkeypatch: pytest.MonkeyPatch) -> None:
+def with_an_image_of_many_parts(monkeypatch: pytest.MonkeyPatch) -> SimDatabase:
     monkeypatch.setattr(archive, "IMAGE_PART_BYTES", 500)
     monkeypatch.setattr(holes, "IMAGE_ROWS", 2)
     db = SimDatabase(1, partitions=1, nodes=peers(archive=True))
+    db.rate = RATE
+    db.sim.run_for(3)
+    db.settle()
+    for replica in db.by_group()[db.leaders()[0].spec.group]:
+        replica.group.trim(replica.applied - 1)
+    db.sim.run_until(lambda: db.sim.count("archive-restarted") == 1)
+    rest(db)
+    return db
+
+
+def test_the_inventory_checks_each_part_of_an_image_before_it_fetches_the_next(monkeypatch: pytest.MonkeyPatch) -> None:
+    db, get, checksum, steps = with_an_image_of_many_parts(monkeypatch), ArchiveDisk.get, archive.sha256_of, []
+    monkeypatch.setattr("cluster.node.inventory.AT_ONCE", 1)
+    monkeypatch.setattr(ArchiveDisk, "get", lambda disk, name: steps.append(name) or get(disk, name))
+    monkeypatch.setattr(archive, "sha256_of", lambda data: steps.append("check") or checksum(data))
     with db.sim:
-        db.rate = RATE
-        db.sim.run_for(3)
-        db.settle()
-        for replica in db.by_group()[db.leaders()[0].spec.group]:
-            replica.group.trim(replica.applied - 1)
-        db.sim.run_until(lambda: db.sim.count("archive-restarted") == 1)
-        rest(db)
+        (found,) = inventory(db).found
+    (image,) = (step for step in found.remains.steps if step.kind == archive.IMAGE)
+    first, second, *_ = (archive.object_name(found.place, image.first, part.suffix) for part in image.parts)
+    assert (first, "check", second) in zip(steps, steps[1:], steps[2:], strict=False)
+
+
+def test_an_image_is_restored_part_by_part(monkeypatch: pytest.MonkeyPatch) -> None:
+    db = with_an_image_of_many_parts(monkeypatch)
+    with db.sim:
         held, sizes, write = rows(db), [], Restorer._write
         monkeypatch.setattr(Restorer, "_write", lambda *given: sizes.append(len(given[2])) or write(*given))
         lose(db, STORAGE, CONTROL)

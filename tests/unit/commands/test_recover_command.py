@@ -183,3 +183,17 @@ def test_a_large_snapshot_is_waited_for_while_it_is_being_written(monkeypatch, p
     with pytest.raises(PlatformError, match="no further: music") if stalls else nullcontext():
         recover.follow(None, [], lambda *_: None)
     assert len(minutes) == (2 if stalls else 9)
+
+
+def test_a_leader_that_comes_and_goes_is_no_progress(monkeypatch):
+    minutes = []
+
+    def progress(*_):
+        group = {"group": "g-1", "upto": 9, "position": 0, "done": False, "problem": ""}
+        groups = [group | {"written": 0 if len(minutes) % 2 else 500}]
+        return {"awaited": False, "groups": groups, "tables": {"music": "RESTORING" if len(minutes) < 9 else "ACTIVE"}}
+
+    monkeypatch.setattr(recover, "ask", progress)
+    monkeypatch.setattr(recover, "time", SimpleNamespace(sleep=minutes.append, monotonic=lambda: 60 * len(minutes)))
+    with pytest.raises(PlatformError, match="no further: music"):
+        recover.follow(None, [], lambda *_: None)

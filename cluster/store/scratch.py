@@ -3,34 +3,54 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from itertools import groupby
-from typing import cast
+from typing import Any, cast
 
 import apsw
 
+from cluster.store.btree import FILLED_BYTES_MAX, Write
+
 CACHE_KIB = 32 << 10
+VFS = "scratch"
+
+
+class _SyncedFile(apsw.VFSFile):
+    """Left to itself, the kernel writes a gigabyte back at once, and leaders on the same disk lose their leases."""
+
+    _unsynced = 0
+
+    def xWrite(self, data: Any, offset: int) -> None:
+        super().xWrite(data, offset)
+        self._unsynced += len(data)
+        if self._unsynced > FILLED_BYTES_MAX:
+            self._unsynced = 0
+            self.xSync(apsw.SQLITE_SYNC_NORMAL | apsw.SQLITE_SYNC_DATAONLY)
+
+
+class _SyncedVFS(apsw.VFS):
+    def xOpen(self, name: Any, flags: list[int]) -> _SyncedFile:
+        return _SyncedFile("", name, flags)
+
+
+_registered = _SyncedVFS(VFS, "")
 
 
 class ScratchRows:
-    """What exceeds the cache goes to an unnamed file in ``TMPDIR``, which disappears with this object."""
+    """What exceeds the cache is appended to an unnamed file in ``TMPDIR``, which disappears with this object."""
 
     def __init__(self) -> None:
-        self._connection = apsw.Connection("")
+        self._connection = apsw.Connection("", vfs=VFS)
         self._connection.execute(
             f"PRAGMA page_size = 32768; PRAGMA cache_size = -{CACHE_KIB}; PRAGMA journal_mode = OFF;"
-            "CREATE TABLE rows(key BLOB PRIMARY KEY, value BLOB); BEGIN"
+            "CREATE TABLE writes(key BLOB, value BLOB); BEGIN"
         ).fetchall()
 
-    def apply(self, writes: Iterable[tuple[bytes, bytes | None]]) -> None:
-        """Apply writes in order. A value of None deletes its row."""
-        for deletes, run in groupby(writes, lambda write: write[1] is None):
-            if deletes:
-                self._connection.executemany("DELETE FROM rows WHERE key = ?", ((key,) for key, _ in run))
-            else:
-                self._connection.executemany(
-                    "INSERT INTO rows VALUES(?, ?) ON CONFLICT(key) DO UPDATE SET value = excluded.value", run
-                )
+    def apply(self, writes: Iterable[Write]) -> None:
+        self._connection.executemany("INSERT INTO writes VALUES(?, ?)", writes)
 
     def __iter__(self) -> Iterator[tuple[bytes, bytes]]:
         """Keys and values, in key order."""
-        return cast(Iterator[tuple[bytes, bytes]], self._connection.execute("SELECT key, value FROM rows ORDER BY key"))
+        execute = self._connection.execute
+        for key, last in execute("SELECT key, max(rowid) FROM writes GROUP BY key ORDER BY key"):
+            # Apart, or SQLite would sort the values along with the keys.
+            if (value := execute("SELECT value FROM writes WHERE rowid = ?", (last,)).get) is not None:
+                yield cast(bytes, key), value

@@ -16,9 +16,13 @@ def test_it_holds_what_a_dictionary_would_in_key_order():
         assert list(rows) == sorted((key, value) for key, value in model.items() if value is not None)
 
 
-def test_what_exceeds_the_cache_is_not_kept_in_memory(monkeypatch):
+def test_what_exceeds_the_cache_goes_to_the_disk_a_little_at_a_time(monkeypatch):
     monkeypatch.setattr(scratch, "CACHE_KIB", 256)
+    syncs = []
+    monkeypatch.setattr(scratch._SyncedFile, "xSync", lambda file, flags: syncs.append(flags))
     before, rows = apsw.memory_used(), ScratchRows()
     rows.apply((Random(number).randbytes(8), bytes(4000)) for number in range(2000))
-    assert sum(len(value) for _, value in rows) == 8_000_000
-    assert 0 < apsw.memory_used() - before < 1_000_000
+    assert len(syncs) >= 7
+    used = [apsw.memory_used() - before for _ in rows]
+    assert len(used) == 2000
+    assert 0 < max(used) < 2_000_000

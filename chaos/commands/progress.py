@@ -40,6 +40,10 @@ class Working:
             self._step, self._said_at = step, now
             self._out.print(text, soft_wrap=True)
 
+    def say(self, text: str) -> None:
+        """Print plain text above the progress line."""
+        self._out.print(text, markup=False)
+
 
 @contextmanager
 def working(text: str) -> Iterator[Working]:

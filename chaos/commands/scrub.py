@@ -14,7 +14,8 @@ from rich.console import Console
 
 from blackstart.errors import ExitCode, PlatformError
 from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
-from chaos.commands.terminal import console, results
+from chaos.commands.progress import working
+from chaos.commands.terminal import results
 from chaos.engine.view import EMPTY
 from chaos.systems.dynamo.evidence.compare_regions import RegionScrub
 from chaos.systems.dynamo.evidence.scrub import scrub as run_scrub
@@ -48,23 +49,30 @@ def scrub(
     A partition's rows are its items and its system keys, so their number differs from region to region.
     """
     it = attach_to_change(cluster, force=force)
-    out = console()
     told: list[dict[str, Any]] = []
-
-    def tell(event: str, **fields: Any) -> None:
-        told.append({"event": event} | fields)
-        out.print(f"{event}: " + ", ".join(f"{k} {v}" for k, v in fields.items() if v not in (None, "")), markup=False)
-
     roles = {node.name: node.role for node in it.nodes.values() if node.role in WATCHED}
     reader = scrub_reader_of(it)
-    with Use(it.state_dir, "scrub") as use, Control(it.peers, it.key, it.id) as control:
+    with (
+        Use(it.state_dir, "scrub") as use,
+        Control(it.peers, it.key, it.id) as control,
+        working(f"scrubbing cluster {it.id}") as line,
+    ):
+
+        def tell(event: str, **fields: Any) -> None:
+            told.append({"event": event} | fields)
+            line.say(f"{event}: " + ", ".join(f"{k} {v}" for k, v in fields.items() if v not in (None, "")))
 
         def check() -> None:
             if gone := use.told():
                 raise PlatformError(gone)
 
-        done = run_scrub(it, control, EMPTY, roles, check, reader=reader, heal=heal, disks=disks, tell=tell)
-        compared = RegionScrub(control, roles, time.sleep).compare() if it.topology.regions else []
+        done = run_scrub(
+            it, control, EMPTY, roles, check, reader=reader, heal=heal, disks=disks, tell=tell, progress=line.update
+        )
+        compared = []
+        if it.topology.regions:
+            line.update("comparing regions")
+            compared = RegionScrub(control, roles, time.sleep).compare()
         check()
     told += (found := damage_since_last(it))
     checks = judge(done) + [table.as_check() for table in compared]

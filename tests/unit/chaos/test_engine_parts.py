@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import os
 import signal
+import threading
 import time
 from pathlib import Path
 from types import SimpleNamespace
@@ -355,6 +356,58 @@ def test_a_replica_that_cannot_be_scrubbed_is_in_the_result() -> None:
 def test_a_group_without_a_leader_has_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("chaos.systems.dynamo.evidence.scrub.RETRY_S", 0.0)
     assert scrubbed(Nodes(leader=False)).error == "no leader"
+
+
+class ManyGroups(Nodes):
+    """500 groups on disks that hold 8 GB."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.calls: list[tuple[str, float]] = []
+
+    def call(self, node: str, method: str, params: Any = None, timeout_s: float = 2.0) -> Any:
+        self.calls.append((method, timeout_s))
+        groups = [f"g{number}" for number in range(500)]
+        if method == "map":
+            return {"tables": [{"name": "load", "partitions": [{"group": group} for group in groups]}]}
+        if method == "status":
+            replicas = [replica(group, leader=node == "storage-a1") for group in groups]
+            return {"replicas": replicas, "disk_bytes": 10**10, "disk_free_bytes": 2 * 10**9}
+        if method == "scrub-disk":
+            return {"bytes": 1, "seconds": 1, "bad": 0}
+        return super().call(node, method, params, timeout_s)
+
+    def scrub(self, check: Any = lambda: None, **more: Any) -> Any:
+        cluster: Any = SimpleNamespace(nodes={name: SimpleNamespace(az=name[-2]) for name in ROLES})
+        return scrub(cluster, self, EMPTY, ROLES, check, **more)
+
+
+def test_a_large_scrub_shows_progress_and_does_not_list_all_replicas_for_each_group() -> None:
+    nodes, shown = ManyGroups(), []
+    done = nodes.scrub(disks=True, progress=shown.append)
+    assert [len(group.replicas) for group in done.groups] == [3] * 500
+    assert shown[3:5] == ["reading disk 4 of 4", "comparing partition 1 of 500"]
+    assert shown[-1] == "comparing partition 500 of 500"
+    assert sum(method == "status" for method, _ in nodes.calls) < 100
+    assert {timeout_s for method, timeout_s in nodes.calls if method == "scrub-disk"} == {120 + 2000}
+
+
+def test_a_scrub_that_is_stopped_begins_no_further_groups() -> None:
+    nodes, stopped = ManyGroups(), threading.Event()
+    call = nodes.call
+
+    def stop() -> None:
+        stopped.set()
+        raise Stopped("by the user")
+
+    def once_stopped(node: str, method: str, *given: Any) -> Any:
+        assert method != "barrier" or stopped.wait(30)
+        return call(node, method, *given)
+
+    nodes.call = once_stopped
+    with pytest.raises(Stopped):
+        nodes.scrub(stop)
+    assert sum(method == "barrier" for method, _ in nodes.calls) < 500
 
 
 def test_the_shipped_catalogue_is_true() -> None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, Protocol
 
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.system import Clock, RunRecords, Watch
 from chaos.playbook.model import Verify
 from chaos.systems.dynamo.evidence.index_dump import Dumper
+from chaos.systems.dynamo.evidence.scrub import read_disks
 from chaos.systems.dynamo.watch import NodeCalls
 from reports.rundir import DamageEntry, Scrub
 from reports.rundir.events import Emit
@@ -16,7 +17,6 @@ from reports.rundir.events import Emit
 REPAIR_S = 45.0
 """How long the database has to repair what the last scrub found."""
 POLL_S = 0.25
-SCRUB_TIMEOUT_S = 30.0
 
 
 class Inspector(Protocol):
@@ -73,16 +73,10 @@ def look_for_damage(inspector: Inspector, ledger: CorruptionLedger, clock: Clock
     ledger.settle(inspector.read_back)
 
 
-def scrub_disks(control: NodeCalls, nodes: Iterable[str], check: Callable[[], None]) -> str:
-    """Have every node scrub its disk now; return a one-line summary."""
-    read, bad, silent = 0, 0, []
-    for node in nodes:
-        check()
-        try:
-            answer = control.call(node, "scrub-disk", {}, SCRUB_TIMEOUT_S)
-            read, bad = read + int(answer["bytes"]), bad + int(answer["bad"])
-        except Exception as error:
-            # This disk stays unread, so damage on it is reported as not found.
-            silent.append(f"{node} ({error})")
+def scrub_disks(control: NodeCalls, roles: Mapping[str, str], check: Callable[[], None]) -> str:
+    """Have every node scrub its disk now; return a one-line summary. Damage on an unread disk counts as not found."""
+    disks = read_disks(control, roles, check)
+    read, bad = sum(disk.bytes for disk in disks), sum(disk.bad for disk in disks)
+    silent = [f"{disk.node} ({disk.error})" for disk in disks if disk.error is not None]
     said = f"disks read through: {read} bytes past the caches, {bad} bad places"
     return said + (f"; no answer from {', '.join(silent)}" if silent else "")

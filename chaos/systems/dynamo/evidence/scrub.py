@@ -13,7 +13,8 @@ import json
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from math import inf
 from typing import Any, Protocol
 
 from chaos.engine.view import SYSTEM, View
@@ -37,7 +38,12 @@ from reports.rundir import Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubRe
 ARCHIVED_WAIT_S = 45.0
 """How long the barrier may take to come into the archive: an outage just before may have left much to upload."""
 ARCHIVED_LOOK_S = 0.5
+DISK_STATUS_S = 30.0
 DISK_TIMEOUT_S = 120.0
+DISK_BYTES_PER_S = 4e6
+"""A node has so long to read its disk, and longer by what the disk holds at this rate."""
+STATUS_KEPT_S = 0.01
+"""For each replica in it. Asking anew for every group would take time quadratic in the number of groups."""
 TRIES = 5
 RETRY_S = 0.5
 OVERTAKEN_TRIES = 3
@@ -58,6 +64,7 @@ DAMAGE_TOLD = (
 
 Tell = Callable[..., object]
 """``tell(event, **fields)``: an event for the timeline."""
+Progress = Callable[[str], object]
 
 
 class ArchiveReader(Protocol):
@@ -78,6 +85,8 @@ class ScrubTarget:
     reader: ArchiveReader | None = None
     heal: bool = False
     tell: Tell = lambda event, **fields: None
+    statuses: dict[str, tuple[float, dict[str, Mapping[str, Any]]]] = field(default_factory=dict)
+    """By node: until when its last status is used, and its replicas by group."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,6 +155,7 @@ def scrub(
     heal: bool = False,
     disks: bool = False,
     tell: Tell = lambda event, **fields: None,
+    progress: Progress = lambda text: None,
 ) -> Scrub:
     """Scrub every group of every table. A group that cannot be scrubbed is in the result with its error.
 
@@ -154,7 +164,7 @@ def scrub(
     """
     zones = {name: node.az for name, node in cluster.nodes.items()}
     target = ScrubTarget(getattr(cluster, "id", ""), roles, zones, reader, heal, tell)
-    read = read_disks(control, roles, check) if disks else []
+    read = read_disks(control, roles, check, progress) if disks else []
     known = [group.view.group for group in view.groups if group.view.table != SYSTEM]
     for _ in range(TRIES):
         if UNLISTED not in (parts := partitions(placement(control, roles), known)):
@@ -165,10 +175,14 @@ def scrub(
         return asyncio.run(scrub_one(ControlCalls(control), target, part))
 
     def scrub_all(some: list[PlacedGroup]) -> Iterator[ScrubGroup]:
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            for started in [pool.submit(job, part) for part in some]:
+        pool = ThreadPoolExecutor(AT_ONCE)
+        try:
+            for number, started in enumerate([pool.submit(job, part) for part in some], 1):
+                progress(f"comparing partition {number:,} of {len(some):,}")
                 check()
                 yield started.result()
+        finally:
+            pool.shutdown(cancel_futures=True)
 
     groups = through_splits(parts, scrub_all, lambda: partitions(placement(control, roles)))
     return Scrub(groups=groups, archived=reader is not None, disks=read)
@@ -223,13 +237,18 @@ def partitions(placed: Mapping[str, Any], known: Sequence[str] = ()) -> list[Pla
     return [part for _, part in sorted((found | lost).items())] + ([] if complete else [UNLISTED])
 
 
-def read_disks(control: NodeCalls, roles: Mapping[str, str], check: Callable[[], None]) -> list[ScrubDisk]:
+def read_disks(
+    control: NodeCalls, roles: Mapping[str, str], check: Callable[[], None], progress: Progress = lambda text: None
+) -> list[ScrubDisk]:
     """Have each storage and control plane node in turn scan its disk for corruption; return the results."""
-    found = []
-    for node in sorted(name for name, role in roles.items() if role in ("storage", "autoadmin")):
+    found, nodes = [], sorted(name for name, role in roles.items() if role in ("storage", "autoadmin"))
+    for number, node in enumerate(nodes, 1):
+        progress(f"reading disk {number} of {len(nodes)}")
         check()
         try:
-            said = control.call(node, "scrub-disk", {}, DISK_TIMEOUT_S)
+            status = control.call(node, "status", {}, DISK_STATUS_S)
+            used = (status.get("disk_bytes") or 0) - (status.get("disk_free_bytes") or 0)
+            said = control.call(node, "scrub-disk", {}, DISK_TIMEOUT_S + used / DISK_BYTES_PER_S)
             found.append(
                 ScrubDisk(node=node, bytes=int(said["bytes"]), seconds=float(said["seconds"]), bad=int(said["bad"]))
             )
@@ -244,11 +263,12 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
     if part == UNLISTED:
         return ScrubGroup(**about, error="the control plane did not list its partitions")
     for _ in range(TRIES):
-        members = await find_members(calls, part.group, target.roles)
+        members = await find_members(calls, part.group, target)
         leader = next((node for node, replica in members.items() if replica.get("leader")), None)
         if leader is not None:
             break
         await calls.sleep(RETRY_S)
+        target.statuses.clear()
     else:
         return ScrubGroup(**about, error="no leader")
     named = sorted({*members[leader].get("voters", []), *members[leader].get("learners", [])})
@@ -274,17 +294,20 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
     return record(result, about, max(3, voters), members, target.zones, archived=reader is not None)
 
 
-async def find_members(calls: ScrubCalls, group: str, roles: Mapping[str, str]) -> dict[str, Mapping[str, Any]]:
+async def find_members(calls: ScrubCalls, group: str, target: ScrubTarget) -> dict[str, Mapping[str, Any]]:
     """The status of the group's replicas, by node."""
     found: dict[str, Mapping[str, Any]] = {}
-    for node in sorted(name for name, role in roles.items() if role == "storage"):
-        try:
-            answer = await calls.call(node, STATUS, {}, 1.0)
-        except Exception:
-            continue
-        for replica in answer.get("replicas", []):
-            if replica["group"] == group:
-                found[node] = replica
+    for node in sorted(name for name, role in target.roles.items() if role == "storage"):
+        until, replicas = target.statuses.get(node, (-inf, {}))
+        if calls.now() >= until:
+            try:
+                answer = await calls.call(node, STATUS, {}, 1.0)
+            except Exception:
+                continue
+            replicas = {replica["group"]: replica for replica in answer.get("replicas", [])}
+            target.statuses[node] = calls.now() + STATUS_KEPT_S * len(replicas), replicas
+        if group in replicas:
+            found[node] = replicas[group]
     return found
 
 

@@ -25,7 +25,6 @@ TO_STORAGE_S: Final = 0.00002
 """Storage nodes are farther away than the rest. So the answer to a write leaves before followers hear that it is
 decided, and they apply it while the client reads. The client's next request still reaches them after that."""
 HTTP_PORT: Final = 8000
-SPILL_BYTES: Final = 8 << 20
 
 
 def client_of(az: str) -> str:
@@ -52,7 +51,6 @@ class LiveSimulation(Simulation):
         if name.startswith("storage-"):
             self.network.farther[name] = TO_STORAGE_S
         node = super().add_node(name, factory, start=start)
-        node.disk.memory.spill_bytes = SPILL_BYTES
         profile = node.disk.profile
         profile.sync_min_s = profile.sync_max_s = SYNC_S
         profile.stall_probability = 0.0

@@ -10,13 +10,14 @@ Tests use it directly; ``cluster/sim`` builds its disks on it, charging virtual 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
-from math import inf
 from typing import Protocol
 
 from cluster.store.content import Content, FileCopy
 from cluster.world import DiskFailed, LogFile, PageFile, Rng, Space
 
 DISK_BYTES = 512 << 20
+SPILL_BYTES = 8 << 20
+"""Larger files are kept in temporary files of the machine."""
 
 SyncTime = Callable[[], Awaitable[None]]
 """Awaited within each asynchronous sync, before its bytes count as durable."""
@@ -49,8 +50,6 @@ class MemoryDisk:
         self, *, sync_time: SyncTime | None = None, log_copies: Copies | None = None, page_copies: Copies | None = None
     ) -> None:
         self.sync_time = sync_time
-        self.spill_bytes: float = inf
-        """Larger page files are kept in temporary files of the machine."""
         self.works()
         self.synced_bytes = 0
         self.failed_syncs = 0
@@ -157,6 +156,11 @@ class MemoryFiles:
             self._copies.remove(name)
 
 
+def _spill_if_large(content: Content) -> None:
+    if content.size > SPILL_BYTES:
+        content.spill()
+
+
 class MemoryLogFile:
     """A log file in memory."""
 
@@ -166,6 +170,7 @@ class MemoryLogFile:
         self._content = content
         self._life = disk.life
         self._failed = False
+        _spill_if_large(content)
 
     @property
     def size(self) -> int:
@@ -186,6 +191,7 @@ class MemoryLogFile:
             self._content.lose(count)
             raise DiskFailed("fdatasync failed: injected")
         self._disk.count_sync(self._content.sync(count))
+        _spill_if_large(self._content)
 
     def drop_cache(self, offset: int = 0, length: int = 0) -> None:
         self._content.reread()
@@ -258,7 +264,7 @@ class MemoryPageFile:
         self._content = content
         self._life = disk.life
         self._failed = False
-        self._spill_if_large()
+        _spill_if_large(content)
 
     def read(self, offset: int, length: int) -> bytes:
         self._disk.check(self._life, writing=False)
@@ -282,11 +288,7 @@ class MemoryPageFile:
             self._content.lose(len(self._content.pending))
             raise DiskFailed("fdatasync failed: injected")
         self._disk.count_sync(self._content.sync(len(self._content.pending)))
-        self._spill_if_large()
-
-    def _spill_if_large(self) -> None:
-        if self._content.size > self._disk.spill_bytes:
-            self._content.spill()
+        _spill_if_large(self._content)
 
     def size(self) -> int:
         return self._content.size

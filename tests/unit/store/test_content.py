@@ -1,9 +1,11 @@
 """A simulated file agrees with two plain byte arrays, however it stores its bytes."""
 
+import asyncio
 import tracemalloc
 from random import Random
 
 from cluster.store import content as module
+from cluster.store import memory
 from cluster.store.content import Content
 
 
@@ -60,3 +62,23 @@ def test_a_spilled_file_returns_to_memory_when_the_disk_is_full(monkeypatch):
     content.write(0, b"a")
     content.spill()
     assert content.read_all() == b"abc"
+
+
+def test_a_large_log_file_leaves_memory_and_still_loses_only_what_was_not_synced(monkeypatch):
+    monkeypatch.setattr(memory, "SPILL_BYTES", 100_000)
+    disk = memory.MemoryDisk()
+    file = disk.log.create("wal")
+
+    async def fill():
+        for number in range(250):
+            file.append(bytes([number]) * 10_000, 96)
+            await file.sync()
+
+    tracemalloc.start()
+    asyncio.run(fill())
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert peak < 500_000
+    file.append(b"unsynced")
+    disk.crash()
+    assert disk.log.open("wal").read_all() == b"".join(bytes([number]) * 10_000 + bytes(96) for number in range(250))

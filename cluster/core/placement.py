@@ -58,10 +58,11 @@ def place_all(
     candidates: Sequence[Candidate], load: Mapping[str, float], groups: int, weights: Mapping[str, float] = EQUAL
 ) -> list[list[Candidate]]:
     """Place several groups one after the other, so that they spread; the first replica of each leads at first, and
-    leaders rotate over the zones."""
+    leaders rotate over the zones, also from one table to the next."""
     counts = dict(load)
     placed = []
-    for index in range(groups):
+    existing = int(sum(load.get(candidate.node, 0) for candidate in candidates)) // REPLICAS
+    for index in range(existing, existing + groups):
         chosen = sorted(place(candidates, weighted(counts, weights)), key=lambda c: c.az)
         for candidate in chosen:
             counts[candidate.node] = counts.get(candidate.node, 0) + 1

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 import pytest
 
 from cluster.core.placement import Candidate, CannotPlace, place, place_all, replacement, spread
@@ -16,6 +18,15 @@ def test_one_replica_per_zone_and_groups_spread_over_nodes_and_leaders_over_zone
     assert [chosen[0].az for chosen in placed] == ["a", "b", "c", "a", "b", "c"]
     counts = [sum(c in chosen for chosen in placed) for c in SMALL]
     assert counts == [3] * 6
+
+
+def test_tables_of_one_partition_are_not_all_led_from_one_zone() -> None:
+    load, leaders = Counter({"autoadmin-a": 1, "autoadmin-b": 1, "autoadmin-c": 1}), []
+    for _ in range(6):
+        (chosen,) = place_all(SMALL, load, 1)
+        load.update(c.node for c in chosen)
+        leaders.append(chosen[0])
+    assert sorted(leaders) == SMALL
 
 
 def test_two_zones_still_place_on_three_racks() -> None:

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from cluster.core.formats import OLDEST
+from cluster.node.control import leader_spread
 from cluster.node.control.leader_spread import CALM_S
 from cluster.node.rpc import RpcError
 from cluster.sim.disk import DiskProfile
@@ -105,6 +106,18 @@ def test_a_zone_is_left_by_leaders_only_and_gets_them_back() -> None:
     moved = db.sim.count("leader-moved")
     db.sim.run_for(10)
     assert db.sim.count("leader-moved") == moved, "where leaders are spread evenly they stay"
+
+
+def test_many_leaders_come_back_several_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(leader_spread, "GROUPS_PER_SERIES", 4)
+    db = SimDatabase(23, partitions=24)
+    zone = ["storage-c1", "storage-c2"]
+    db.sim.run_for(3)
+    ask(db, nodes=zone)
+    db.sim.run_until(lambda: by_zone(db) == [12, 12, 0], 20)
+    ask(db, nodes=zone, undo=True)
+    db.sim.run_until(lambda: by_zone(db)[2] > 0, 30)
+    db.sim.run_until(lambda: by_zone(db) == [8, 8, 8], 2 * leader_spread.PAUSE_S)
 
 
 def test_leaders_come_back_after_a_zone_lost_its_power() -> None:

@@ -2,7 +2,7 @@
 
 :mod:`cluster.core.leaders` decides; here is what it is told, and when. Leaders leave drained nodes at once. For
 the sake of an even spread alone, nothing is done before the cluster has been calm for a while, and then only one series
-of hand-overs (mostly a single one) at a time.
+of hand-overs (mostly a single one) at a time, or a few in a large cluster.
 """
 
 from __future__ import annotations
@@ -28,6 +28,8 @@ OLD_LEADER_S = 300.0
 """How long nothing is spread once a leader has turned out to be of a release that cannot hand over."""
 HAND_OVER_TIMEOUT_S = 3.5
 HAND_OVERS_PER_STEP_MAX = 32
+GROUPS_PER_SERIES = 50
+"""So many groups earn one more series a step, or a zone that comes back would wait the longer the more there are."""
 
 
 class LeaderSpread:
@@ -70,9 +72,10 @@ class LeaderSpread:
             await self._leave_system_group()
 
     async def _spread(self, groups: list[Led], drained: Collection[str]) -> list[Led]:
-        """Run one series of leadership transfers, or more while drained nodes lead. Return the updated groups."""
+        """Run one step's leadership transfers, or more while drained nodes lead. Return the updated groups."""
         zones = {report.node: report.az for report in self._state.fleet.alive()}
-        for _ in range(HAND_OVERS_PER_STEP_MAX):
+        extra = 0 if any(group.leader in drained for group in groups) else len(groups) // GROUPS_PER_SERIES
+        for done in range(HAND_OVERS_PER_STEP_MAX):
             series = spread_leaders(groups, zones, drained)
             for move in series:
                 led = next(group for group in groups if group.group == move.group)
@@ -82,7 +85,7 @@ class LeaderSpread:
                 back = () if led.leader in drained else (led.leader,)
                 after = Led(led.group, move.to, (*(node for node in led.successors if node != move.to), *back))
                 groups = [after if group is led else group for group in groups]
-            if not series or not any(group.leader in drained for group in groups):
+            if not series or (done >= extra and not any(group.leader in drained for group in groups)):
                 break
         return groups
 

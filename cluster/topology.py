@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Literal, NamedTuple
 
 from cluster.core.capacity.limits import PARTITION, Capacity, CapacityBudget
+from cluster.core.paxos.lease import survives_lost_renewals
 from cluster.core.regions.versions import REGIONS_MAX
 from cluster.documents import source
 from cluster.documents.check import DocumentKind
@@ -76,8 +77,7 @@ class Timing(Block):
     drift: float = setting(0.01, ge=0, le=0.5, description="how far two clocks may drift apart, as a fraction")
 
     def __post_init__(self) -> None:
-        """Check that the lease is long enough to survive lost renewals. Nodes apply the same rule."""
-        if self.renewal * 3 > self.lease:
+        if not survives_lost_renewals(self.lease, self.renewal):
             raise ValueError(f"renewal ({self.renewal} s) must be at most a third of the lease ({self.lease} s)")
 
 

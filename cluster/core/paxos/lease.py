@@ -52,6 +52,11 @@ EPOCHS_PER_LIFE = 1 << 24
 """Epochs towards one peer in one life of a node: more than one a second for half a year."""
 
 
+def survives_lost_renewals(lease_s: float, renewal_s: float) -> bool:
+    """Whether a lease lasts three renewals. Rounded, since three times 0.4 is more than 1.2 in floating point."""
+    return 0 < round(renewal_s * 3, 9) <= round(lease_s, 9)
+
+
 @dataclass(frozen=True, slots=True)
 class LeaseOptions:
     """Lease timing, in seconds. ``drift`` is the fraction by which one node's clock may outrun another's."""
@@ -63,7 +68,7 @@ class LeaseOptions:
     def __post_init__(self) -> None:
         if not 0 <= self.drift < 0.5:
             raise Misuse(f"drift must be at least 0 and below 0.5, not {self.drift}")
-        if not 0 < self.renewal_s * 3 <= self.lease_s:
+        if not survives_lost_renewals(self.lease_s, self.renewal_s):
             raise Misuse(f"lease_s ({self.lease_s}) must be at least three times renewal_s ({self.renewal_s})")
 
 

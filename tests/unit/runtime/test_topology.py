@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster import topology
+from cluster.core.paxos.lease import LeaseOptions
 from cluster.topology import ROLES, Topology, TopologyError
 
 
@@ -92,6 +93,13 @@ def test_what_is_wrong_is_named_with_its_line(text: str) -> None:
     assert BAD[text] in str(caught.value)
     assert str(caught.value).startswith("bad.yaml: ")
     assert caught.value.exit_code == 2
+
+
+@pytest.mark.parametrize("renewal_ms", [100, 400, 500, 1100])
+def test_reader_and_nodes_accept_a_renewal_of_exactly_a_third_of_the_lease(renewal_ms: int) -> None:
+    timing = f"timing: {{lease: {3 * renewal_ms}ms, renewal: {renewal_ms}ms}}"
+    read = topology.parse("name: x\nzones: {a: {a1: {storage: 1}}}\n" + timing).timing
+    assert LeaseOptions(read.lease, read.renewal).renewal_s == pytest.approx(renewal_ms / 1000)
 
 
 def test_every_problem_is_told_at_once() -> None:

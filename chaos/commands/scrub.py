@@ -168,7 +168,7 @@ def show(
     region_of: Callable[[str], str] | None = None,
 ) -> None:
     """Print each partition, then the disk and check results. ``region_of`` maps zones to regions, if several."""
-    for group in [group for group in done.groups if group.table]:
+    for group in sorted((it for it in done.groups if it.table), key=lambda it: (it.table, it.partition)):
         region = f" in {region_of(group.replicas[0].az)}" if region_of and group.replicas else ""
         copy = group.reference
         archived = "no archive" if copy is None else "no copy" if copy.digest is None else f"{copy.segments} segments"

@@ -338,6 +338,7 @@ class _Reading:
                 self._bytes_read += len(data or b"")
                 yield name, data
             read = f"reading the archive ({self._bytes_read / 1e6:,.0f} MB so far)"
+            read += ", segment" if self._manifests_total > 1 else ""
             self._tell(read, self._manifests_done, self._manifests_total)
 
 

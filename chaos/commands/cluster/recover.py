@@ -207,6 +207,7 @@ def show(out: Console, found: Inventory, standing: Survivors, lost: list[str], *
     for row in ends(found, past_gaps=past_gaps):
         table.add_row(escape(row["table"]), row["group"], row["upto"] or "[yellow]nothing archived[/]")
     out.print(table)
+    out.print("Each time is that of the last archived log entry, so an idle partition may be complete with an old one.")
     for doubt in doubts(found):
         out.print(f"[yellow]{escape(doubt)}[/]", soft_wrap=True)
 
@@ -328,7 +329,8 @@ def follow(control: Control, admins: Sequence[str], tell: Tell) -> None:
             if not group["done"] and not group["problem"]:  # the most seen, since a group may lack a leader
                 batches[group["group"]] = max(batches.get(group["group"], 0), group.get("written", 0))
         written = sum(batches.values())
-        tell(f"restoring: {written:,} batches written, log position", done, sum(group["upto"] for group in groups))
+        upto = sum(group["upto"] for group in groups)
+        tell(f"restoring: {written:,} batches written, log position" if upto > 1 else "restoring", done, upto)
         if (done, written, waiting) != before:
             before, moved_at = (done, written, waiting), time.monotonic()
         elif time.monotonic() - moved_at > STALLED_S:

@@ -46,6 +46,13 @@ def test_a_row_that_all_replicas_lost_is_found(scene):
     assert "other rows" in checks(scene)[0]["problem"]
 
 
+def test_status_names_a_check_that_has_not_passed_yet():
+    passed, waiting = ({"age_s": age_s, "overdue": False, "problem": ""} for age_s in (3, None))
+    assert list(checks_of({"replicas": passed, "archive": waiting})) == [
+        "  verified: replicas 3 s ago, archive not yet"
+    ]
+
+
 def test_a_lost_segment_makes_the_check_overdue(scene):
     scene.until(lambda: checks(scene)[0]["age_s"] is not None)
     assert not checks(scene)[0]["overdue"]

@@ -11,6 +11,7 @@ from chaos.playbook.model import Verify
 from chaos.systems.dynamo.evidence.index_dump import Dumper
 from chaos.systems.dynamo.evidence.scrub import read_disks
 from chaos.systems.dynamo.watch import NodeCalls
+from reports.phrases import counted
 from reports.rundir import DamageEntry, Scrub
 from reports.rundir.events import Emit
 
@@ -57,7 +58,7 @@ class Inspection(NamedTuple):
         if self.wanted.scrub == "full":
             result = inspector.scrub(emit)
             run.write_scrub(result)
-            emit("note", text=f"scrub: {len(result.groups)} groups digested at a barrier")
+            emit("note", text=f"scrub: {counted(len(result.groups), 'group')} digested at a barrier")
         run.write_index_rows(Dumper(inspector, roles, self.clock.pause).dump())
 
 

@@ -36,6 +36,8 @@ KNOBS: Final[dict[str, tuple[float, ...]]] = {
     "memory_bytes": (400_000,),
     "copy_bytes_per_s": (100_000,),
     "verify_factor": (1, 3),
+    "new_partitions_per_s": (2.0,),
+    "new_partitions_burst": (2, 5),
 }
 """Small values for each field of :class:`cluster.node.config.Limits`."""
 SHARED_STREAM: Final = 25

@@ -316,15 +316,15 @@ class PeerLink:
 
     async def _try(self) -> None:
         hub = self._hub
-
-        def factory() -> PeerConnection:
-            return PeerConnection(hub, self._name, self._queue, self._on_closed)
-
+        connection = PeerConnection(hub, self._name, self._queue, self._on_closed)
         try:
             async with asyncio.timeout(hub.options.connect_timeout_s):
-                await hub.loop.create_connection(factory, self._address, self._port)
-        except (OSError, TimeoutError):
-            self._on_closed()
+                await hub.loop.create_connection(lambda: connection, self._address, self._port)
+        except (OSError, TimeoutError) as error:
+            if connection.transport is None:
+                self._on_closed()
+            else:  # made as the time ran out: uvloop closes it without telling its protocol
+                connection.connection_lost(error)
 
     def _on_closed(self) -> None:
         """After a failed or lost connection, back off, then reconnect if messages are queued by then."""

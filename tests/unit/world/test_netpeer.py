@@ -74,6 +74,31 @@ def test_messages_arrive_in_both_directions_and_from_oneself() -> None:
     run(body)
 
 
+def test_a_connection_that_times_out_as_it_is_made_is_forgotten() -> None:
+    """Uvloop closes it without telling its protocol. That happens to a process that was paused."""
+
+    async def body(ports: dict[str, int]) -> None:
+        a, b, loop = Node("a", ports), Node("b", ports), asyncio.get_running_loop()
+        await b.start(ports["b"])
+
+        async def too_late(*given):
+            del loop.create_connection
+            await loop.create_connection(*given)
+            await until(lambda: bool(b.got))
+            raise TimeoutError
+
+        loop.create_connection = too_late
+        a.network.send("b", b"first")
+        await until(lambda: bool(b.got) and a.network.connections == 0)
+        a.network.send("b", b"second")
+        await until(lambda: len(b.got) == 2)
+        assert a.network.counters.connects == 2
+        a.network.stop()
+        b.network.stop()
+
+    run(body)
+
+
 def test_a_peer_that_comes_late_gets_what_waited_and_one_that_is_away_costs_a_bounded_queue() -> None:
     async def body(ports: dict[str, int]) -> None:
         a, b = Node("a", ports), Node("b", ports)

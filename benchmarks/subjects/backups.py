@@ -58,7 +58,8 @@ def figures(runtime: str | None) -> dict[str, str]:
 @contextmanager
 def started(runtime: str | None, megabytes: int) -> Iterator[ApiClient]:
     small = topology.load("small").as_data()
-    small["disks"] |= dict.fromkeys(("storage", "archive"), 2**30 + 4 * megabytes * 2**20)
+    # The archive comes to hold a backup, the log of its restore and of the load, snapshots, and a recovery's new log.
+    small["disks"] |= {"storage": 2**30 + 4 * megabytes * 2**20, "archive": 4 * 2**30 + 7 * megabytes * 2**20}
     cluster = choose(runtime).up(topology.Topology.from_data(small))
     try:
         yield ApiClient(cluster)

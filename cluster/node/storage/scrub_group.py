@@ -186,16 +186,15 @@ async def _reference(result: Scrubbed, rebuild: Rebuild, slot: int) -> str | Non
     """Rebuild a group's rows from the archive and return their digest; None if it is incomplete or unreadable."""
     try:
         copy = await rebuild(slot)
+        digest = None if copy.problems else copy.digest()  # sorting a large copy needs temporary files
     except Exception as error:  # only the controller reads the archive, with any client
         result.problems.append(f"the archive cannot be read: {error}")
         return None
     result.problems += copy.problems
     result.damaged_objects += copy.damaged
     result.segments, result.archived_bytes, result.bridged = copy.segments, copy.bytes, copy.bridged
-    if copy.problems:
-        return None
-    result.reference = copy.digest()
-    return result.reference.digest
+    result.reference = digest
+    return None if digest is None else digest.digest
 
 
 async def _locate(

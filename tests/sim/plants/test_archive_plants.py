@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import apsw
 import pytest
 
 from chaos.plants import DIRECTORY, catalogue, load_plant
@@ -11,6 +12,7 @@ from chaos.systems.dynamo.evidence.scrub import DAMAGE_TOLD, ScrubTarget, partit
 from chaos.systems.dynamo.simulated.scrub import SCRUB_S, SimCalls, SimReader
 from chaos.systems.dynamo.watch import placement
 from cluster.sim.deploy import peers
+from cluster.store.scratch import ScratchRows
 from reports.checkers import CheckResult
 from reports.checkers.dynamo import archive_agrees, replicas_agree
 from reports.rundir import Scrub
@@ -88,3 +90,16 @@ def test_a_scrub_passes_without_a_bug_then_names_a_damaged_item_and_heals_its_re
         assert found.healed_s is not None
         again = scrub(db)
         assert {check.result for check in judged(again).values()} == {"ok"}
+
+
+def test_a_full_temporary_directory_makes_the_archive_check_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+    def full(rows: ScratchRows) -> None:
+        raise apsw.FullError("database or disk is full")
+
+    db = SimDatabase(1, partitions=1, nodes=peers(archive=True))
+    monkeypatch.setattr(ScratchRows, "__iter__", full)
+    with db.sim:
+        db.sim.run_for(3)
+        checked = archive_agrees.check(scrub(db), expected=True)
+    assert checked.result == "unknown"
+    assert "disk is full" in checked.why

@@ -25,6 +25,26 @@ def configurations(log: Log) -> dict[int, Configuration]:
     return {log.base_slot: log.base_config} | {slot: _decoded(log.entry(slot).payload) for slot in log._configs}
 
 
+class EntrySet:
+    """A set of log entries by slot and ballot. It stores runs of consecutive slots, so it grows with the elections."""
+
+    __slots__ = ("_runs",)
+
+    def __init__(self) -> None:
+        self._runs: dict[Ballot, list[range]] = {}
+
+    def add(self, slot: int, ballot: Ballot) -> None:
+        runs = self._runs.setdefault(ballot, [])
+        if runs and runs[-1].stop == slot:
+            runs[-1] = range(runs[-1].start, slot + 1)
+        elif (slot, ballot) not in self:
+            runs.append(range(slot, slot + 1))
+
+    def __contains__(self, entry: tuple[int, Ballot]) -> bool:
+        slot, ballot = entry
+        return any(slot in run for run in self._runs.get(ballot, ()))
+
+
 @dataclass(slots=True)
 class Truth:
     """What is really on one replica's disk, and what it has promised or acknowledged, across restarts of its node."""
@@ -40,8 +60,8 @@ class Truth:
     said_end: tuple[Ballot, int] = (NO_BALLOT, 0)
     acked: dict[Ballot, int] = field(default_factory=dict)
     """The highest slot it acknowledged to the leader of each ballot."""
-    ever: set[tuple[int, Ballot]] = field(default_factory=set)
-    """Entries that were on its disk at some time; only asked, never gone through."""
+    ever: EntrySet = field(default_factory=EntrySet)
+    """Entries that were on its disk at some time."""
     meant: dict[int, tuple[int, Ballot]] = field(default_factory=dict)
     """By the identity of an acknowledgement that waits for its fsync: which entry it is about."""
     amnesiac: str = ""
@@ -53,7 +73,7 @@ class Truth:
             for beyond in range(slot + 1, self.last + 1):
                 self.held.pop(beyond, None)
             self.held[slot] = ballot
-            self.ever.add((slot, ballot))
+            self.ever.add(slot, ballot)
             self.last = slot
         elif isinstance(record, Promised):
             self.promised = max(self.promised, record.ballot)
@@ -62,7 +82,7 @@ class Truth:
                 self.held.clear()
                 self.last = record.slot
             self.held[record.slot] = record.ballot
-            self.ever.add((record.slot, record.ballot))
+            self.ever.add(record.slot, record.ballot)
             self.base = max(self.base, record.slot)
 
     def replace(self, log: Log, promised: Ballot) -> None:
@@ -71,7 +91,8 @@ class Truth:
         self.meant.clear()
         self.base, self.last, self.promised = log.base_slot, log.last_slot, promised
         self.held = {slot: log.ballot_at(slot) for slot in range(log.base_slot, log.last_slot + 1)}
-        self.ever.update(self.held.items())
+        for slot, ballot in self.held.items():
+            self.ever.add(slot, ballot)
 
     def holds(self, slot: int, ballot: Ballot) -> bool:
         return slot < self.base or self.held.get(slot) == ballot

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from cluster.documents.problems import DocumentError, Path, dotted, suggest
 from cluster.documents.schema import Schema
+from cluster.documents.units import SIZE_PATTERN, format_size
 
 if TYPE_CHECKING:
     from pydantic import TypeAdapter
@@ -98,7 +99,10 @@ class DocumentKind(Generic[M]):
             return f"{where}: {shorten(value)} {hint}"
         if kind == "string_pattern_mismatch":
             return f"{where}: {shorten(value)} is not understood: letters, digits, - and _, starting with a letter"
-        return f"{where}: {self._should(kind, str(error['msg']), location)}, not {shorten(value)}"
+        problem = f"{self._should(kind, str(error['msg']), location)}, not {shorten(value)}"
+        if isinstance(value, int) and any(shape.get("pattern") == SIZE_PATTERN for shape in self.schema.at(location)):
+            problem = re.sub(r"\d+", lambda size: format_size(int(size[0])), problem)
+        return f"{where}: {problem}"
 
     def _should(self, kind: str, message: str, location: Path) -> str:
         if kind in ("model_type", "dataclass_type", "dict_type", "model_attributes_type"):

@@ -52,6 +52,10 @@ class Schema:
 
     def fields(self, path: Iterable[str | int]) -> list[str]:
         """The names that are allowed in the mapping at ``path``."""
+        return list(dict.fromkeys(name for shape in self.at(path) for name in shape.get("properties", {})))
+
+    def at(self, path: Iterable[str | int]) -> list[Shape]:
+        """The subschemas that may apply to the value at ``path``."""
         shapes: Sequence[Shape] = [self.root]
         for part in path:
             shapes = self.alternatives(shapes)
@@ -61,7 +65,7 @@ class Schema:
                 # A validator's path also names the variant that it tried.
                 variant = self.tagged(shapes, [("action", part)])
                 shapes = self.below(shapes, part) or (variant if len(variant) < len(shapes) else shapes)
-        return list(dict.fromkeys(name for s in self.alternatives(shapes) for name in s.get("properties", {})))
+        return self.alternatives(shapes)
 
 
 def fold(name: str) -> str:

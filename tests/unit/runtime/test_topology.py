@@ -135,8 +135,16 @@ def test_addresses_are_valid_in_a_slash_24() -> None:
     assert all(network.network_address + n.host in network for n in topology.load("small").nodes())
 
 
-@pytest.mark.parametrize("line", ["memory: 10M", "describe_wait: 9s", "archive: {hold: 1G}", "scrub: {every: 0s}"])
-def test_sizes_and_durations_beyond_their_limits_are_refused(tmp_path, line):
+@pytest.mark.parametrize(
+    ("line", "limit"),
+    [
+        ("memory: 10M", "128M, not 10M"),
+        ("archive: {hold: 1G}", "48M, not 1G"),
+        ("describe_wait: 9s", ""),
+        ("scrub: {every: 0s}", ""),
+    ],
+)
+def test_sizes_and_durations_beyond_their_limits_are_refused(tmp_path, line, limit):
     (path := tmp_path / "t.yaml").write_text("name: x\nzones: {a: {a1: {storage: 1}}}\n" + line)
-    with pytest.raises(topology.TopologyError, match=r"line 3: .* than or equal to"):
+    with pytest.raises(topology.TopologyError, match=f"line 3: .* than or equal to {limit}"):
         topology.load(str(path))

@@ -12,6 +12,9 @@ from cluster.store.btree import FILLED_BYTES_MAX, Write
 CACHE_KIB = 32 << 10
 VFS = "scratch"
 
+ScratchError = apsw.Error
+"""Raised if the temporary file cannot be created or cannot grow."""
+
 
 class _SyncedFile(apsw.VFSFile):
     """Left to itself, the kernel writes a gigabyte back at once, and leaders on the same disk lose their leases."""

@@ -18,6 +18,7 @@ from cluster.node import calls as methods
 from cluster.node.archive.reference import Reference
 from cluster.node.rpc import Method, RpcError
 from cluster.store.digest import Digest, leaf_range
+from cluster.store.scratch import ScratchError
 
 CALL_S = 2.0
 BARRIER_ROUNDS = 10
@@ -188,7 +189,8 @@ async def _reference(result: Scrubbed, rebuild: Rebuild, slot: int) -> str | Non
         copy = await rebuild(slot)
         digest = None if copy.problems else copy.digest()  # sorting a large copy needs temporary files
     except Exception as error:  # only the controller reads the archive, with any client
-        result.problems.append(f"the archive cannot be read: {error}")
+        into = " into the temporary directory (TMPDIR)" if isinstance(error, ScratchError) else ""
+        result.problems.append(f"the archive cannot be read{into}: {error}")
         return None
     result.problems += copy.problems
     result.damaged_objects += copy.damaged

@@ -102,4 +102,4 @@ def test_a_full_temporary_directory_makes_the_archive_check_unknown(monkeypatch:
         db.sim.run_for(3)
         checked = archive_agrees.check(scrub(db), expected=True)
     assert checked.result == "unknown"
-    assert "disk is full" in checked.why
+    assert "(TMPDIR): database or disk is full" in checked.why

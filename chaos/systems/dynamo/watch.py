@@ -10,7 +10,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import defaultdict, deque
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from itertools import count
 from types import MappingProxyType
@@ -140,7 +140,7 @@ class Memory:
         """A group's state from its members' reports. ``logs``: each log replica's commit, by group and node."""
         said = sorted(reports, key=lambda item: as_ballot(item[1].get("ballot")), reverse=True)
         table = self.tables.get(name, "")
-        leader = next((node for node, replica in said if replica.get("leader")), None)
+        leader = _leader(said)
         newest = next((r for n, r in said if n == leader), said[0][1] if said else None)
         if newest is None:
             before = self.known[name]
@@ -176,6 +176,14 @@ class Memory:
         # A voter is durable once it has what the group had committed by the round before this one.
         behind = [voter for voter in view.voters if commits[voter] < self.committed.get(name, 0)]
         return f"{', '.join(behind)} {BEHIND}" if behind else ""
+
+
+def _leader(reports: Sequence[tuple[str, Mapping[str, Any]]]) -> str | None:
+    """The first member that says it leads, or else one that was just handed the lead: a poll that falls into a planned
+    hand-over is no outage."""
+    leading = [node for node, replica in reports if replica.get("leader")]
+    successors = {replica.get("successor") for _, replica in reports}
+    return next(iter(leading or [node for node, _ in reports if node in successors]), None)
 
 
 def group_name(replica: Mapping[str, Any], status: Mapping[str, Any]) -> str:

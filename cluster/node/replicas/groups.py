@@ -110,7 +110,7 @@ class GroupServices:
                  "joint": config.joint, "table": replica.spec.table,
                  "acked": self._acked(group), "first": group.first_slot,
                  "copied_bytes": replica.copied_bytes,
-                 "damaged": replica.damaged, **_split_status(replica)}
+                 "damaged": replica.damaged, **_split_status(replica), **self.hand_overs.status(report.group)}
             )  # fmt: skip
         return found
 

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
 from chaos.explore.cluster import ExploredCluster
 from chaos.explore.plants import planted
 from chaos.explore.scenario import Scenario
 from chaos.plants import Planted
-from cluster.node.replicas.hand_over import SETTLED_WITHIN_S
+from chaos.systems.dynamo.watch import Memory
+from cluster.node.replicas.hand_over import SETTLED_WITHIN_S, SUCCESSOR_SHOWN_S
 from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import RpcError
 from cluster.sim.disk import DiskProfile
@@ -40,6 +43,37 @@ def test_writes_go_on_within_a_tenth_of_a_second() -> None:
             db.sim.run_until(lambda follower=follower: follower.serving, PAUSE_S)
     assert quiet_s < writers.longest_s() < PAUSE_S
     assert writers.failed == []
+
+
+def observed(db: SimDatabase, group: str) -> dict[str, Any]:
+    """The replies to one round of the observer, taken without time passing."""
+    hosts = [replica.host.name for replica in db.by_group()[group]]
+    return {name: {"replicas": db.nodes[name].role.services.status()} for name in hosts}
+
+
+def test_the_observer_sees_a_leader_at_every_moment_of_a_hand_over() -> None:
+    db = SimDatabase(3, partitions=1)
+    leader, follower = leader_and_follower(db)
+    group, rounds = leader.spec.group, []
+    call = db.sim.ask(leader.host.name, "transfer", {"group": group, "to": follower.spec.replica}, 2.0)
+    while not call.done():
+        rounds.append(observed(db, group))
+        db.sim.run_for(0.0005)
+    assert not all(any(it["replicas"][0]["leader"] for it in said.values()) for said in rounds)
+    skewed = observed(db, group) | {follower.host.name: rounds[0][follower.host.name]}
+    assert {Memory().digest(said, {}).redundancy for said in (*rounds, skewed)} == {1.0}
+
+
+def test_the_observer_sees_no_leader_if_the_successor_is_silent_or_late() -> None:
+    db = SimDatabase(3, partitions=1)
+    leader, follower = leader_and_follower(db)
+    group, successor = leader.spec.group, follower.host.name
+    not_leading = {successor: observed(db, group)[successor]}
+    db.sim.call(leader.host.name, "transfer", {"group": group, "to": follower.spec.replica})
+    silent = {node: said for node, said in observed(db, group).items() if node != successor}
+    db.sim.run_for(SUCCESSOR_SHOWN_S)
+    for said in (silent, observed(db, group) | not_leading):
+        assert [it.why for it in Memory().digest(said, {}).groups] == ["no leader"]
 
 
 def test_a_follower_that_does_not_answer_is_handed_nothing() -> None:

@@ -27,7 +27,7 @@ CALL_TIMEOUT_S = 0.5
 ARCHIVE_WAIT_S = 10.0
 """A region whose archive does not answer for so long begins without having asked it."""
 
-EMPTY, INITIAL, USED = "empty", "initial", "used"
+EMPTY, INITIAL, USED, RECOVERING = "empty", "initial", "used", "recovering"
 
 
 class Bootstrap:
@@ -87,6 +87,8 @@ class Bootstrap:
         return self._left_replicas()  # by now they have reported
 
     def _state(self) -> str:
+        if not self._host.recovered.is_set():  # its replica may be on the disk, with votes
+            return RECOVERING
         replica = self._host.replicas.get(SYSTEM_GROUP)
         if replica is None:
             return EMPTY
@@ -118,7 +120,9 @@ class Bootstrap:
     async def _create(self, sender: str, params: object) -> None:
         if sender != self._admins[0].name:
             raise RpcError("forbidden", "only the first control-plane node founds the system group")
-        if self._state() != EMPTY:
+        if (state := self._state()) == RECOVERING:
+            raise RpcError("not-ready", "this node is still reading its disk")
+        if state != EMPTY:
             return
         members = tuple(Member(n, p.name, p.az, p.rack) for n, p in enumerate(self._admins, start=1))
         mine = next(member for member in members if member.node == self._config.name)

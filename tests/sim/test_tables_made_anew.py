@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cluster.node.router.node import Router
 from cluster.sim.client import SimClient
 from cluster.sim.deploy import ACCESS_KEY
 from tests.helpers.accounts import OURS, Body, Scene, table
@@ -53,3 +54,19 @@ def test_an_active_table_that_memds_has_missed_is_unavailable_and_not_missing():
     scene.sim.run_for(10)
     assert scene.call(OURS, "GetItem", TableName="orders", Key=key) == {}
     assert scene.refused(OURS, "GetItem", TableName="other", Key=key).kind == "ResourceNotFoundException"
+
+
+def test_routers_are_told_again_of_a_table_that_memds_has_missed(monkeypatch):
+    seen, deliver = set(), Router._map_changed
+
+    def lose_the_first(router, sender, version, responder):
+        if (router, version) in seen:
+            deliver(router, sender, version, responder)
+        seen.add((router, version))
+
+    monkeypatch.setattr(Router, "_map_changed", lose_the_first)
+    scene = Scene()
+    scene.make(OURS, table("first"))
+    scene.sim.network.cut([f"memds-{az}" for az in "abc"], [f"autoadmin-{az}" for az in "abc"])
+    scene.make(OURS, table("orders"))
+    assert scene.refused(OURS, "GetItem", TableName="orders", Key={"pk": {"S": "k"}}).status == 503

@@ -28,6 +28,8 @@ SETTLE_POLL_S = 0.1
 MAP_REFRESH_S = 5.0
 PUSH_TIMEOUT_S = 0.5
 NOTE_TIMEOUT_S = 0.2
+NOTE_ATTEMPTS = 4
+"""Within that time, if a MemDS node missed the map. A router that misses it too takes a new table for absent."""
 
 
 class NotActing(Exception):
@@ -211,22 +213,29 @@ class ControlState:
         self._pushing += news
         try:
             if catalog.format >= MAP_CHANGES:
-                await self._tell("memds", calls.CHANGES, self.published(catalog).changes(), PUSH_TIMEOUT_S)
+                pushed = await self._tell("memds", calls.CHANGES, self.published(catalog).changes(), PUSH_TIMEOUT_S)
             else:
                 whole = [table.whole for table in catalog.export()]
-                await self._tell("memds", calls.INSTALL, (catalog.version, whole), PUSH_TIMEOUT_S)
-            await self._tell("router", calls.MAP_CHANGED, catalog.version, NOTE_TIMEOUT_S)
+                pushed = await self._tell("memds", calls.INSTALL, (catalog.version, whole), PUSH_TIMEOUT_S)
+            attempts = 1 if pushed else NOTE_ATTEMPTS
+            await self._tell("router", calls.MAP_CHANGED, catalog.version, NOTE_TIMEOUT_S, attempts)
         finally:
             self._pushing -= news
             self._wake()
 
-    async def _tell(self, role: str, method: Method[Any, Any], params: Any, timeout_s: float) -> None:
-        nodes = [peer.name for peer in self.config.of_role(role)]
-        await asyncio.gather(*(self._tell_one(node, method, params, timeout_s) for node in nodes))
+    async def _tell(
+        self, role: str, method: Method[Any, Any], params: Any, timeout_s: float, attempts: int = 1
+    ) -> bool:
+        """Call every node of a role, and return whether all answered. The attempts share the timeout."""
 
-    async def _tell_one(self, node: str, method: Method[Any, Any], params: Any, timeout_s: float) -> None:
-        with suppress(RpcError):
-            await self.rpc.call(node, method, params, timeout_s)
+        async def tell(node: str) -> bool:
+            for _ in range(attempts):
+                with suppress(RpcError):
+                    await self.rpc.call(node, method, params, timeout_s / attempts)
+                    return True
+            return False
+
+        return all(await asyncio.gather(*(tell(peer.name) for peer in self.config.of_role(role))))
 
     async def push_map_if_due(self) -> None:
         if self.world.now() - self._pushed_at >= MAP_REFRESH_S:

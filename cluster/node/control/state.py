@@ -29,7 +29,8 @@ MAP_REFRESH_S = 5.0
 PUSH_TIMEOUT_S = 0.5
 NOTE_TIMEOUT_S = 0.2
 NOTE_ATTEMPTS = 4
-"""Within that time, if a MemDS node missed the map. A router that misses it too takes a new table for absent."""
+"""How often routers are notified of a new map if a MemDS node did not acknowledge it. A router that has not heard of
+the map would believe that node, and answer that a new table does not exist."""
 
 
 class NotActing(Exception):

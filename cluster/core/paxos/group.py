@@ -285,6 +285,11 @@ class Group:
         """Why this member last stopped leading."""
         return self._state.stopped
 
+    def successor_since(self, moment: float) -> str | None:
+        """The node in whose favour this member has stepped down after ``moment``, if any."""
+        node, at = self._state.successor or (None, moment)
+        return node if at > moment else None
+
     @property
     def leader_node(self) -> str:
         """The node of :attr:`leader`; empty where nobody is known."""

@@ -167,6 +167,7 @@ def relinquish(state: PaxosState, now: float, to: int | None, cause: Cause) -> N
     if to is None and lease_until(state, now) > now and voters:
         alive = [r for r in voters if state.leases.granted(leading.progress[r].member.node, now) is not None]
         to = max(alive or voters, key=leading.matched)
+    state.successor = None if to is None else (state.member(to).node, now)
     sending.flush(state)
     message = Relinquish(state.promised, to or 0)
     for progress in leading.progress.values():

@@ -304,6 +304,8 @@ class PaxosState:
     """Why this member follows no leader: the first reason since it did."""
     stopped: Cause = causes.NONE
     """Why it last stopped leading."""
+    successor: tuple[str, float] | None = None
+    """The node in whose favour it last stepped down, and when. Diagnostic only."""
 
     @classmethod
     def start(

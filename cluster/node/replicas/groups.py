@@ -32,6 +32,9 @@ STANDING_INTERVAL_S = 5.0
 CAMPAIGN_WAIT_S = 2.5
 CHANGE_WAIT_S = 4.5
 DIGEST_WAIT_S = 30.0
+SUCCESSOR_SHOWN_S = 1.0
+"""How long the status names a leader's successor. An observer asks the two nodes at different moments, and so may find
+that neither leads even after the hand-over has ended."""
 
 _encode = msgspec.msgpack.Encoder().encode
 
@@ -97,9 +100,9 @@ class GroupServices:
 
     def status(self) -> list[dict[str, Any]]:
         """The status of each replica on this node, for the controller."""
-        found = []
+        found, now = [], self._world.now()
         for _, replica in sorted(self._host.replicas.items()):
-            report, group, config = _report(replica, self._world.now()), replica.group, replica.group.config
+            report, group, config = _report(replica, now), replica.group, replica.group.config
             found.append(
                 {"group": report.group, "replica": report.replica, "leader": report.leading, "ballot":
                 list(group.ballot),
@@ -110,7 +113,7 @@ class GroupServices:
                  "joint": config.joint, "table": replica.spec.table,
                  "acked": self._acked(group), "first": group.first_slot,
                  "copied_bytes": replica.copied_bytes,
-                 "damaged": replica.damaged, **_split_status(replica), **self.hand_overs.status(report.group)}
+                 "damaged": replica.damaged, **_split_status(replica), **_successor_status(replica, now)}
             )  # fmt: skip
         return found
 
@@ -302,6 +305,12 @@ def _split_status(replica: Replica) -> dict[str, Any]:
     if replica.split is not None:
         return {"children": [replica.split.left, replica.split.right]}
     return {"unborn": True} if replica.lifecycle.phase is ReplicaState.UNINITIALISED else {}
+
+
+def _successor_status(replica: Replica, now: float) -> dict[str, str]:
+    """The status field that names the node to which this replica has just handed the lead."""
+    node = replica.group.successor_since(now - SUCCESSOR_SHOWN_S)
+    return {} if node is None else {"successor": node}
 
 
 def _report(replica: Replica, now: float) -> ReplicaReport:

@@ -30,9 +30,6 @@ SETTLED_WITHIN_S = 0.05
 HELD_S = 0.2
 """How long they may then wait for a new leader; much less than routers wait for an answer."""
 TAKEN_WITHIN_S = 2.0
-SUCCESSOR_SHOWN_S = 1.0
-"""How long the status names the successor. An observer asks the two nodes at different moments, and so may find that
-neither leads even after the hand-over has ended."""
 NOT_READY = "not-ready"
 
 
@@ -42,16 +39,8 @@ class HandOvers:
     def __init__(self, host: ReplicaHost) -> None:
         self._host = host
         self._world = host.world
-        self._recent: dict[str, tuple[str, float]] = {}
-        """By group: the successor's node, and until when it is shown."""
-        host.on_gone.append(lambda group: self._recent.pop(group, None))
         host.rpc.register_async(calls.TRANSFER, self._transfer, dict[str, Any])
         host.rpc.register_async(calls.READY_TO_LEAD, self._ready_to_lead, tuple[str, int, int])
-
-    def status(self, group: str) -> dict[str, str]:
-        """Names the successor of a group that this node has just handed over."""
-        node, until = self._recent.get(group, ("", 0.0))
-        return {"successor": node} if self._world.now() < until else {}
 
     async def _transfer(self, sender: str, params: dict[str, Any]) -> dict[str, Any]:
         """Transfer a group's leadership to replica ``to``, or else to the most up-to-date follower. Return the new
@@ -88,7 +77,6 @@ class HandOvers:
                 raise RpcError(NOT_READY, f"{group.name}: {successor.node} does not keep up")
             last = group.last_slot
             replica.relinquish(successor.replica, why)
-            self._recent[group.name] = successor.node, now() + SUCCESSOR_SHOWN_S
 
             def taken() -> bool:
                 """Whether a new leader has committed its first entry."""

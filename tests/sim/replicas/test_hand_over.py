@@ -11,7 +11,8 @@ from chaos.explore.plants import planted
 from chaos.explore.scenario import Scenario
 from chaos.plants import Planted
 from chaos.systems.dynamo.watch import Memory
-from cluster.node.replicas.hand_over import SETTLED_WITHIN_S, SUCCESSOR_SHOWN_S
+from cluster.node.replicas.groups import SUCCESSOR_SHOWN_S
+from cluster.node.replicas.hand_over import SETTLED_WITHIN_S
 from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import RpcError
 from cluster.sim.disk import DiskProfile

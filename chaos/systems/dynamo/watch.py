@@ -33,6 +33,8 @@ THREADS_MAX = 256
 MAP_EVERY_S = 2.0
 ROUNDS = 4
 """Rounds (one second) for which :attr:`Watcher.redundancy` tolerates a lagging voter."""
+CREATION_ROUNDS = 20
+"""Rounds (five seconds) that a new group may take to commit its first entry."""
 HEAT_ROUNDS = 8
 """Rounds between updates of partition heat."""
 BEHIND = "is behind"
@@ -62,13 +64,17 @@ class Memory:
         """The table, number and key range of each group."""
         self.children: dict[str, list[str]] = {}
         """By group that was split."""
+        self._being_created: dict[str, int] = {}
+        """The new groups that had committed nothing by the last round, each with the round in which it appeared."""
+        self._deleted: set[str] = set()
+        """Groups of deleted tables of which replicas are left; only for membership tests."""
         self._heat: Mapping[str, Any] | None = None
         self._drained: tuple[str, ...] = ()
         self._rounds = 0
         self._numbers: defaultdict[str, Iterator[int]] = defaultdict(count)
 
-    def learn(self, placed: Mapping[str, Any], emit: Emit) -> Mapping[str, str]:
-        """Record the control plane's partition map, emitting an event per new partition; return tables by group."""
+    def learn(self, placed: Mapping[str, Any], emit: Emit) -> None:
+        """Record the control plane's partition map, emitting an event per new partition."""
         for table in placed.get("tables", []):
             for part in table.get("partitions", []):
                 group, start, end = str(part["group"]), part.get("start", b""), part.get("end", b"")
@@ -80,15 +86,16 @@ class Memory:
                     )
                     self.placed[group] = {"table": name, "number": number, "start": start.hex(), "end": end.hex()}
                     emit("partition", group=group, **self.placed[group])
-        listed = tables_in(placed)
-        self.tables.update(listed)
-        return listed
+        self.tables.update(tables_in(placed.get("tables", [])))
 
-    def forget_deleted(self, listed: Container[str]) -> None:
-        """Forget groups of deleted tables: no node reports them, and the control plane does not list them."""
-        for name in [name for name in self.known if name in self.silent and name not in listed]:
-            if self.tables.get(name) != SYSTEM:
+    def forget_deleted(self, live: Container[str], shrunk: Container[str] = ()) -> None:
+        """Forget the groups of deleted tables: those that are not ``live``, if no node reports them or they have
+        ``shrunk``. A group that is merely missing from the map may be a split's child."""
+        for name in [name for name in self.known if name in self.silent or name in shrunk]:
+            if name not in live and self.tables.get(name) != SYSTEM:
                 del self.known[name], self.committed[name]
+                if name in shrunk:
+                    self._deleted.add(name)
 
     def digest(self, answers: Mapping[str, Mapping[str, Any]], roles: Mapping[str, str]) -> View:
         """Build a cluster view from one round of ``status`` replies. An unreported group is under-replicated."""
@@ -103,7 +110,10 @@ class Memory:
                 reports.setdefault(group_name(replica, answers[node]), []).append((node, replica))
                 if roles.get(node) == "autoadmin":
                     self.tables[group_name(replica, answers[node])] = SYSTEM
+        self._deleted.intersection_update(reports)
+        reports = {name: said for name, said in reports.items() if name not in self._deleted}
         split = self._follow_splits(reports)
+        self._follow_creations(reports)
         if self._rounds % HEAT_ROUNDS == 0:
             self._heat = next((said for node in sorted(answers) if (said := answers[node].get("partitions"))), None)
         self._rounds += 1
@@ -117,19 +127,32 @@ class Memory:
         acting = [answer for answer in answers.values() if answer.get("acting")]
         if acting:
             self._drained = tuple(sorted({node for answer in acting for node in answer.get("drained") or ()}))
-        return View(frozenset(answers), tuple(groups), tuple(aside), split, self._heat, self._drained)
+        shown = tuple(group for group in groups if group.whole or group.view.group not in self._being_created)
+        return View(frozenset(answers), shown, tuple(aside), split, self._heat, self._drained)
 
     def _follow_splits(self, reports: dict[str, list[tuple[str, Mapping[str, Any]]]]) -> tuple[str, ...]:
         """Remove split parents, and children of unfinished splits, from ``reports``. Returns newly split groups."""
         ended = {name: one["children"] for name, said in reports.items() for _, one in said if "children" in one}
         new = tuple(name for name in ended if name not in self.children)
         self.children |= ended
-        born = {child for children in self.children.values() for child in children} | self.known.keys()
+        born = self._split_children() | self.known.keys()
         for name, said in list(reports.items()):
             if name in self.children or (name not in born and all(one.get("unborn") for _, one in said)):
                 del reports[name]
                 self.known.pop(name, None)
         return new
+
+    def _follow_creations(self, reports: Mapping[str, object]) -> None:
+        """Note the groups of new tables. They have no data to lose, and are left out of the view until whole."""
+        new = reports.keys() - self.known.keys() - self._split_children() if self.known else ()
+        self._being_created = {
+            name: since
+            for name, since in (self._being_created | dict.fromkeys(new, self._rounds)).items()
+            if not self.committed.get(name) and self._rounds - since < CREATION_ROUNDS
+        }
+
+    def _split_children(self) -> set[str]:
+        return {child for children in self.children.values() for child in children}
 
     def judge(
         self,
@@ -212,6 +235,8 @@ class Watcher:
         self.view = EMPTY
         self._full: deque[frozenset[str]] = deque(maxlen=ROUNDS)
         """The groups that were full, by round; only for membership tests."""
+        self._held: dict[str, set[str]] = {}
+        """The groups that each node reported in the last round."""
         self._polls = 0
         self._asked: dict[str, Future[Mapping[str, Any] | None]] = {}
         self._changed = threading.Condition()
@@ -254,8 +279,9 @@ class Watcher:
         said = {name: asked.pop(name).result() for name in self.roles if asked[name].done()}
         answers = {name: answer for name, answer in said.items() if answer}
         memory = self.memory
-        if time.monotonic() >= self._map_at and (memory.silent or any(n not in memory.tables for n in memory.known)):
-            self._learn_tables()
+        unexplained = memory.silent or any(name not in memory.tables for name in memory.known)
+        if (shrunk := self._shrunk(answers)) or (unexplained and time.monotonic() >= self._map_at):
+            self._learn_tables(answers, shrunk)
         view = self.memory.digest(answers, self.roles)
         tell(self.emit, self.view, view)
         with self._changed:
@@ -273,13 +299,20 @@ class Watcher:
             return None
         return answer if isinstance(answer, Mapping) else None
 
-    def _learn_tables(self) -> None:
-        """Fetch each group's table from the control plane leader."""
+    def _shrunk(self, answers: Mapping[str, Mapping[str, Any]]) -> set[str]:
+        """The groups that a node reported in the last round and now answers without: the first sign of a deletion."""
+        before = self._held
+        self._held = {node: {group_name(it, said) for it in said.get("replicas", [])} for node, said in answers.items()}
+        return {group for node in answers for group in before.get(node, set()) - self._held[node]}
+
+    def _learn_tables(self, answering: Iterable[str], shrunk: Container[str]) -> None:
+        """Fetch each group's table from the control plane leader, and forget the groups of deleted tables."""
         self._map_at = time.monotonic() + MAP_EVERY_S
-        answer = placement(self.control, self.roles)
-        listed = self.memory.learn(answer, self.emit)
+        answer = placement(self.control, {node: self.roles[node] for node in answering})
+        self.memory.learn(answer, self.emit)
         if "tables" in answer and not answer.get("partial"):
-            self.memory.forget_deleted(listed)
+            live = tables_in(table for table in answer["tables"] if table.get("status") != "DELETING")
+            self.memory.forget_deleted(live, shrunk)
 
     def include(self, node: DeployedNode) -> None:
         """Watch a storage node that was added, from the next round on."""
@@ -322,6 +355,9 @@ def tell(emit: Emit, before: View, after: View) -> None:
         if copies.get(group.view.group) != (group.full, group.whole):
             emit("copies", group=group.view.group, full=group.full, whole=group.whole, behind=group.behind,
                  why=group.why)  # fmt: skip
+    for name in sorted(copies.keys() - {group.view.group for group in after.groups} - set(after.split)):
+        if not all(copies[name]):  # its table was deleted, which ends the shortage
+            emit("copies", group=name, full=True, whole=True, behind=False, why="")
     if (before.below, before.lacking, len(before.groups)) != (after.below, after.lacking, len(after.groups)):
         short = {group.view.group: group.why for group in after.groups if not group.whole}
         emit(
@@ -330,13 +366,9 @@ def tell(emit: Emit, before: View, after: View) -> None:
         )  # fmt: skip
 
 
-def tables_in(placed: Mapping[str, Any]) -> dict[str, str]:
-    """Map each replication group in the control plane's partition map to the name of its table."""
-    return {
-        str(partition["group"]): str(table["name"])
-        for table in placed.get("tables", [])
-        for partition in table.get("partitions", [])
-    }
+def tables_in(tables: Iterable[Mapping[str, Any]]) -> dict[str, str]:
+    """Map each replication group of some tables of the control plane's partition map to the name of its table."""
+    return {str(part["group"]): str(table["name"]) for table in tables for part in table.get("partitions", [])}
 
 
 def placement(control: NodeCalls, roles: Mapping[str, str]) -> Mapping[str, Any]:

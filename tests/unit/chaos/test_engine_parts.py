@@ -7,6 +7,7 @@ import os
 import signal
 import threading
 import time
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -23,14 +24,14 @@ from chaos.engine.realtime import RealClock
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import Stopped, StopRequest, signals
 from chaos.engine.system import Parts, Targets
-from chaos.engine.view import EMPTY
+from chaos.engine.view import EMPTY, View
 from chaos.nemesis.leftovers import OwnerMarks, collect, difference, set_apart
 from chaos.planning.prepare import prepare
 from chaos.plants import catalogue, find_plant
 from chaos.playbook import parse
 from chaos.playbook.probes import holds
 from chaos.systems.dynamo.evidence.scrub import scrub
-from chaos.systems.dynamo.watch import ROUNDS, Memory, Watcher
+from chaos.systems.dynamo.watch import CREATION_ROUNDS, ROUNDS, Memory, Watcher, tell
 from tests.helpers.in_process.monitoring import second
 
 ROLES = {"storage-a1": "storage", "storage-b1": "storage", "storage-c1": "storage", "autoadmin-a": "autoadmin"}
@@ -122,6 +123,52 @@ def test_a_deleted_tables_group_is_forgotten_and_a_lost_one_is_not() -> None:
     back = memory.digest(answers(a1=replica(leader=True), b1=replica(), c1=replica()), ROLES)
     memory.forget_deleted(set())
     assert len(back.groups) == len(memory.known) == 1  # somebody reports it: it is there
+
+
+@pytest.mark.parametrize(("status", "groups"), [("DELETING", []), (None, []), ("ACTIVE", ["g"])])
+def test_a_replica_that_vanishes_is_missed_unless_its_table_is_deleted(status: str | None, groups: list[str]) -> None:
+    nodes = {name: SimpleNamespace(name=name, role=role, az=name[-2]) for name, role in ROLES.items()}
+    said = {name: {"replicas": [replica(leader=name == VOTERS[0])]} for name in VOTERS}
+    said["autoadmin-a"] = {"replicas": []}
+    placed = {"tables": [{"name": "t", "status": "ACTIVE", "partitions": [{"group": "g"}]}]}
+    control: Any = SimpleNamespace(call=lambda node, method, *_: placed if method == "map" else said.get(node))
+    cluster: Any = SimpleNamespace(nodes=nodes)
+    with closing(Watcher(cluster, control, lambda *_, **__: None)) as watcher:
+        assert all(watcher.poll().whole for _ in range(2))
+        placed["tables"] = [table | {"status": status} for table in placed["tables"] if status]
+        for voter in VOTERS:
+            said[voter] = {"replicas": []}
+            assert [group.view.group for group in watcher.poll().groups if not group.full] == groups
+
+
+def test_the_deletion_of_a_table_ends_its_shortage() -> None:
+    told = []
+    short = Memory().digest(answers(a1=replica(leader=True), b1=replica()), ROLES)
+    tell(lambda event, **fields: told.append((event, fields)), short, View(short.answering, ()))
+    assert [(it["group"], it["whole"]) for event, it in told if event == "copies"] == [("g", True)]
+
+
+def with_new_group(memory: Memory, name: str = "new", **fields: Any) -> View:
+    said = answers(a1=replica(leader=True), b1=replica(), c1=replica())
+    said["storage-a1"]["replicas"].append(replica(name, **fields))
+    return memory.digest(said, ROLES)
+
+
+def test_a_new_group_lacks_redundancy_once_it_has_entries_or_is_overdue() -> None:
+    written, stuck = Memory(), Memory()
+    for memory in (written, stuck):
+        memory.digest(answers(a1=replica(leader=True), b1=replica(), c1=replica()), ROLES)
+        assert with_new_group(memory, commit=0).whole
+    assert [with_new_group(written, commit=1).below for _ in range(2)] == [0, 1]
+    below = [with_new_group(stuck, commit=0).below for _ in range(CREATION_ROUNDS + 1)]
+    assert below == [0] * (CREATION_ROUNDS - 1) + [1, 1]
+
+
+def test_a_splits_child_and_a_group_of_the_first_round_are_not_new() -> None:
+    assert with_new_group(Memory(), commit=0).below == 1
+    memory = Memory()
+    with_new_group(memory, "parent", children=["left", "right"])
+    assert with_new_group(memory, "left", commit=0).below == 1
 
 
 def test_the_leader_of_the_highest_ballot_is_believed() -> None:

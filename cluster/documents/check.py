@@ -6,14 +6,14 @@ YAML and pydantic are imported once a file is read: see :mod:`cluster.documents.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from cluster.documents.problems import DocumentError, Path, dotted, suggest
 from cluster.documents.schema import Schema
-from cluster.documents.units import SIZE_PATTERN, format_size
+from cluster.documents.units import DURATION_PATTERN, SIZE_PATTERN, format_duration, format_size
 
 if TYPE_CHECKING:
     from pydantic import TypeAdapter
@@ -22,6 +22,12 @@ if TYPE_CHECKING:
     from cluster.documents.variables import Variables
 
 M = TypeVar("M")
+_BOUNDS = {
+    "greater_than": "greater than",
+    "greater_than_equal": "greater than or equal to",
+    "less_than": "less than",
+    "less_than_equal": "less than or equal to",
+}
 
 
 @dataclass(frozen=True)
@@ -99,10 +105,15 @@ class DocumentKind(Generic[M]):
             return f"{where}: {shorten(value)} {hint}"
         if kind == "string_pattern_mismatch":
             return f"{where}: {shorten(value)} is not understood: letters, digits, - and _, starting with a letter"
-        problem = f"{self._should(kind, str(error['msg']), location)}, not {shorten(value)}"
-        if isinstance(value, int) and any(shape.get("pattern") == SIZE_PATTERN for shape in self.schema.at(location)):
-            problem = re.sub(r"\d+", lambda size: format_size(int(size[0])), problem)
-        return f"{where}: {problem}"
+        if kind in _BOUNDS and isinstance(value, int | float) and (show := self._with_unit(location)):
+            (limit,) = context.values()
+            return f"{where}: should be {_BOUNDS[kind]} {show(limit)}, not {show(value)}"
+        return f"{where}: {self._should(kind, str(error['msg']), location)}, not {shorten(value)}"
+
+    def _with_unit(self, location: Path) -> Callable[[Any], str] | None:
+        """The formatter of a field that is a size or a duration."""
+        patterns = {shape.get("pattern") for shape in self.schema.at(location)}
+        return _size if SIZE_PATTERN in patterns else format_duration if DURATION_PATTERN in patterns else None
 
     def _should(self, kind: str, message: str, location: Path) -> str:
         if kind in ("model_type", "dataclass_type", "dict_type", "model_attributes_type"):
@@ -117,6 +128,11 @@ class DocumentKind(Generic[M]):
         if kind in ("float_type", "float_parsing"):
             return "should be a number"
         return re.sub(r"^(Input|String|List) should|( after validation, not \d+)$", _verb, message)
+
+
+def _size(size: int) -> str:
+    shown = format_size(size)
+    return f"{size:,} bytes" if shown == str(size) else shown
 
 
 def _broken_rule(document: Document, place: Path, message: str) -> str:

@@ -37,7 +37,7 @@ def expand(body: bytes, coding: str, limit_bytes: int) -> bytes:
             raise _broken() from None
         size += len(part)
         if size > limit_bytes:
-            raise ApiError("RequestEntityTooLargeException", "the request's body is too long")
+            raise ApiError("RequestEntityTooLargeException", f"the request's body is longer than {limit_bytes:,} bytes")
         if not unzip.eof:
             raise _broken()
         parts.append(part)

@@ -286,14 +286,14 @@ class HttpConnection:
         self._last = not self._keep_alive
         length = self._headers.get("content-length")
         if length is not None and len(length) > 7 and int(length) > self.body_bytes_max:
-            self._refuse(413, "the request's body is too long")
+            self._refuse(413, f"the request's body is longer than {self.body_bytes_max:,} bytes")
         if "expect" in self._headers and self._headers["expect"].lower() == "100-continue":
             self._outgoing += b"HTTP/1.1 100 Continue\r\n\r\n"
 
     def on_body(self, body: bytes) -> None:
         self._body_bytes += len(body)
         if self._body_bytes > self.body_bytes_max:
-            self._refuse(413, "the request's body is too long")
+            self._refuse(413, f"the request's body is longer than {self.body_bytes_max:,} bytes")
         self._body.append(body)
 
     def on_message_complete(self) -> None:

@@ -140,8 +140,10 @@ def test_addresses_are_valid_in_a_slash_24() -> None:
     [
         ("memory: 10M", "128M, not 10M"),
         ("archive: {hold: 1G}", "48M, not 1G"),
-        ("describe_wait: 9s", ""),
-        ("scrub: {every: 0s}", ""),
+        ("memory: 512", "128M, not 512 bytes"),
+        ("timing: {renewal: 300}", "20s, not 5m"),
+        ("describe_wait: 9s", r"\S+s, not 9s"),
+        ("scrub: {every: 0s}", "1s, not 0s"),
     ],
 )
 def test_sizes_and_durations_beyond_their_limits_are_refused(tmp_path, line, limit):

@@ -76,7 +76,8 @@ class ScreenState:
             return f"{name}: {state}" + (f" ({event['detail']})" if event.get("detail") else "")
         if kind == "redundancy":
             self.redundancy = event
-            return f"{event['groups'] - event['below']} of {event['groups']} groups have all their voters"
+            lacking = ", but some lack a storage replica" if event["full"] and not event.get("whole", True) else ""
+            return f"{event['groups'] - event['below']} of {event['groups']} groups have all their voters{lacking}"
         if kind == "leader":
             return f"{event['group']}: leader {event['previous'] or 'nobody'} -> {event['node'] or 'nobody'}"
         if kind == "node":

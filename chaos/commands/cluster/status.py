@@ -241,7 +241,7 @@ def checks_of(checks: Mapping[str, Mapping[str, Any]]) -> Iterator[str]:
     """Describe a partition's background checks: when each passed, and a line for each in trouble."""
     ages = {name: "not yet" if it["age_s"] is None else f"{it['age_s']:,} s ago" for name, it in checks.items()}
     if any(it["age_s"] is not None for it in checks.values()):
-        yield f"  verified: {', '.join(f'{name} {age}' for name, age in ages.items())}"
+        yield f"  verified in the background: {', '.join(f'{name} {age}' for name, age in ages.items())}"
     for name, it in checks.items():
         if it["overdue"] or it["problem"]:
             yield f"  [yellow]check of its {name}: {escape(it['problem'] or 'overdue')}; run blackstart scrub[/]"

@@ -49,7 +49,7 @@ def test_a_row_that_all_replicas_lost_is_found(scene):
 def test_status_names_a_check_that_has_not_passed_yet():
     passed, waiting = ({"age_s": age_s, "overdue": False, "problem": ""} for age_s in (3, None))
     assert list(checks_of({"replicas": passed, "archive": waiting})) == [
-        "  verified: replicas 3 s ago, archive not yet"
+        "  verified in the background: replicas 3 s ago, archive not yet"
     ]
 
 

@@ -265,6 +265,9 @@ def test_the_display_tells_what_matters_and_survives_what_it_does_not_know() -> 
     fault = {"t": 2.0, "event": "fault", "name": "x", "fault_kind": "partition", "targets": ["a"], "state": "confirmed",
              "detail": "silence"}  # fmt: skip
     assert state.take(fault) == "x: confirmed (silence)"
+    stood_in = {"t": 2.0, "event": "redundancy", "groups": 2, "below": 0, "full": True, "whole": False}
+    assert state.take(stood_in) == "2 of 2 groups have all their voters, but some lack a storage replica"
+    assert state.take(stood_in | {"whole": True}) == "2 of 2 groups have all their voters"
     assert state.take({"t": 2.0, "event": "something new"}) is None
     assert spark([0, 5, 10]) == "▁▅█"
     assert spark([0, 0]) == "▁▁"

@@ -20,10 +20,11 @@ from chaos.explore.scenario import Scenario
 from chaos.plants import Planted
 from cluster.api import OPERATIONS
 from cluster.core.formats import NEWEST
+from cluster.core.paxos.configuration import Member
 from cluster.core.paxos.quorum import Quorum
 from cluster.core.transactions import ENSURE_LEDGER, LEDGER
 from cluster.node.config import LeaseTiming, Limits, NodeConfig, Peer, ScrubConfig, SlownessConfig
-from cluster.node.control.catalog import Catalog
+from cluster.node.control.catalog import SYSTEM_GROUP, Catalog
 from cluster.node.control.node import ControlPlaneNode
 from cluster.node.control.state import ControlState
 from cluster.node.process import Node
@@ -247,9 +248,14 @@ class ExploredCluster(SimulatedDatabase):
 
     def can_spare(self, place: str) -> bool:
         """Whether every group has a quorum without this zone or node. A group may have half of its voters there while
-        log replicas stand in."""
+        log replicas stand in, and the system group lacks a member whose node crashed while it founded the group."""
+
+        def remains(group: str, member: Member) -> bool:
+            created = group != SYSTEM_GROUP or self.sim.count("replica-created", group=group, replica=member.replica)
+            return bool(created) and place not in (member.zone, member.node)
+
         return all(
-            Quorum(config).decided({m.replica: 1 for m in config.members() if place not in (m.zone, m.node)})
+            Quorum(config).decided({m.replica: 1 for m in config.members() if remains(group, m)})
             for group in self.watch.groups
             for config in self.watch.configurations(group)
         )

@@ -3,6 +3,8 @@
 The first control-plane node by name founds it: when every one of the others answers that it holds nothing, or only the
 untouched beginnings of this same attempt, it has each create its replica and creates its own last. If any of them has a
 system group that was ever used, then this node's empty disk means amnesia, and it waits to be taken in as a learner.
+The exception is a group that this same process began to found: if an answer is lost, the others may elect a leader
+before the next attempt. This node has never voted then, and creates its replica as planned.
 
 All of them may have lost their disks at once. Where there is an archive it still has the group's log, and storage nodes
 may have replicas that somebody placed. A second system group would know nothing of them, clear them away, and go on in
@@ -50,17 +52,17 @@ class Bootstrap:
 
     async def run(self) -> None:
         began = self._world.now()
-        founder = self._admins[0].name == self._config.name
+        founder, attempted = self._admins[0].name == self._config.name, False
         while self._state() == EMPTY:
-            if (
-                founder
-                and await self._others_unused()
-                and not await self._is_lost(began)
-                and await self._create_everywhere()
-            ):
-                self._world.event("system-group-founded", members=[peer.name for peer in self._admins])
-                self._host.replicas[SYSTEM_GROUP].campaign()
-                return
+            others = await self._state_of_others() if founder else None
+            if others == INITIAL and not await self._is_lost(began):
+                attempted = True
+                if await self._create_on_others() and await self._create_here():
+                    self._world.event("system-group-founded", members=[peer.name for peer in self._admins])
+                    self._host.replicas[SYSTEM_GROUP].campaign()
+                    return
+            elif others == USED and attempted:
+                await self._create_here()
             await self._world.sleep(RETRY_S)
 
     async def _is_lost(self, began: float) -> bool:
@@ -94,23 +96,27 @@ class Bootstrap:
             return EMPTY
         return USED if replica.ever_used else INITIAL
 
-    async def _others_unused(self) -> bool:
+    async def _state_of_others(self) -> str | None:
+        """INITIAL if no other node has a used replica, or else the first other answer; None where a node gives none."""
         for peer in self._admins[1:]:
             try:
                 state = await self._rpc.call(peer.name, calls.SYSTEM_STATE, None, CALL_TIMEOUT_S)
             except RpcError:
-                return False
+                return None
             if state not in (EMPTY, INITIAL):
-                return False
-        return True
+                return state
+        return INITIAL
 
-    async def _create_everywhere(self) -> bool:
+    async def _create_on_others(self) -> bool:
         for peer in self._admins[1:]:
             try:
                 await self._rpc.call(peer.name, calls.SYSTEM_CREATE, None, CALL_TIMEOUT_S)
             except RpcError as error:
                 if error.code != "lost-votes":  # it was there, and the others will replace it
                     return False
+        return True
+
+    async def _create_here(self) -> bool:
         try:
             await self._create(self._config.name, None)
         except RpcError:

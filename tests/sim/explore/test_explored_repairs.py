@@ -288,6 +288,26 @@ def test_the_voters_of_a_group_count_for_a_spare_zone_while_its_nodes_are_down()
         assert not cluster.can_spare("b")
 
 
+@pytest.mark.parametrize("crashes", [False, True])
+def test_the_founder_joins_a_system_group_that_began_without_it_unless_it_has_forgotten(crashes):
+    def lose_the_last_answer():
+        sim = cluster.sim
+        sim.run_until(lambda: sim.count("ready", node="autoadmin-c") and cluster.host("autoadmin-c").replicas, 5)
+        sim.partition(["autoadmin-a"], ["autoadmin-b", "autoadmin-c"])
+        sim.run_until(lambda: sim.count("leader-elected"), 5)
+        assert not cluster.host("autoadmin-a").replicas
+        if crashes:
+            sim.crash("autoadmin-a")
+            sim.restart("autoadmin-a")
+        sim.heal_network()
+
+    with ExploredCluster(Scenario(seed=3, storage=3, admins=3, clients=1, partitions=1)) as cluster:
+        cluster.deploy(lose_the_last_answer)
+        cluster.sim.run_for(1)
+        assert bool(cluster.host("autoadmin-a").replicas) == cluster.can_spare("b") == (not crashes)
+        cluster.sim.run_until(lambda: cluster.can_spare("b"), 20, every_s=0.1)
+
+
 def test_a_synced_batch_stays_durable_for_the_invariants_when_its_file_rots():
     content = Content()
     content.write(0, b"batch")

@@ -126,7 +126,7 @@ REPORT: Method[Report, Any] = _since(1, "report")
 SPLIT: Method[dict[str, Any], dict[str, Any]] = _since(4, "split")
 SPLIT_ADVICE: Method[tuple[str, Advice], Any] = _since(4, "split-advice")
 SYSTEM_CREATE: Method[Any, None] = _since(1, "system-create")
-SYSTEM_STATE: Method[Any, Any] = _since(1, "system-state")
+SYSTEM_STATE: Method[None, str] = _since(1, "system-state")
 USAGE: Method[Usage, Any] = _since(4, "usage")
 
 # Served only with several regions, or during an API fault.

@@ -1,5 +1,6 @@
 # Short: transactions append to lists, some on condition of others, while a leader is cut off for a moment. For planted
-# bugs that let a transaction happen although what it read has changed.
+# bugs that let a transaction happen although what it read has changed, and for those that need a steady stream of
+# writes to the leader that is cut off.
 version: 1
 title: "Short: appends to lists while a leader is cut off"
 tags: [transactions, partition, short]

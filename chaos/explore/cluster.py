@@ -250,9 +250,13 @@ class ExploredCluster(SimulatedDatabase):
         """Whether every group has a quorum without this zone or node. A group may have half of its voters there while
         log replicas stand in, and the system group lacks a member whose node crashed while it founded the group."""
 
+        def crashed_while_founding(member: Member) -> bool:
+            created = member.log_only or self.sim.count("replica-created", group=SYSTEM_GROUP, replica=member.replica)
+            return not created and self.sim.count("crash", node=member.node) > 0
+
         def remains(group: str, member: Member) -> bool:
-            created = group != SYSTEM_GROUP or self.sim.count("replica-created", group=group, replica=member.replica)
-            return bool(created) and place not in (member.zone, member.node)
+            absent = group == SYSTEM_GROUP and crashed_while_founding(member)
+            return not absent and place not in (member.zone, member.node)
 
         return all(
             Quorum(config).decided({m.replica: 1 for m in config.members() if remains(group, m)})

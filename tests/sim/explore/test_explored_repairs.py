@@ -296,6 +296,7 @@ def test_the_founder_joins_a_system_group_that_began_without_it_unless_it_has_fo
         sim.partition(["autoadmin-a"], ["autoadmin-b", "autoadmin-c"])
         sim.run_until(lambda: sim.count("leader-elected"), 5)
         assert not cluster.host("autoadmin-a").replicas
+        assert cluster.can_spare("b"), "only a crash excuses the missing replica"
         if crashes:
             sim.crash("autoadmin-a")
             sim.restart("autoadmin-a")

@@ -293,7 +293,8 @@ def _short_of_replicas(events: Sequence[Event], injected: float, until: float) -
 def _shows_trouble(event: Event) -> bool:
     if event.get("event") == "redundancy":
         return not event.get("full")
-    return event.get("event") == "leader" and event.get("node") != event.get("previous")
+    # A group that had no leader is new, or was in trouble before.
+    return event.get("event") == "leader" and event.get("previous") not in (None, event.get("node"))
 
 
 def _since(moment: float | None, origin: float) -> float | None:

@@ -246,3 +246,9 @@ def test_a_run_from_before_partitions_were_recorded_says_what_it_said(tmp_path: 
     pages = {name: next((tmp_path / name).glob("*/report.html")).read_text() for name in ("old", "new")}
     assert ("the cluster as a whole" in pages["old"], "Longest without writes" in pages["old"]) == (True, True)
     assert ('<figure class="chain"' in pages["new"], "Longest without writes" in pages["new"]) == (True, False)
+
+
+@pytest.mark.parametrize(("previous", "detected_s"), [("b1", 2.0), (None, None)])
+def test_the_first_leader_of_a_new_table_does_not_detect_a_fault(previous, detected_s):
+    events = [{"t": 12.0, "event": "leader", "group": "g0", "node": "a1", "previous": previous}]
+    assert metrics.recoveries([DARK], events, [], 0)[0].detected_s == detected_s

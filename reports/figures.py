@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -108,20 +109,20 @@ def failed_checks(*verdicts: Verdict) -> list[Figure]:
 # --- recovery: the worst of all faults, and of all partitions that a fault struck -------------------------------------
 
 
-def _step(name: str, kept: str) -> Callable[[Verdict], FigureValue]:
-    """Return a function that reads the worst time of one recovery step."""
-
-    def read(verdict: Verdict) -> FigureValue:
-        if not verdict.recovery:
-            return FigureValue(None, "no fault")
-        moments = [moment for recovery in verdict.recovery if (moment := _after(recovery, name)) is not None]
-        worst = max(moments, default=None)
-        if worst == math.inf:
-            # A run that was ended early says nothing about what came later.
-            return FigureValue(worst if verdict.ended == "completed" else None, NOT_IN_THIS_RUN)
-        return FigureValue(0.0, kept) if worst == 0 else _known(worst, seconds)
-
-    return read
+def recovery_step(name: str, kept: str, verdict: Verdict) -> FigureValue:
+    """The worst time of one recovery step. ``kept`` is the text for a run in which no fault made it necessary."""
+    if not verdict.recovery:
+        return FigureValue(None, "no fault")
+    moments = [moment for recovery in verdict.recovery if (moment := _after(recovery, name)) is not None]
+    worst = max(moments, default=None)
+    if worst == math.inf:
+        # A run that was ended early says nothing about what came later.
+        return FigureValue(worst if verdict.ended == "completed" else None, NOT_IN_THIS_RUN)
+    if worst != 0:
+        return _known(worst, seconds)
+    if name == "writes" and not verdict.load.acknowledged_writes:
+        return FigureValue(None, "no writes")
+    return FigureValue(0.0, kept)
 
 
 def _after(recovery: Recovery, name: str) -> float | None:
@@ -175,7 +176,7 @@ most of the time until full replication is the fault's duration."""
 FIGURES = (
     Figure("availability", "availability of the load", _availability, share=0.5, least=0.002, good_share=True),
     Figure("lost_writes", "acknowledged writes lost", _lost),
-    *(Figure(name, title.lower(), _step(name, kept), *_MARGINS[name]) for name, title, kept in STEPS),
+    *(Figure(name, title.lower(), partial(recovery_step, name, kept), *_MARGINS[name]) for name, title, kept in STEPS),
     Figure("p50_ms", "median latency", _p50, share=1.0, least=1.0),
     # Where faults hold up about one request in a hundred, this one is among those in some runs, and not in others.
     Figure("p99_ms", "99th percentile", _p99, share=0.5, least=5.0, erratic=True),

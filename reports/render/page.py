@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -19,6 +19,7 @@ from reports import canaries, metrics, wording
 from reports.checkers.evidence import WORDS
 from reports.dynamo import elections, partitions
 from reports.dynamo.deployments import stories
+from reports.figures import recovery_step
 from reports.judge import Evidence
 from reports.phrases import counted, latency, percent, seconds, span
 from reports.render import again, anomaly, chain, charts, ledger, partition_chart
@@ -360,11 +361,7 @@ def _tiles(verdict: Verdict, plan: Plan) -> list[Tile]:
         )
     if verdict.availability.overall is not None:
         tiles.append(Tile(f"Successful {noun}", percent(verdict.availability.overall), wording.failures(verdict)))
-    stopped = [r.writes_stopped_s for r in verdict.recovery if r.writes_stopped_s is not None]
-    if stopped or not plan.foreign:
-        tiles.append(_worst("Longest time without writes", "in any part of the key space", stopped))
-    if not plan.foreign:
-        tiles.append(_worst("Redundancy back after", "from injection", [r.redundancy_s for r in verdict.recovery]))
+    tiles += _recovery_tiles(verdict, plan)
     if load.per_second is not None:
         tiles.append(
             Tile(
@@ -378,9 +375,15 @@ def _tiles(verdict: Verdict, plan: Plan) -> list[Tile]:
     return tiles
 
 
-def _worst(label: str, note: str, values: Sequence[float | None]) -> Tile:
-    known = [value for value in values if value is not None]
-    return Tile(label, seconds(max(known)) if known else "–", note if known else "not observed")
+def _recovery_tiles(verdict: Verdict, plan: Plan) -> Iterator[Tile]:
+    label = "Longest time without writes"
+    if stopped := [r.writes_stopped_s for r in verdict.recovery if r.writes_stopped_s is not None]:
+        yield Tile(label, seconds(max(stopped)), "in any part of the key space")
+    elif not plan.foreign:
+        yield Tile(label, "–", recovery_step("writes", "never stopped", verdict).text)
+    if not plan.foreign:
+        label, (after_s, text) = "Redundancy back after", recovery_step("copies", "never lost", verdict)
+        yield Tile(label, text, "from injection") if after_s and after_s < math.inf else Tile(label, "–", text)
 
 
 def _check(check: CheckResult) -> dict[str, Any]:

@@ -62,7 +62,7 @@ class ObjectStoreNode:
             # Of this request only: the next one is written to another file. Its caller tries again.
             self._served["failed"] += 1
             self._world.event("object-failed", why=str(error))
-            done = s3.error_answer(FAILED, request)
+            done = s3.error_answer(S3Refusal(500, "InternalError", str(error)), request)
         answer(done)
 
     async def _do(self, ask: S3Request, keep_alive: bool) -> bytes:

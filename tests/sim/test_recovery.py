@@ -37,8 +37,9 @@ from cluster.node.rpc import RpcError
 from cluster.node.storage.restore import Restorer
 from cluster.sim.deploy import peers
 from cluster.sim.invariants import Invariants
-from cluster.sim.objects import ROLE
+from cluster.sim.objects import ROLE, SimObjects
 from cluster.sim.simulation import NodeBug
+from cluster.world import ObjectFailed
 from tests.helpers.database import Install, SimDatabase
 from tests.helpers.indexed import IndexedDatabase
 from tests.sim.test_transactions import KEYS, Scene, put
@@ -486,3 +487,31 @@ def test_a_restore_does_not_outrun_the_archive(monkeypatch: pytest.MonkeyPatch) 
         finish(db)
         assert rows(db) == held
         assert 2500 <= max(ahead) < 4000
+
+
+def test_a_full_archive_does_not_stop_a_recovery_and_catches_up_later(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(archive, "SEGMENT_BYTES", 500)
+    monkeypatch.setattr(term, "UNARCHIVED_BYTES_MAX", 2500)
+    db = used(3, partitions=1, limits=Limits(tail_step_bytes=500))
+
+    async def refuse(store: SimObjects, name: str, data: bytes) -> None:
+        raise ObjectFailed("no space left")
+
+    def troubles() -> set[str]:
+        return {db.sim.call(node, "status")["archive_trouble"] for node in of_role(db, STORAGE)} - {""}
+
+    def recover(generation: int) -> None:
+        lose(db, STORAGE, CONTROL)
+        begin(db, inventory(db), STORAGE, CONTROL, generation=generation)
+        finish(db)
+
+    with db.sim:
+        held = rows(db)
+        with monkeypatch.context() as full:
+            full.setattr(SimObjects, "put", refuse)
+            recover(2)
+            assert (rows(db), troubles()) == (held, {"no space left"})
+        rest(db)
+        assert (troubles(), inventory(db).generation, inventory(db).lost()) == (set(), 2, [])
+        recover(3)
+        assert rows(db) == held

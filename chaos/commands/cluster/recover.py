@@ -24,6 +24,7 @@ from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands import ownership
 from chaos.commands.cluster.leader import call_leader
+from chaos.commands.cluster.status import warn_of_archive
 from chaos.commands.cluster.up import wait_serving
 from chaos.commands.progress import working
 from chaos.commands.terminal import results
@@ -337,8 +338,8 @@ def follow(control: Control, admins: Sequence[str], tell: Tell) -> None:
             problems = [f"{group['group']}: {group['problem']}" for group in groups if group["problem"]]
             raise PlatformError(
                 "\n  ".join([f"these tables get no further: {', '.join(waiting)}", *problems]),
-                hint="The restore goes on by itself once the archive has what is missing. To do without: "
-                "blackstart cluster recover CLUSTER --despite-living --gaps stop",
+                hint="The restore goes on by itself once the archive has what is missing. To do without, run the "
+                "command again with --despite-living --gaps stop.",
             )
         time.sleep(POLL_S)
 
@@ -398,6 +399,8 @@ def recover(
         if not dry_run:
             status.update("waiting until it serves")
             wait_serving(made)
+            with Control(made.peers, made.key, made.id) as control:
+                warn_of_archive(out, statuses(made, control)[0].values())
     seconds = time.monotonic() - begun
     if as_json:
         told = {

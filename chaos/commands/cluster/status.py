@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any
@@ -26,6 +26,7 @@ from cluster.core.keys import HASH_BYTES
 from cluster.runtime.control import Control, ControlError
 from cluster.runtime.host import HostError
 from cluster.world import ObjectFailed
+from reports.phrases import shortened
 
 CALL_TIMEOUT_S = 2.0
 WORKERS = 12
@@ -41,6 +42,7 @@ FIGURES = (
     "cluster_format",
     "drained",
     "awaits_recovery",
+    "archive_trouble",
     "disk_trouble",
     "disk_free_bytes",
     "disk_bytes",
@@ -55,7 +57,7 @@ LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage")
 
 
 def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as_json: AsJson = False) -> None:
-    """Show zones, racks, nodes and leaders. Exit code 1 if a node is down or its disk is failing."""
+    """Show zones, racks, nodes and leaders. Exit code 1 if a node is down, or out of service for its disk."""
     asked = ownership.chosen(ownership.one_name(cluster, option))
     made = runtime.attach(asked.id)
     with Control(made.peers, made.key, made.id) as control:
@@ -163,6 +165,18 @@ def show_status(
     for row in rows:
         if row.get("disk_trouble"):
             out.print(f"{row['name']} is out of service until its disk works: {row['disk_trouble']}", markup=False)
+    warn_of_archive(out, rows)
+
+
+def warn_of_archive(out: Console, statuses: Iterable[Mapping[str, Any]]) -> None:
+    """Print which nodes cannot archive their log, and why."""
+    if errors := {it["name"]: it["archive_trouble"] for it in statuses if it.get("archive_trouble")}:
+        out.print(
+            f"{shortened(list(errors))} cannot write to the archive: {next(iter(errors.values()))}\n"
+            "Until it works again, new writes cannot be backed up or recovered. If it is full, delete backups. "
+            "The topology's disks.archive sets its size for a new cluster.",
+            style="yellow", markup=False, highlight=False, soft_wrap=True,
+        )  # fmt: skip
 
 
 def width_of(out: Console, table: Table) -> int:
@@ -199,10 +213,11 @@ def node_table(rows: list[dict[str, Any]], columns: list[str]) -> Table:
 def partition_rows(placed: Mapping[str, Any]) -> list[dict[str, Any]]:
     """A record for each partition that the control plane lists, its keys in hex."""
     return [
-        {"table": table["name"], **part, "start": part["start"].hex(), "end": part["end"].hex()}
+        {"table": table["name"], "table_status": table.get("status"), **part, "start": part["start"].hex(),
+         "end": part["end"].hex()}
         for table in placed.get("tables", ())
         for part in table["partitions"]
-    ]
+    ]  # fmt: skip
 
 
 def partition_sizes(control: Control, rows: list[dict[str, Any]]) -> dict[str, int]:
@@ -225,6 +240,8 @@ def range_of(start: str, end: str) -> str:
 def heat_of(part: Mapping[str, Any]) -> str:
     """Describe a partition's range and size, and any reported load, throttling and action in progress."""
     said = []
+    if part.get("table_status") in ("RESTORING", "FILLING"):
+        said.append("[yellow]its table is being restored or imported, and does not serve yet[/]")
     if part.get("reads") or part.get("writes"):
         said.append(
             f"{part['reads']:,} read and {part['writes']:,} write units/s, {part['share'] * 100:.0f} % of its cap"

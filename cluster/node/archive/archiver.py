@@ -47,6 +47,8 @@ LOOK_S = 1.0
 """Between looks at the logs; a segment's age when it is uploaded is mostly that of its first entry."""
 AWAY_RETRY_S = 2.0
 """Between attempts while the store does not answer."""
+TROUBLE_AFTER_S = 10.0
+"""How long requests must fail before the store counts as out of order."""
 PATIENCE_S = 6.0
 PATIENCE_STEP_S = 3.0
 """How long followers leave a whole segment to the leader; the next follower waits longer by the step."""
@@ -69,6 +71,7 @@ class Archiver:
         self._lanes: dict[str, ArchiveLane] = {}
         self._pending = host.activity.subscribe()
         self._away_since: float | None = None
+        self._last_error = ""
         self._wake = asyncio.Event()
         self.spool = Spool(host.world, config.spool_share)
         self._spooling: dict[str, None] = {}
@@ -80,6 +83,7 @@ class Archiver:
         host.trees.trim = self.trim
         host.archived = self._archived
         host.archive_soon = self._wake.set
+        host.archive_trouble = self._trouble
         host.rpc.register(calls.ARCHIVED, self._on_archived, str)
         host.rpc.register_async(calls.ARCHIVE_MEND, self._on_mend, tuple[str, int])
 
@@ -175,7 +179,12 @@ class Archiver:
             self._away_since = None
             self._world.event("archive-back", seconds=round(away_s, 3))
 
+    def _trouble(self) -> str:
+        lasting = self._away_since is not None and self._world.now() - self._away_since >= TROUBLE_AFTER_S
+        return self._last_error if lasting else ""
+
     def _silent(self, error: ObjectFailed) -> None:
+        self._last_error = str(error)
         if self._away_since is None:
             self._away_since = self._world.now()
             self._world.event("archive-away", why=str(error))

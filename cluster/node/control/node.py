@@ -41,5 +41,6 @@ class ControlPlaneNode:
             "format": host.format,
             "replicas": self.services.status(),
             "archived": self.archiver.status() if self.archiver is not None else None,
+            "archive_trouble": host.archive_trouble(),
             **self.admin.status(),
         }

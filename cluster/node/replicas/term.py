@@ -55,6 +55,7 @@ class ArchiveProgress(Protocol):
 
     archived: Callable[[str], int | None]
     archive_soon: Callable[[], None]
+    archive_trouble: Callable[[], str]
 
 
 class Term:
@@ -95,7 +96,8 @@ class Term:
         return self._replica.rows.keeps_up
 
     async def until_room(self) -> None:
-        """Wait until a bulk writer may go on: it must outrun neither the B-tree nor the archive."""
+        """Wait until a bulk writer may go on: it must outrun neither the B-tree nor a working archive. One that is
+        out of order, say full, must not keep a recovery from finishing: the log is then spooled like any other."""
         await self.until(self._has_room, ROOM_LOOK_S)
 
     def _has_room(self) -> bool:
@@ -103,7 +105,7 @@ class Term:
         unarchived = 0 if archived is None else self._replica.retention.bytes_after(archived)
         if unarchived > SEGMENT_BYTES:
             self._archive.archive_soon()
-        return unarchived < UNARCHIVED_BYTES_MAX and self.keeps_up()
+        return (unarchived < UNARCHIVED_BYTES_MAX or bool(self._archive.archive_trouble())) and self.keeps_up()
 
     def as_long_as(self, condition: Callable[[], bool]) -> Term:
         """A view of this term that also ends when ``condition`` becomes false."""

@@ -107,6 +107,7 @@ class StorageNode:
             "scrub": self.scrubber.status(),
             "verified": self.verification.status(),
             "archived": self.archiver.status() if self.archiver is not None else None,
+            "archive_trouble": self.host.archive_trouble(),
         }
 
     def _command(self, sender: str, params: tuple[str, Command], responder: Responder) -> None:

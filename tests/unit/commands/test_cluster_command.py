@@ -14,7 +14,7 @@ from rich.console import Console
 from chaos import cli
 from chaos.commands.cluster import up as cluster_up
 from chaos.commands.cluster.reach import SNIPPET
-from chaos.commands.cluster.status import range_of, show_status, who_leads
+from chaos.commands.cluster.status import partition_rows, range_of, show_status, who_leads
 from cluster import runtime
 from tests.helpers.in_process import endpoint as in_process
 
@@ -84,6 +84,19 @@ def test_a_node_that_stands_aside_is_told_with_what_is_wrong_with_its_disk() -> 
     show_status(Console(file=out, width=120), made, [row])
     assert "storage-a1 is out of service until its disk works: read-only [file] system" in out.getvalue()
     assert "aside" in out.getvalue().splitlines()[1]
+
+
+def test_status_names_a_failing_archive_and_a_table_that_is_being_restored() -> None:
+    row = {
+        "name": "storage-a1", "role": "storage", "az": "a", "rack": "a1", "address": "198.18.0.9", "answers": True,
+        "uptime_s": 1.0, "rss_bytes": 1, "replicas": [{"group": "g"}], "leads": 0, "archive_trouble": "no [more] space",
+    }  # fmt: skip
+    table = {"name": "music", "status": "RESTORING", "partitions": [{"group": "g", "start": b"", "end": b""}]}
+    out = io.StringIO()
+    made: Any = SimpleNamespace(kind="local", endpoints={})
+    show_status(Console(file=out, width=120), made, [row], partition_rows({"tables": [table]}))
+    assert "storage-a1 cannot write to the archive: no [more] space" in out.getvalue()
+    assert "its table is being restored" in out.getvalue()
 
 
 class Interrupting:

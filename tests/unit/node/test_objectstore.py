@@ -166,7 +166,7 @@ def test_a_disk_that_takes_no_more_fails_one_put_and_no_other(tmp_path: Path) ->
         store = server.client()
         asyncio.run(store.put("a/kept", b"before"))
         for name in ("a/kept", "a/new"):
-            with pytest.raises(ObjectFailed, match="InternalError"):
+            with pytest.raises(ObjectFailed, match=r"InternalError: .*cannot be stored"):
                 asyncio.run(store.put(name, BODY))
         asyncio.run(store.put("a/after", b"after"))
         assert {name: store.get_now(name) for name in store.list_now("a")} == {"a/kept": b"before", "a/after": b"after"}

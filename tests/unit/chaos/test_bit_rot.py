@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import json
 import random
@@ -20,12 +21,15 @@ from blackstart.nodes import ALL, NOTHING, Disturbance, GroupView, Hurt, NodeRef
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.view import EMPTY
 from chaos.faults.damage import DamageRequest, fingerprint
+from chaos.machines.database import LOG
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.playbook.model import Budget
 from chaos.systems.dynamo.ad_hoc import catch_up
 from chaos.systems.dynamo.faults.bit_rot import choose
 from cluster.store.btree import Pool, Tree
 from cluster.store.memory import MemoryDisk
+from cluster.store.recovery import segment_name
+from cluster.store.wal import Wal
 from reports.checkers import corruption
 from reports.rundir import read_ledger
 from tests.helpers.platform.machines import paper_node
@@ -40,16 +44,8 @@ BIT_FLIP = DamageRequest("btree", "bit-flip", "load", "live", 1)
 class Disk:
     """Files in memory."""
 
-    def __init__(self) -> None:
-        disk = MemoryDisk()
-        pool = Pool(disk.pages)
-        for group in ("g0", "g1"):
-            replica = Tree.open(pool, group)
-            replica.apply(1, [(b"key-%04d" % n, bytes([n % 251]) * 900) for n in range(60)])
-            replica.checkpoint()
-            for position in (2, 3):
-                replica.apply(position, [(b"key-0001", bytes([position]) * 900)])
-        self.files = {"pages/" + name: bytes(content.data) for name, content in disk.pages.contents.items()}
+    def __init__(self, files: dict[str, bytes]) -> None:
+        self.files = files
 
     def list(self) -> Mapping[str, int]:
         return {name: len(data) for name, data in self.files.items()}
@@ -58,7 +54,19 @@ class Disk:
         return self.files[name][offset : offset + length]
 
 
-DISK = Disk()
+def tree_files() -> dict[str, bytes]:
+    disk = MemoryDisk()
+    pool = Pool(disk.pages)
+    for group in ("g0", "g1"):
+        replica = Tree.open(pool, group)
+        replica.apply(1, [(b"key-%04d" % n, bytes([n % 251]) * 900) for n in range(60)])
+        replica.checkpoint()
+        for position in (2, 3):
+            replica.apply(position, [(b"key-0001", bytes([position]) * 900)])
+    return {"pages/" + name: bytes(content.data) for name, content in disk.pages.contents.items()}
+
+
+DISK = Disk(tree_files())
 
 
 def chosen(wanted: DamageRequest, nodes: tuple[str, ...] = ("storage-a1",), seed: int = 1, **more: Any) -> list[Damage]:
@@ -83,6 +91,24 @@ def test_every_mode_changes_what_it_says_and_says_what_lives_there(mode: Any, se
     if mode == "bit-flip":
         assert sum((a ^ b).bit_count() for a, b in zip(before, after, strict=True)) == 1
     assert msgspec.json.decode(msgspec.json.encode(one), type=Damage) == one, "the journal gives back what it was given"
+
+
+def test_truncation_spares_the_newest_batches_although_an_empty_segment_follows() -> None:
+    log = MemoryDisk().log
+    wal, _ = Wal.open(log, store_id=1, incarnation=1, fresh=True, segment_bytes=10_000)
+
+    async def write() -> None:
+        for slot in range(1, 7):
+            wal.append("g0", slot, b"record")
+            await wal.sync()
+
+    asyncio.run(write())
+    older, newest = (segment.name for segment in wal.segments())
+    files = {LOG + name: bytes(log.contents[name].data) for name in (older, newest)}
+    disk = Disk(files | {LOG + segment_name(wal.segments()[-1].number + 1): b""})
+    request = DamageRequest("log", "truncate", "", "live", 9)
+    damage = choose("f0", request, {"storage-a1": disk}, GROUPS, frozenset(), random.Random(1))
+    assert {one.file for one in damage} == {LOG + older}
 
 
 def test_the_seed_chooses() -> None:

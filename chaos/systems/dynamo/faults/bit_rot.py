@@ -81,16 +81,16 @@ def candidates(
     sizes = files.list()
     if wanted.place == "log":
         names = sorted(name for name in sizes if name.startswith(LOG + "wal-") and name.endswith(".log"))
-        if wanted.mode == "truncate":
-            # Truncating the newest segment also removes its batch marks, which looks exactly like a torn tail.
-            del names[-1:]
         # One extent after the other in time: damage to the newest batches would meet those still being marked.
-        return [
+        batches = [
             extent._replace(file=name)
             for name in names
             for extent in log_extents(name.removeprefix(LOG), files.read(name))
             if extent.groups
         ]
+        # Truncating the newest batch's segment also removes its marks, which looks exactly like a torn tail. That need
+        # not be the last file, which may still be empty.
+        return [it for it in batches if wanted.mode != "truncate" or it.file != batches[-1].file]
     if wanted.place == "archive":
         names = sorted(name for name, size in sizes.items() if name.startswith(OBJECTS) and size and ".log" in name)
         return [Extent(name, 0, sizes[name], f"object {name.rpartition('/')[2]}", True) for name in names]

@@ -262,16 +262,6 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
     about: dict[str, Any] = {"group": part.group, "table": part.table, "partition": part.number}
     if part == UNLISTED:
         return ScrubGroup(**about, error="the control plane did not list its partitions")
-    for _ in range(TRIES):
-        members = await find_members(calls, part.group, target)
-        leader = next((node for node, replica in members.items() if replica.get("leader")), None)
-        if leader is not None:
-            break
-        await calls.sleep(RETRY_S)
-        target.statuses.clear()
-    else:
-        return ScrubGroup(**about, error="no leader")
-    named = sorted({*members[leader].get("voters", []), *members[leader].get("learners", [])})
     reader = target.reader if part.table else None
 
     async def rebuild(slot: int) -> Reference:
@@ -282,16 +272,41 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
     def found(difference: ReplicaDifference) -> None:
         target.tell("replica-damage", by="scrub", **as_event(part.group, difference))
 
+    async def member_left(result: Scrubbed) -> bool:
+        """Whether digests are missing because a replica has moved meanwhile. Findings are never discarded for that."""
+        if not result.missing or result.differences or result.unsettled or result.problems:
+            return False
+        target.statuses.clear()
+        leader, named, _ = await find_leader(calls, part.group, target)
+        return leader is not None and any(node not in named for node in result.missing)
+
     for _ in range(OVERTAKEN_TRIES):
+        leader, named, members = await find_leader(calls, part.group, target)
+        if leader is None:
+            return ScrubGroup(**about, error="no leader")
         result = await scrub_group(
             calls, part.group, leader, named, rebuild if reader is not None else None, heal=target.heal, found=found
         )
-        if not any(problem.startswith(OVERTAKEN) for problem in result.problems):
+        if not any(problem.startswith(OVERTAKEN) for problem in result.problems) and not await member_left(result):
             break
     for name in result.damaged_objects:
         await tell_archive(calls, target, part, named, name)
     voters = len(members[leader].get("voters", []))
     return record(result, about, max(3, voters), members, target.zones, archived=reader is not None)
+
+
+async def find_leader(
+    calls: ScrubCalls, group: str, target: ScrubTarget
+) -> tuple[str | None, list[str], dict[str, Mapping[str, Any]]]:
+    """The group's leader (None after some tries), the members that it names, and the status of each replica."""
+    for _ in range(TRIES):
+        members = await find_members(calls, group, target)
+        for node, replica in members.items():
+            if replica.get("leader"):
+                return node, sorted({*replica.get("voters", []), *replica.get("learners", [])}), members
+        await calls.sleep(RETRY_S)
+        target.statuses.clear()
+    return None, [], {}
 
 
 async def find_members(calls: ScrubCalls, group: str, target: ScrubTarget) -> dict[str, Mapping[str, Any]]:

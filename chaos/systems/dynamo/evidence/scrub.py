@@ -284,6 +284,7 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
         leader, named, members = await find_leader(calls, part.group, target)
         if leader is None:
             return ScrubGroup(**about, error="no leader")
+        voters = len(members[leader].get("voters", []))
         result = await scrub_group(
             calls, part.group, leader, named, rebuild if reader is not None else None, heal=target.heal, found=found
         )
@@ -291,7 +292,6 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
             break
     for name in result.damaged_objects:
         await tell_archive(calls, target, part, named, name)
-    voters = len(members[leader].get("voters", []))
     return record(result, about, max(3, voters), members, target.zones, archived=reader is not None)
 
 

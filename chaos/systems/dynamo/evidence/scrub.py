@@ -46,7 +46,7 @@ STATUS_KEPT_S = 0.01
 """For each replica in it. Asking anew for every group would take time quadratic in the number of groups."""
 TRIES = 5
 RETRY_S = 0.5
-OVERTAKEN_TRIES = 3
+SCRUB_ATTEMPTS = 3
 OVERTAKEN = "the archive began anew with an image beyond"
 """Prefix of a problem that a later barrier resolves."""
 AT_ONCE = 4
@@ -280,7 +280,7 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
         leader, named, _ = await find_leader(calls, part.group, target)
         return leader is not None and any(node not in named for node in result.missing)
 
-    for _ in range(OVERTAKEN_TRIES):
+    for _ in range(SCRUB_ATTEMPTS):
         leader, named, members = await find_leader(calls, part.group, target)
         if leader is None:
             return ScrubGroup(**about, error="no leader")

@@ -33,7 +33,8 @@ def _ends_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[N
 def test_who_asks_for_a_control_port_learns_which_it_is(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["serve", "--port", "0", "--control-port", "0", "--with-parent"]) == 0
     said = capsys.readouterr().out
-    assert re.search(r'^faults: curl -H "Authorization: Bearer \w\S+" http://127\.0\.0\.1:[1-9]\d+/faults$', said, re.M)
+    line = r'^faults: curl -H "Authorization: Bearer [\w-]{32}" http://127\.0\.0\.1:[1-9]\d+/faults$'
+    assert re.search(line, said, re.M)
 
 
 def test_it_starts_without_what_only_faults_verdicts_and_other_runtimes_need() -> None:

@@ -35,6 +35,15 @@ HAND_OVER_MAX_S = 1.5
 """After this a node begins anew although it has not stopped in order: its disk may never answer."""
 
 
+def disk_usage(world: World) -> dict[str, int]:
+    """The free space and size of a node's disk, for its ``status``; zeros if the disk cannot be examined."""
+    try:
+        free, size = world.log.space()
+    except DiskFailed:
+        free = size = 0
+    return {"disk_free_bytes": free, "disk_bytes": size}
+
+
 class DiskTrouble:
     """Monitors one node's disk. ``what`` describes the current problem, and is empty while the disk is healthy."""
 
@@ -50,11 +59,7 @@ class DiskTrouble:
 
     def status(self) -> dict[str, Any]:
         """Return the disk's current problem, free space and size, for the node's ``status``."""
-        try:
-            free, size = self._world.log.space()
-        except DiskFailed:
-            free = size = 0
-        return {"disk_trouble": self.what, "disk_free_bytes": free, "disk_bytes": size}
+        return {"disk_trouble": self.what, **disk_usage(self._world)}
 
     async def wait_until_sound(self) -> None:
         """Return at once if the disk works. Otherwise wait until it does, then restart the node."""

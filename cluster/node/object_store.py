@@ -12,6 +12,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from cluster.node.config import NodeConfig
+from cluster.node.disk_trouble import disk_usage
 from cluster.node.edge import Edge
 from cluster.node.rpc import Rpc
 from cluster.wire import s3
@@ -45,7 +46,7 @@ class ObjectStoreNode:
         """Do nothing at shutdown: every acknowledged object is already on disk."""
 
     def status(self) -> dict[str, Any]:
-        return {"connections": self._edge.open_connections, **self._served}
+        return {"connections": self._edge.open_connections, **self._served, **disk_usage(self._world)}
 
     def _serve(self, request: Request, answer: Callable[[bytes], None]) -> None:
         self._world.spawn(self._answer(request, answer), "object-request")

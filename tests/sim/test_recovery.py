@@ -32,6 +32,7 @@ from cluster.node.archive import holes
 from cluster.node.archive.archiver import Archiver
 from cluster.node.config import Limits
 from cluster.node.inventory import FoundGroup
+from cluster.node.metrics import NodeMetrics
 from cluster.node.replicas import payload, term
 from cluster.node.rpc import RpcError
 from cluster.node.storage.restore import Restorer
@@ -500,6 +501,10 @@ def test_a_full_archive_does_not_stop_a_recovery_and_catches_up_later(monkeypatc
     def troubles() -> set[str]:
         return {db.sim.call(node, "status")["archive_trouble"] for node in of_role(db, STORAGE)} - {""}
 
+    def metric() -> float:
+        families = [family for node in of_role(db, STORAGE) for family in NodeMetrics(db.nodes[node]).families()]
+        return max(family.samples[0].value for family in families if family.name == "blackstart_archive_in_trouble")
+
     def recover(generation: int) -> None:
         lose(db, STORAGE, CONTROL)
         begin(db, inventory(db), STORAGE, CONTROL, generation=generation)
@@ -510,8 +515,8 @@ def test_a_full_archive_does_not_stop_a_recovery_and_catches_up_later(monkeypatc
         with monkeypatch.context() as full:
             full.setattr(SimObjects, "put", refuse)
             recover(2)
-            assert (rows(db), troubles()) == (held, {"no space left"})
+            assert (rows(db), troubles(), metric()) == (held, {"no space left"}, 1)
         rest(db)
-        assert (troubles(), inventory(db).generation, inventory(db).lost()) == (set(), 2, [])
+        assert (troubles(), metric(), inventory(db).generation, inventory(db).lost()) == (set(), 0, 2, [])
         recover(3)
         assert rows(db) == held

@@ -30,6 +30,8 @@ from reports.phrases import shortened
 
 CALL_TIMEOUT_S = 2.0
 WORKERS = 12
+LOW_SPACE = 0.1
+"""The free share of the archive's disk below which the status warns."""
 
 FIGURES = (
     "uptime_s",
@@ -57,7 +59,7 @@ LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage")
 
 
 def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as_json: AsJson = False) -> None:
-    """Show zones, racks, nodes and leaders. Exit code 1 if a node is down, or out of service for its disk."""
+    """Show zones, racks, nodes and leaders. Exit code 1 if a node is down, or its disk or the archive is failing."""
     asked = ownership.chosen(ownership.one_name(cluster, option))
     made = runtime.attach(asked.id)
     with Control(made.peers, made.key, made.id) as control:
@@ -69,7 +71,7 @@ def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as
     rows = [{**row, "drained": row["name"] in drained} for row in rows]
     if made.topology.regions:
         rows = [{**row, "region": made.topology.region_of(row["az"])} for row in rows]
-    down = [row["name"] for row in rows if not row["answers"] or row.get("disk_trouble")]
+    failing = any(not row["answers"] or row.get("disk_trouble") or row.get("archive_trouble") for row in rows)
     deployed, releases = deploy.in_status(made)
     if as_json:
         told = {
@@ -90,7 +92,7 @@ def status(cluster: ClusterId = None, option: ownership.ClusterOption = None, as
             out.print(line, markup=False, highlight=False, soft_wrap=True)
         show_status(out, made, rows, parts)
         show_observers(made.id)
-    if down:
+    if failing:
         raise typer.Exit(1)
 
 
@@ -104,7 +106,7 @@ def node_rows(made: runtime.Cluster, control: Control) -> Iterator[dict[str, Any
             if pids[name] is None:
                 return "off"
             if made.nodes[name].role == "archive":
-                return ask_archive(made, name)
+                return ask_archive(made, control, name)
             answer: dict[str, Any] = control.call(name, "status", {}, timeout_s=CALL_TIMEOUT_S)
             return answer
         except (ControlError, HostError, runtime.RuntimeFailed) as error:  # the last two: its engine is unreachable
@@ -124,17 +126,20 @@ def node_rows(made: runtime.Cluster, control: Control) -> Iterator[dict[str, Any
         yield {**row, "pid": pids.get(node.name), "answers": True, **figures, "replicas": replicas, "leads": leads}
 
 
-def ask_archive(made: runtime.Cluster, name: str) -> dict[str, Any] | str:
-    """Probe the archive node, which has no status call, with a listing; return its resource usage or an error."""
+def ask_archive(made: runtime.Cluster, control: Control, name: str) -> dict[str, Any] | str:
+    """Probe the archive node with a listing; return its resource usage or an error."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
 
     reader, process = reader_of(made), made.nodes[name].process()
     if process is None:
         return "off"
+    status: dict[str, Any] = {}
     try:
         if reader is not None:  # an embedded cluster's is not reachable from outside
             reader.list_now(made.id)
-        return made.figures(name, process)
+            with suppress(ControlError):  # that of an older release may have no status call
+                status = control.call(name, "status", {}, timeout_s=CALL_TIMEOUT_S)
+        return {**made.figures(name, process), **{key: status.get(key) for key in ("disk_free_bytes", "disk_bytes")}}
     except (ObjectFailed, OSError) as error:
         return str(error)
 
@@ -165,6 +170,11 @@ def show_status(
     for row in rows:
         if row.get("disk_trouble"):
             out.print(f"{row['name']} is out of service until its disk works: {row['disk_trouble']}", markup=False)
+        elif row["role"] == "archive" and (size := row.get("disk_bytes")) and row["disk_free_bytes"] < size * LOW_SPACE:
+            free = f"{row['disk_free_bytes'] >> 20:,} of {size >> 20:,} MiB"
+            out.print(
+                f"the archive has only {free} free. Deleting backups makes room.", style="yellow", highlight=False
+            )
     warn_of_archive(out, rows)
 
 

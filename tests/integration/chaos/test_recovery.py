@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -129,3 +130,24 @@ def test_a_region_without_its_disks_is_recovered_and_refuses_an_old_one(shell: B
         object.__setattr__(node, "disk", old)
         with pytest.raises(NodeFailed, match=f"belongs to node storage-a1 of cluster {region.id}, not to"):
             again.boot(["storage-a1"])
+
+
+def test_status_reports_a_full_archive(shell: Blackstart, region: Cluster) -> None:
+    def status() -> tuple[int, str]:
+        process = shell.start("cluster", "status", region.id)
+        out, _ = process.communicate(timeout=60)
+        return process.returncode, out
+
+    fill(region)
+    code, out = status()
+    assert (code, "the archive has only" in out) == (0, False)
+
+    full = ("disk-full", "--cluster", region.id, "--select", "node=archive", "--for", "5m", "--json")
+    assert shell.call("fault", "inject", *full)[0] == 0, shell.said()
+    assert "the archive has only 0 of" in status()[1]
+    table_of(region).put_item(Item={"pk": "large", "n": 1, "padding": os.urandom(300_000)})
+    until(lambda: status()[0] == 1, 60)
+    assert "cannot write to the archive" in status()[1]
+
+    assert shell.call("fault", "heal", "--cluster", region.id, "--json")[0] == 0, shell.said()
+    until(lambda: status()[0] == 0, 60)

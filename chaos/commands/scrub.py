@@ -44,7 +44,7 @@ def scrub(
     force: ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
-    """Compare the replicas of every partition at one log position. Exit code 1 if a problem is found.
+    """Compare the replicas of every partition at one log position. Exit code 1 for damage, 3 for no result.
 
     A partition's rows are its items and its system keys, so their number differs from region to region.
     """

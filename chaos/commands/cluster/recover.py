@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import json
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from types import MappingProxyType
@@ -30,6 +31,7 @@ from chaos.commands.progress import working
 from chaos.commands.terminal import results
 from cluster import runtime
 from cluster.core.archive import of_generation
+from cluster.core.remains import Lost
 from cluster.core.shape import is_index_table
 from cluster.runtime.control import Control, ControlError, RemoteError
 from cluster.runtime.host import HostError
@@ -44,6 +46,7 @@ GAPS = (REFUSE, STOP, SKIP)
 """What to do about positions that are missing in the archive."""
 
 MAJORITY = 2
+"""Of three voters, the most that a group has at rest."""
 ASK_TIMEOUT_S = 5.0
 STALLED_S = 60.0
 """A restore without progress for this long has failed."""
@@ -62,6 +65,8 @@ class Survivors(NamedTuple):
     lost: dict[str, list[str]]
     silent: Mapping[str, str] = MappingProxyType({})
     """The roles of running but unresponsive nodes, whose data may be intact."""
+    unarchived: Sequence[tuple[str, str, Lost]] = ()
+    """See :func:`failed_uploads`."""
 
     @property
     def roles(self) -> tuple[str, ...]:
@@ -76,7 +81,8 @@ class Survivors(NamedTuple):
     def given_up(self) -> Survivors:
         """Return a copy in which the control plane and all replication groups count as lost."""
         tables = {**self.living, **self.lost}
-        return Survivors(False, {}, {t: [*self.living.get(t, []), *self.lost.get(t, [])] for t in tables})
+        lost = {t: [*self.living.get(t, []), *self.lost.get(t, [])] for t in tables}
+        return Survivors(False, {}, lost, unarchived=self.unarchived)
 
 
 def judge(answers: Answers, known: Mapping[str, str], silent: Mapping[str, str]) -> Survivors:
@@ -86,25 +92,40 @@ def judge(answers: Answers, known: Mapping[str, str], silent: Mapping[str, str])
     name from an earlier generation, or not yet at all.
     """
     tables = {of_generation(group, 1): (table, group) for group, table in known.items()}
-    voters: dict[str, int] = {}
-    control = 0
+    voters, with_majority = Counter[str](), set[str]()
     for answer in answers.values():
         for replica in answer.get("replicas", []):
-            if answer["name"] not in replica["voters"]:
+            group = CONTROL if answer["role"] == CONTROL else of_generation(replica["group"], 1)
+            if answer["name"] not in replica["voters"] or (group != CONTROL and is_index_table(replica["table"])):
                 continue
-            if answer["role"] == CONTROL:
-                control += 1
-            elif not is_index_table(replica["table"]):
-                group = of_generation(replica["group"], 1)
-                voters[group] = voters.get(group, 0) + 1
-                if voters[group] == MAJORITY:
+            voters[group] += 1
+            if voters[group] >= min(MAJORITY, len(replica["voters"])):
+                with_majority.add(group)
+                if group != CONTROL:
                     tables[group] = replica["table"], replica["group"]
     living: dict[str, list[str]] = {}
     lost: dict[str, list[str]] = {}
     for group, (table, name) in sorted(tables.items()):
-        (living if voters.get(group, 0) >= MAJORITY else lost).setdefault(table, []).append(name)
+        (living if group in with_majority else lost).setdefault(table, []).append(name)
     awaits = any(answer.get("awaits_recovery") for answer in answers.values())
-    return Survivors(control >= MAJORITY and not awaits, living, lost, silent)
+    return Survivors(CONTROL in with_majority and not awaits, living, lost, silent, failed_uploads(answers))
+
+
+def failed_uploads(answers: Answers) -> list[tuple[str, str, Lost]]:
+    """The committed log that nodes hold but fail to archive, by table (empty for the catalog) and group. Unlike the few
+    seconds by which a working archive lags, it can be of any age, and the archive itself shows no gap."""
+    ends: dict[tuple[str, str], int] = {}
+    archived = Counter[str]()
+    for answer in answers.values():
+        archived |= Counter(answer.get("archived"))
+        for replica in answer["replicas"] if answer.get("archive_trouble") else ():
+            key = "" if answer["role"] == CONTROL else replica["table"], replica["group"]
+            ends[key] = max(ends.get(key, 0), replica["commit"])
+    return [
+        (table, group, Lost(archived[group] + 1, end, "the nodes fail to archive it", 0, 0))
+        for (table, group), end in sorted(ends.items())
+        if end > archived[group] and not is_index_table(table)
+    ]
 
 
 def check(cluster: str, standing: Survivors, found: Inventory, *, gaps: str) -> None:
@@ -156,17 +177,15 @@ def ends(found: Inventory, *, past_gaps: bool) -> list[dict[str, Any]]:
 def lost_writes(found: Inventory, standing: Survivors, *, past_gaps: bool) -> list[dict[str, Any]]:
     """The log positions and time ranges lost to gaps in the archive. The affected items are unknown. An empty table
     name means the catalog."""
-    from cluster.core.remains import Lost
-
     archived = {one.table for one in found.found}
     too_new = Lost(1, 0, "the archive does not know its table yet; a live table is archived within seconds", 0, 0)
-    unarchived = [
+    unknown = [
         (table, group, too_new) for table, groups in standing.lost.items() if table not in archived for group in groups
     ]
     return [
         {"table": table, "group": group, "first": lost.first, "last": lost.last or None,
          "after": moment(lost.after_ms), "before": moment(lost.before_ms), "why": lost.why}
-        for table, group, lost in (*found.lost(past_gaps=past_gaps), *unarchived)
+        for table, group, lost in (*found.lost(past_gaps=past_gaps), *unknown, *standing.unarchived)
         if standing.lost or not table
     ]  # fmt: skip
 
@@ -384,6 +403,7 @@ def recover(
         found = look(made, past_gaps=past, tell=tell)
         with Control(made.peers, made.key, made.id) as control:
             answers, silent = statuses(made, control)
+            warn_of_archive(out, answers.values())
             standing = judge(answers, {one.group: one.table for one in found.found}, silent)
             goes_on = not despite_living and standing.may_go_on and is_under_way(made, control)
             if goes_on:

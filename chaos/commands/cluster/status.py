@@ -170,7 +170,7 @@ def show_status(
     for row in rows:
         if row.get("disk_trouble"):
             out.print(f"{row['name']} is out of service until its disk works: {row['disk_trouble']}", markup=False)
-        elif row["role"] == "archive" and (size := row.get("disk_bytes")) and row["disk_free_bytes"] < size * LOW_SPACE:
+        elif (size := row.get("disk_bytes")) and row["role"] == "archive" and row["disk_free_bytes"] < size * LOW_SPACE:
             free = f"{row['disk_free_bytes'] >> 20:,} of {size >> 20:,} MiB"
             out.print(
                 f"the archive has only {free} free. Deleting backups makes room.", style="yellow", highlight=False

@@ -132,7 +132,9 @@ def test_a_region_without_its_disks_is_recovered_and_refuses_an_old_one(shell: B
             again.boot(["storage-a1"])
 
 
-def test_status_reports_a_full_archive(shell: Blackstart, region: Cluster) -> None:
+def test_status_reports_a_full_archive_and_recover_refuses_to_lose_what_it_lacks(
+    shell: Blackstart, region: Cluster
+) -> None:
     def status() -> tuple[int, str]:
         process = shell.start("cluster", "status", region.id)
         out, _ = process.communicate(timeout=60)
@@ -148,6 +150,9 @@ def test_status_reports_a_full_archive(shell: Blackstart, region: Cluster) -> No
     table_of(region).put_item(Item={"pk": "large", "n": 1, "padding": os.urandom(300_000)})
     until(lambda: status()[0] == 1, 60)
     assert "cannot write to the archive" in status()[1]
+    until(lambda: shell.call("cluster", "recover", region.id, "--despite-living", "--dry-run", "--json")[0] == 2, 30)
+    assert "cannot write to the archive" in shell.said()
+    assert "the archive has holes" in shell.said()
 
     assert shell.call("fault", "heal", "--cluster", region.id, "--json")[0] == 0, shell.said()
     until(lambda: status()[0] == 0, 60)

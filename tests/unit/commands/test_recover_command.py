@@ -68,6 +68,25 @@ def test_a_cluster_that_lives_is_left_alone() -> None:
     assert given_up.roles == (STORAGE, CONTROL)
 
 
+def test_a_control_plane_of_one_node_is_its_own_majority() -> None:
+    said = answers(*everywhere("g-1"), *everywhere("g-2"), control=1)
+    said["autoadmin-a"]["replicas"][0]["voters"] = ["autoadmin-a"]
+    assert "bs000001 is not lost" in refusal(said)
+
+
+@pytest.mark.parametrize(("trouble", "archived", "lost"), [("full", 4, [(5, 9)]), ("full", 9, []), ("", 4, [])])
+def test_log_that_nodes_fail_to_archive_is_a_gap(trouble: str, archived: int, lost: list[tuple[int, int]]) -> None:
+    said = answers(*everywhere("g-1"), *everywhere("g-2"))
+    for name, known in zip(NODES, (-1, archived, 2), strict=True):
+        said[name] |= {"archive_trouble": trouble, "archived": {"g-1": known, "g-2": 9}}
+        said[name]["replicas"] = [{**replica, "commit": 9} for replica in said[name]["replicas"]]
+    given_up = recover.judge(said, GROUPS, {}).given_up()
+    assert [(it["first"], it["last"]) for it in recover.lost_writes(inventory(), given_up, past_gaps=False)] == lost
+    refused = pytest.raises(InputError, match="music g-1 from position 5 to 9: the nodes fail to archive it")
+    with refused if lost else nullcontext():
+        recover.check("bs000001", given_up, inventory(), gaps=recover.REFUSE)
+
+
 def test_partitions_live_that_the_archive_knows_by_an_earlier_name_or_not_yet() -> None:
     """A cluster that was recovered seconds ago: its catalog is not in the archive yet."""
     recovered = answers(*everywhere("g2-g-1"), *everywhere("g2-g-2"))

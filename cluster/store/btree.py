@@ -32,7 +32,7 @@ from cluster.core.partition.memtable import size_of
 from cluster.store.digest import Digest, Digester
 from cluster.store.image import BESIDE, POSITION, Image, drop_caches, image_names, remove_image, replace_image, settle
 from cluster.store.page_vfs import ImageDamaged, PageCorrupt, PageVFS, Prove
-from cluster.store.snapshot import BYTES_PER_READ, TreeView
+from cluster.store.snapshot import BYTES_PER_READ, SnapshotExpired, TreeView
 from cluster.world import DiskFailed, PageFiles
 
 CONNECTIONS_MAX = 128
@@ -317,9 +317,11 @@ class Tree:
         self._snapshots.append(snapshot)
         return snapshot
 
-    @_locked
     def _snapshot_rows(self, snapshot: TreeView, limit: int) -> list[tuple[bytes, bytes]]:
-        return snapshot.advance(*self.page(snapshot.cursor, limit))
+        with self._lock, self._connection_lock:
+            if self._ended:  # its reader holds no lock between reads, and must not take this for damage
+                raise SnapshotExpired(str(self._dead))
+            return snapshot.advance(*self.page(snapshot.cursor, limit))
 
     def _snapshot_closed(self, snapshot: TreeView) -> None:
         with self._connection_lock:

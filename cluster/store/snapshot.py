@@ -18,7 +18,7 @@ ENTRY_OVERHEAD_BYTES = 200
 
 
 class SnapshotExpired(Exception):
-    """The replica was written faster than the snapshot was read; take a new one."""
+    """The B-tree was written faster than the snapshot was read, or was replaced or destroyed; take a new one."""
 
 
 class TreeView:

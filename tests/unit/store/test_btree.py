@@ -285,6 +285,20 @@ def test_a_snapshot_too_slow_for_the_writes_expires(pool: Pool, monkeypatch: pyt
     assert replica.digest().items == 50
 
 
+@pytest.mark.parametrize("how", ["replaced", "destroyed"])
+def test_a_snapshot_of_a_tree_that_is_gone_expires_and_is_no_damage(pool: Pool, how: str) -> None:
+    replica = Tree.open(pool, "g")
+    replica.apply(1, items(50))
+    with replica.snapshot() as snapshot:
+        snapshot.read(5)
+        if how == "replaced":
+            Tree.beside(pool, "g").replace(replica)
+        else:
+            replica.destroy()
+        with pytest.raises(SnapshotExpired, match=f"g was {how}"):
+            snapshot.read()
+
+
 @pytest.mark.parametrize(
     "read",
     [

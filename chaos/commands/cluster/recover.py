@@ -152,9 +152,14 @@ def check(cluster: str, standing: Survivors, found: Inventory, *, gaps: str) -> 
         )
     holes = lost_writes(found, standing, past_gaps=True)
     if holes and gaps == REFUSE:
+        retry = (
+            "The nodes still hold the writes that they fail to archive. To keep them, repair the archive, wait until "
+            f"`blackstart cluster status {cluster}` succeeds, and try again. "
+        )
         raise InputError(
             "\n  ".join(["the archive has holes:", *map(in_words, holes)]),
-            hint="Nothing was changed. --gaps stop brings back each partition as it was before its first hole. "
+            hint=f"Nothing was changed. {retry if standing.unarchived else ''}The writes in a hole are lost if you go "
+            "on: --gaps stop brings back each partition as it was before its first hole. "
             "--gaps skip also applies later writes: items last written in a hole are then old or missing.",
         )
 

@@ -83,8 +83,10 @@ def test_log_that_nodes_fail_to_archive_is_a_gap(trouble: str, archived: int, lo
     given_up = recover.judge(said, GROUPS, {}).given_up()
     assert [(it["first"], it["last"]) for it in recover.lost_writes(inventory(), given_up, past_gaps=False)] == lost
     refused = pytest.raises(InputError, match="music g-1 from position 5 to 9: the nodes fail to archive it")
-    with refused if lost else nullcontext():
+    with refused if lost else nullcontext() as raised:
         recover.check("bs000001", given_up, inventory(), gaps=recover.REFUSE)
+    if lost:
+        assert "To keep them, repair the archive" in raised.value.hint
 
 
 def test_partitions_live_that_the_archive_knows_by_an_earlier_name_or_not_yet() -> None:

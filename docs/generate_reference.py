@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from blackstart.excuses import Excuse
 from chaos.cli import COMMANDS, load_command
 from chaos.playbook import reference
 from chaos.systems.external.file import KIND as TARGETS
@@ -31,6 +32,7 @@ def pages() -> dict[str, str]:
         "`...` marks an argument or option that can be repeated. See also the [exit codes](../playbooks.md#exit-codes)."
     ]
     result = {"commands.md": page("Commands", [legend, contents, *commands])}
+    result["excuses.md"] = page("Excuses", excuse_blocks())
     for kind, title, guide, blocks in formats:
         introduction = [
             f"See [the manual](../{guide}) for examples. `blackstart schema {kind}` prints the JSON Schema;",
@@ -44,6 +46,15 @@ def pages() -> dict[str, str]:
 
 def page(title: str, blocks: list[list[str]]) -> str:
     return "\n\n".join([NOTICE, f"# {title}", *("\n".join(lines) for lines in blocks)]) + "\n"
+
+
+def excuse_blocks() -> list[list[str]]:
+    introduction = [
+        "An excuse is a rule by which something that looks like a violation does not refute a [claim](../verdicts.md).",
+        "A verdict's first sentence names the excuses that it used, and the report says what each let through.",
+    ]
+    rows = [f"| `{excuse.id}` | {excuse.covers} | {excuse.limit} |" for excuse in Excuse]
+    return [introduction, ["| Excuse | Rule | Not covered |", "| --- | --- | --- |", *rows]]
 
 
 def playbook_blocks() -> Iterator[list[str]]:

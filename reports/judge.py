@@ -23,6 +23,7 @@ from dataclasses import dataclass, field
 
 import msgspec
 
+from blackstart.claims import Word
 from reports import canaries, expectations, metrics, wording
 from reports.checkers import History, run_checks
 from reports.dynamo import elections, failover, partitions, replacements, splits, throttling
@@ -47,7 +48,6 @@ from reports.rundir import (
 )
 from reports.rundir.history import truncations
 from reports.rundir.host import HostSample, read_host_samples
-from reports.rundir.verdict import Judgement
 
 SKIPPED_SHARE_MAX = 0.5
 """If more of the arrivals than this were never sent, the load generator did not offer what it claims."""
@@ -237,7 +237,7 @@ def decide(
     ended: str,
     reason: str,
     damage: Sequence[str] = (),
-) -> tuple[Judgement, list[str]]:
+) -> tuple[Word, list[str]]:
     """Decide the verdict from checks, expectations and the run's ending; also return the reasons against a pass."""
     if plan.extra.get("unworkable"):
         return "invalid", list(plan.extra["unworkable"])

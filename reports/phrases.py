@@ -6,21 +6,9 @@ import math
 import re
 from collections.abc import Container, Sequence
 
-
-def listed(parts: Sequence[str]) -> str:
-    """Join strings as an English list: ``a, b and c``."""
-    return " and ".join(filter(None, [", ".join(parts[:-1]), *parts[-1:]]))
-
-
-def shortened(parts: Sequence[str], limit: int = 3) -> str:
-    """Join strings as an English list that names at most ``limit``: ``a, b, c and 2 more``."""
-    more = [f"{len(parts) - limit} more"] if len(parts) > limit else []
-    return listed([*parts[:limit], *more])
-
-
-def counted(count: int, one: str, many: str = "") -> str:
-    """Format a count with its noun: ``1 fault``, ``1,204 faults``. ``many`` is an irregular plural, verb allowed."""
-    return f"{count:,} {one if count == 1 else many or one + 's'}"
+from blackstart.phrases import counted as counted
+from blackstart.phrases import listed as listed
+from blackstart.phrases import shortened as shortened
 
 
 def every(count: int, one: str, many: str = "") -> str:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from blackstart.excuses import Excuse
 from reports.phrases import seconds, whole_percent
 from reports.rundir import Expectation, Operation
 from reports.rundir.host import HostSample
@@ -60,5 +61,6 @@ class HostPressure:
         described = self.describe(periods[0][0] - LINGERS_S, max(end_s for _, end_s in periods))
         if excusable and all(map(self.covers, periods)):
             why = f"{result.why}, but only while {described}; run it again on a quiet machine"
-            return msgspec.structs.replace(result, result="unknown", why=why)
+            excused = Excuse.BUSY_HOST.of(f"{result.name}: {result.why}")
+            return msgspec.structs.replace(result, result="unknown", why=why, excused=[excused])
         return msgspec.structs.replace(result, why=f"{result.why}; {described}") if described else result

@@ -7,8 +7,8 @@ from typing import Literal
 
 import msgspec
 
+from blackstart.claims import EXIT_CODES, Word
 from reports.phrases import counted
-from reports.rundir.verdict import EXIT_CODES, Judgement
 
 KINDS = {
     "loss": "Lost writes",
@@ -95,7 +95,7 @@ class ServiceInfo(msgspec.Struct, frozen=True):
 class Audit(msgspec.Struct, kw_only=True):
     schema: int = 1
     project: str
-    verdict: Judgement = "invalid"
+    verdict: Word = "invalid"
     exit_code: int = 3
     headline: str = ""
     directory: str = ""

@@ -9,15 +9,14 @@ from typing import Any, Literal
 
 import msgspec
 
+from blackstart.claims import EXIT_CODES, Word
+from blackstart.excuses import Excused
 from reports.rundir.ledger import DamageEntry
 from reports.rundir.records import CHECKS
 
 Result = Literal["ok", "failed", "unknown", "skipped"]
-Judgement = Literal["passed", "failed", "aborted", "interrupted", "invalid"]
 
 SCHEMA = 1
-EXIT_CODES: dict[str, int] = {"passed": 0, "failed": 1, "aborted": 3, "interrupted": 3, "invalid": 3}
-"""Exit code of the command for each verdict."""
 
 Finding = dict[str, Any]
 """One piece of evidence against a run. Always ``what`` (a sentence); where they apply ``operation`` (writer#id),
@@ -84,6 +83,7 @@ class CheckResult(msgspec.Struct, kw_only=True, frozen=True):
     seconds: float = 0.0
     models: list[ModelResult] = []
     lost_s: float | None = None
+    excused: list[Excused] = []
 
 
 class Availability(msgspec.Struct, kw_only=True, frozen=True):
@@ -209,13 +209,14 @@ class Expectation(msgspec.Struct, kw_only=True, frozen=True):
     measured: str
     result: Result
     why: str = ""
+    excused: list[Excused] = []
 
 
 class Verdict(msgspec.Struct, kw_only=True, frozen=True):
     """``verdict.json``; ``why`` begins with the headline."""
 
     schema: int = SCHEMA
-    verdict: Judgement
+    verdict: Word
     why: list[str] = []
     playbook: str = ""
     runtime: str = ""

@@ -25,6 +25,7 @@ def graded(host, *bad, query="latency"):
     return result.result, "of this machine's CPU" in result.why
 
 
+@pytest.mark.excuse("busy-host")
 @pytest.mark.parametrize(
     ("host", "bad", "expected"),
     [

@@ -1,0 +1,180 @@
+"""Claims, and the one function that turns them into a verdict.
+
+Game days, audits, sweeps, experiments and ``check`` each state their result as a list of claims. :func:`decide` gives
+the verdict's word and its first sentence, by these rules in order:
+
+1. a claim is refuted: ``failed``, however the command ended;
+2. a claim is untested: ``invalid``;
+3. the command was stopped: ``aborted`` or ``interrupted``;
+4. no claim held: ``invalid``;
+5. ``passed``.
+
+A claim that the user excluded or accepted does not count in the first two rules, but the sentence names it.
+
+The pytest plug-in uses this module, so it imports nothing but the standard library.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import Literal, NamedTuple
+
+from blackstart.errors import ExitCode
+from blackstart.excuses import Excused
+from blackstart.phrases import listed, shortened
+
+Word = Literal["passed", "failed", "aborted", "interrupted", "invalid"]
+State = Literal["held", "refuted", "untested"]
+
+EXIT_CODES: dict[Word, int] = {
+    "passed": ExitCode.PASSED.value,
+    "failed": ExitCode.FAILED.value,
+    "aborted": ExitCode.INCONCLUSIVE.value,
+    "interrupted": ExitCode.INCONCLUSIVE.value,
+    "invalid": ExitCode.INCONCLUSIVE.value,
+}
+UNTESTED = "untested:"
+"""The prefix of an untested claim's label, so that accepting a lack of evidence never accepts a violation."""
+
+
+@dataclass(frozen=True)
+class Claim:
+    """One statement about the system under test, and what the evidence says of it."""
+
+    id: str
+    """The same in every run, and without spaces."""
+    state: State
+    text: str = ""
+    """A clause for the first sentence: what was proved, what went wrong, or why it is untested. A claim that held may
+    have none."""
+    evidence: int = 0
+    """How many observations it rests on, such as operations, readings or plays."""
+    excused: tuple[Excused, ...] = ()
+    excluded: bool = False
+    """It is untested because the user left it out, as with ``--only``."""
+    stopped: bool = False
+    """It is untested because the command was stopped."""
+    accepted: bool = False
+
+    @property
+    def label(self) -> str:
+        """What the user writes to accept it."""
+        if self.state == "untested":
+            return UNTESTED + self.id
+        return self.id
+
+    @property
+    def blocks(self) -> bool:
+        """Whether it keeps the verdict from being ``passed``."""
+        return self.state != "held" and not self.excluded and not self.accepted
+
+
+class Stop(NamedTuple):
+    """Why a command ended early. ``interrupted`` is by a person."""
+
+    word: Literal["aborted", "interrupted"]
+    reason: str
+
+
+class Decision(NamedTuple):
+    word: Word
+    sentence: str
+    claims: list[Claim]
+    """The claims as they counted: with the user's acceptances, and untested where they lack evidence."""
+
+    @property
+    def exit_code(self) -> int:
+        return EXIT_CODES[self.word]
+
+
+def decide(
+    claims: Iterable[Claim], subject: str, setting: str = "", accepted: Collection[str] = (), stop: Stop | None = None
+) -> Decision:
+    """The verdict on ``claims``, which come weightiest first.
+
+    The sentence is about ``subject`` (``The database``) in a ``setting`` (``when zone b lost power``). ``accepted`` are
+    the labels that the user accepts.
+    """
+    counted = [_as_counted(claim, accepted) for claim in claims]
+    word = _word(counted, stop)
+    clauses = [_main_clause(word, counted, subject, setting, stop), *_reservations(word, counted)]
+    return Decision(word, "; ".join(clauses) + ".", counted)
+
+
+def excused_by(claims: Iterable[Claim]) -> list[Excused]:
+    """All that was excused, each once."""
+    found: list[Excused] = []
+    for claim in claims:
+        found.extend(claim.excused)
+    return list(dict.fromkeys(found))
+
+
+def _as_counted(claim: Claim, accepted: Collection[str]) -> Claim:
+    if claim.state == "held" and claim.evidence < 1:
+        claim = replace(claim, state="untested", text=f"there is no evidence for {claim.id}")
+    if claim.state != "held" and claim.label in accepted:
+        claim = replace(claim, accepted=True)
+    return claim
+
+
+def _blocking(claims: Sequence[Claim], state: State) -> list[Claim]:
+    return [claim for claim in claims if claim.state == state and claim.blocks]
+
+
+def _word(claims: Sequence[Claim], stop: Stop | None) -> Word:
+    if _blocking(claims, "refuted"):
+        return "failed"
+    untested = _blocking(claims, "untested")
+    if stop is not None and all(claim.stopped for claim in untested):
+        return stop.word
+    if untested:
+        return "invalid"
+    if not any(claim.state == "held" for claim in claims):
+        return "invalid"
+    return "passed"
+
+
+def _main_clause(word: Word, claims: Sequence[Claim], subject: str, setting: str, stop: Stop | None) -> str:
+    if word == "failed":
+        return f"{subject} failed: {_in_setting(setting, _blocking(claims, 'refuted'))}"
+    held = [claim for claim in claims if claim.state == "held"]
+    if word == "passed":
+        return f"{subject} passed: {_in_setting(setting, held)}"
+    if stop is not None and word == stop.word:
+        return f"The run was {stop.word}: {stop.reason.rstrip('.')}"
+    untested = _blocking(claims, "untested")
+    if not untested:
+        return f"{subject} was not tested: nothing was checked"
+    return f"{subject} was not fully tested: {untested[0].text.rstrip('.')} [{untested[0].label}]"
+
+
+def _in_setting(setting: str, claims: Sequence[Claim]) -> str:
+    texts = dict.fromkeys(claim.text for claim in claims if claim.text)
+    outcome = listed(list(texts))
+    if not outcome:
+        outcome = f"{shortened([claim.id for claim in claims])} {claims[0].state}"
+    if not setting:
+        return outcome
+    return f"{setting}, {outcome}"
+
+
+def _reservations(word: Word, claims: Sequence[Claim]) -> list[str]:
+    """The clauses that name what the main clause does not cover."""
+    untested = [claim.label for claim in _blocking(claims, "untested") if not claim.stopped]
+    heading = "not tested"
+    if word == "invalid":
+        # The main clause has explained the first.
+        untested = [label for label in untested if label != _blocking(claims, "untested")[0].label]
+        heading = "also not tested"
+    groups = {
+        heading: untested,
+        "accepted": [claim.label for claim in claims if claim.accepted],
+        "left out": [claim.id for claim in claims if claim.excluded],
+        "excused": [excused.excuse for excused in excused_by(claims)],
+    }
+    clauses = []
+    for title, names in groups.items():
+        if names:
+            clauses.append(f"{title}: {shortened(list(dict.fromkeys(names)), limit=5)}")
+    return clauses

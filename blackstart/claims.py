@@ -9,20 +9,21 @@ the verdict's word and its first sentence, by these rules in order:
 4. no claim held: ``invalid``;
 5. ``passed``.
 
-A claim that the user excluded or accepted does not count in the first two rules, but the sentence names it.
+A claim that is excluded or accepted does not count in the first two rules, but the sentence names it.
 
 The pytest plug-in uses this module, so it imports nothing but the standard library.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal, NamedTuple
 
 from blackstart.errors import ExitCode
 from blackstart.excuses import Excused
-from blackstart.phrases import listed, shortened
+from blackstart.phrases import counted, listed, shortened
 
 Word = Literal["passed", "failed", "aborted", "interrupted", "invalid"]
 State = Literal["held", "refuted", "untested"]
@@ -52,7 +53,7 @@ class Claim:
     """How many observations it rests on, such as operations, readings or plays."""
     excused: tuple[Excused, ...] = ()
     excluded: bool = False
-    """It is untested because the user left it out, as with ``--only``."""
+    """It is untested because the user left it out, as with ``--only``, or because an excuse waives it."""
     stopped: bool = False
     """It is untested because the command was stopped."""
     accepted: bool = False
@@ -96,10 +97,15 @@ def decide(
     The sentence is about ``subject`` (``The database``) in a ``setting`` (``when zone b lost power``). ``accepted`` are
     the labels that the user accepts.
     """
-    counted = [_as_counted(claim, accepted) for claim in claims]
-    word = _word(counted, stop)
-    clauses = [_main_clause(word, counted, subject, setting, stop), *_reservations(word, counted)]
-    return Decision(word, "; ".join(clauses) + ".", counted)
+    claims = [_as_counted(claim, accepted) for claim in claims]
+    word = _word(claims, stop)
+    clauses = [_main_clause(word, claims, subject, setting, stop), *_reservations(word, claims)]
+    return Decision(word, "; ".join(clauses) + ".", claims)
+
+
+def as_id(name: str) -> str:
+    """A name as an id that a shell takes without quotes: ``probe: up (after)`` becomes ``probe:up-after``."""
+    return re.sub(r"[^\w.:/]+", "-", name.replace(": ", ":")).strip("-")
 
 
 def excused_by(claims: Iterable[Claim]) -> list[Excused]:
@@ -171,10 +177,22 @@ def _reservations(word: Word, claims: Sequence[Claim]) -> list[str]:
         heading: untested,
         "accepted": [claim.label for claim in claims if claim.accepted],
         "left out": [claim.id for claim in claims if claim.excluded],
-        "excused": [excused.excuse for excused in excused_by(claims)],
+        "excused": _excuses(word, claims),
     }
     clauses = []
     for title, names in groups.items():
         if names:
             clauses.append(f"{title}: {shortened(list(dict.fromkeys(names)), limit=5)}")
+    held = sum(claim.state == "held" for claim in claims)
+    if word == "invalid" and held:
+        clauses.append(counted(held, "other claim") + " held")
     return clauses
+
+
+def _excuses(word: Word, claims: Sequence[Claim]) -> list[str]:
+    """The ids of the excuses that were used. A pass also says what the first of them let through."""
+    excused = excused_by(claims)
+    names = list(dict.fromkeys(use.excuse for use in excused))
+    if word == "passed" and names:
+        names[0] += f" ({excused[0].what})"
+    return names

@@ -31,12 +31,82 @@ class Excuse(Enum):
         "A timing result that failed only while other processes took over a quarter of the CPUs is untested.",
         "A failure that outlasts the busy period, a refused request, or lost data.",
     )
+    DAMAGED_NODE = (
+        "A node whose files a fault damaged need not be healthy at the end, nor answer requests.",
+        "Any other node, and the requests sent to it.",
+    )
+    KEPT_NETWORK = (
+        "An empty network that the container engine refuses to remove is no leftover.",
+        "The firewall rules of a fault, or any other resource.",
+    )
 
     # Promises of a target file.
 
     # Blackstart's database.
 
+    EARLIER_FAULT = (
+        "A fault has no time to redundancy if the cluster was still recovering from an earlier one, which is graded.",
+        "Copies that were missing although every earlier fault had been recovered from.",
+    )
+    OTHER_FAULT = (
+        "Requests that fail around a fault of other nodes do not count against a deployment or static stability.",
+        "Requests that fail more than 5 s after that fault.",
+    )
+    DAMAGED_DISK = (
+        "A disk may have bad places, and its replicas may differ until repaired, if a fault damaged that disk.",
+        "Damage on another node or after a power cut, and replicas that still differ at the end.",
+    )
+    REWRITTEN_DAMAGE = (
+        "Damage that was overwritten before anything read it need not be detected.",
+        "Damage that is still there. If all was overwritten, detection is untested.",
+    )
+    ARCHIVE_IMAGE = (
+        "The archive may lack a part of a log if an image of the rows bridges it.",
+        "A hole without an image, or an image whose rows differ from the replicas'.",
+    )
+    CLOCK_SKEW = (
+        "Between regions, the earlier of two writes may win if they are under 0.25 s apart, or a fault set a clock.",
+        "A write that loses to the very value that it replaced.",
+    )
+
     # Audits.
+
+    CACHE = (
+        "A cache may lose writes.",
+        "A Redis that merely has no volume: whether it is a cache is untested until a label says so.",
+    )
+    ENTRY_SERVICE = (
+        "Requests may hang while the very service that they are sent to is paused.",
+        "Requests that are sent to another service, or a link that is cut.",
+    )
+    QUEUEING = (
+        "A hang is untested if the request waited for half the time behind others that were answered.",
+        "Requests that hang long after the last answer.",
+    )
+    LATE_TIMEOUT = (
+        "A request that only the end of the fault released is no hang if, under a longer fault, a timeout ends it.",
+        "A longer fault that the route does not feel at all.",
+    )
+    RARE_ERRORS = (
+        "A tenth of a route's requests may fail after recovery, or while a cache is down.",
+        "The last request of a rarely called route.",
+    )
+    SLOW_RECOVERY = (
+        "What was still down after less than `--recovery` is no finding if another play recovers about as slowly.",
+        "What was down for all of `--recovery`, or another play that recovers at once.",
+    )
+    SEEN_ONCE = (
+        "A hang, an overload or a dependency on a cache that showed in only one of three plays is untested.",
+        "Lost writes, or a service or route that stayed down, which are findings if seen once.",
+    )
+    FINISHED_JOB = (
+        "A service that exits with 0 is a job that is done, and gets no experiments.",
+        "A service that publishes a port.",
+    )
+    POOLER = (
+        "A service that answers like a data store, but has neither its image nor a volume, holds no data to lose.",
+        "One with a store's image or a volume, even if Blackstart has no client for it.",
+    )
 
     # Sweeps.
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Any
 
+from blackstart.excuses import Excuse
 from reports.metrics import ANSWERS_ONLY
 from reports.pressure import HostPressure, Period
 from reports.rundir import CheckResult, Event, Expectation, FaultRecord, LoadSummary, Plan, Recovery
@@ -70,12 +71,33 @@ def _recoveries(what: str, limit: Any, plan: Plan, measured: Measurements) -> It
     # The cluster has nothing to notice of a fault that only spoils answers.
     unnoticed = {fault.name for fault in plan.faults if fault.kind in ANSWERS_ONLY} if what == "detect" else ()
     faults = {fault.name: fault for fault in measured.faults}
+    results = []
     for recovery in measured.recovery:
         if recovery.fault not in unnoticed:
             result = _recovery(what, limit, recovery, measured)
             fault = faults.get(recovery.fault)
             periods = _overdue(what, limit, recovery, fault, measured.write_gaps) if fault else []
-            yield measured.pressure.qualify(result, periods, excusable=what == "writes")
+            results.append(measured.pressure.qualify(result, periods, excusable=what == "writes"))
+    yield from results
+    if what == "writes" and all(result.result != "failed" for result in results):
+        yield from _later_outage(limit, measured)
+
+
+def _later_outage(limit: float, measured: Measurements) -> Iterator[Expectation]:
+    """A failure if writes stopped for too long at any time after the first fault began.
+
+    A fault's own figure has only the outages that began while it was active, so a delayed effect would pass.
+    """
+    injected = [fault.injected_s for fault in measured.faults if fault.injected_s is not None]
+    first_s = min(injected, default=math.inf)
+    late = sorted((begin, end) for begin, end in measured.write_gaps if end > first_s and end - begin > limit)
+    if not late:
+        return
+    begin_s, end_s = max(late, key=lambda gap: gap[1] - gap[0])
+    took, expected = f"{end_s - begin_s:.1f} s", f"at most {limit:g} s"
+    why = f"{took} without acknowledged writes from {begin_s:.1f} s on, expected {expected}"
+    result = Expectation(name="recovery.writes", expected=expected, measured=took, result="failed", why=why)
+    yield measured.pressure.qualify(result, [(begin + limit, end) for begin, end in late], excusable=True)
 
 
 def _overdue(what: str, limit: float, recovery: Recovery, fault: FaultRecord, gaps: Sequence[Period]) -> list[Period]:
@@ -104,11 +126,30 @@ def _recovery(what: str, limit: float, recovery: Recovery, measured: Measurement
     if lost == "kept":
         return Expectation(name=name, expected=expected, measured="never lost", result="ok")
     if lost == "unknown":
+        if not (earlier := _still_recovering(what, recovery, measured)):
+            return _unknown(name, expected, "copies were missing before the fault, and no earlier one explains that")
+        excused = Excuse.EARLIER_FAULT.of(f"{name} is not graded: the cluster had not yet recovered from '{earlier}'")
         why = "an earlier fault had already caused this, and the expectation applies to that fault"
-        return Expectation(name=name, expected=expected, measured="not known", result="skipped", why=why)
+        return Expectation(
+            name=name, expected=expected, measured="not known", result="skipped", why=why, excused=[excused]
+        )
     result = "failed" if what != "detect" and measured.ended == "completed" else "unknown"
     why = f"it was never seen in this run ({words})"
     return Expectation(name=name, expected=expected, measured="never", result=result, why=why)
+
+
+def _still_recovering(what: str, recovery: Recovery, measured: Measurements) -> str:
+    """The earlier fault whose recovery time includes the injection of this one; empty if there is none."""
+    injected = {fault.name: fault.injected_s or 0.0 for fault in measured.faults}
+    now_s = injected.get(recovery.fault, 0.0)
+    for earlier in measured.recovery:
+        since_s = injected.get(earlier.fault, math.inf)
+        if since_s >= now_s:
+            continue
+        took_s = getattr(earlier, _RECOVERY[what][0])
+        if _lost(what, earlier) == "never" or since_s + (took_s or 0.0) >= now_s:
+            return earlier.fault
+    return ""
 
 
 def _lost(what: str, recovery: Recovery) -> str:

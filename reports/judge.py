@@ -1,15 +1,7 @@
 """From a run directory to a verdict.
 
-Everything is read from the directory, so ``blackstart run`` and ``blackstart recheck`` judge alike. The rules, in
-order:
-
-1. any check or expectation that failed: ``failed``, even if the run was aborted or interrupted;
-2. a required check or expectation that is unknown, evidence that cannot be read, or a playbook that cannot work:
-   ``invalid``;
-3. the run was aborted by a stop condition, or interrupted by a person: ``aborted``, ``interrupted``;
-4. the run proved nothing (offered load below its floor, a fault not confirmed, nothing about the system checked):
-   ``invalid``;
-5. ``passed``.
+Everything is read from the directory, so ``blackstart run`` and ``blackstart recheck`` judge alike. This module
+measures and checks; :mod:`reports.run_claims` turns the results into claims and the verdict.
 
 An aborted or interrupted run that never came to its verify phase has nothing to check replicas or leftovers by: those
 checks are then skipped, not unknown. So are undecided expectations and the canary and alarm checks:
@@ -18,23 +10,23 @@ that it was cut short is the verdict.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 import msgspec
 
-from blackstart.claims import Word
+from blackstart.claims import Claim, excused_by
 from reports import canaries, expectations, metrics, wording
 from reports.checkers import History, run_checks
 from reports.dynamo import elections, failover, partitions, replacements, splits, throttling
 from reports.pressure import HostPressure
+from reports.run_claims import decided
 from reports.rundir import (
     CheckResult,
     DamageEntry,
     Event,
     Expectation,
     FaultRecord,
-    LoadSummary,
     Operation,
     Plan,
     Probe,
@@ -49,14 +41,8 @@ from reports.rundir import (
 from reports.rundir.history import truncations
 from reports.rundir.host import HostSample, read_host_samples
 
-SKIPPED_SHARE_MAX = 0.5
-"""If more of the arrivals than this were never sent, the load generator did not offer what it claims."""
-
 WATCHING = ("canaries", "alarms")
 """Checks that are about the whole length of a run, not its end: one that was cut short may have too little for them."""
-
-OF_THE_PLATFORM = ("canaries", "alarms", "leftovers")
-"""Checks of Blackstart's own work, which say nothing about the system under test."""
 
 
 @dataclass(slots=True)
@@ -122,10 +108,16 @@ def gather(run: RunDir) -> Evidence:
 
 
 def judge(
-    evidence: Evidence, *, ended: str | None = None, reason: str | None = None, also: Sequence[CheckResult] = ()
+    evidence: Evidence,
+    *,
+    ended: str | None = None,
+    reason: str | None = None,
+    also: Sequence[CheckResult] = (),
+    accepted: Sequence[str] = (),
 ) -> Verdict:
     """Run the checks, grade the expectations and return the run's verdict. ``ended`` and ``reason`` default to the last
-    ``run`` event; ``also`` are check results that cannot be recomputed from the directory, such as a simulator's."""
+    ``run`` event; ``also`` are check results that cannot be recomputed from the directory, such as a simulator's.
+    ``accepted`` are labels of untested claims, besides those that the run itself accepted."""
     plan, events = evidence.plan, evidence.events
     ended, reason = _ending(events, ended, reason)
     checks = [*run_checks(evidence.run, evidence.history, plan.checks, plan.extra.get("known_checks", ())), *also]
@@ -142,18 +134,17 @@ def judge(
     alarms = canaries.alarm_records(events)
     pressure = HostPressure(evidence.host)
     busy = pressure.describe(0.0, evidence.seconds)
-    gaps = metrics.write_gaps(steady, evidence.start_ns, slices) if busy else []
+    gaps = []
+    if (plan.expect.get("recovery") or {}).get("writes") is not None:
+        gaps = partitions.write_outages(events, steady, evidence.start_ns, slices)
     measured = expectations.Measurements(checks, faults, recovery, load, events, pressure, ended, gaps)
     expect = expectations.grade(plan, measured)
     expect += canaries.grade(plan.expect, alarms, faults, evidence.probes, ended, events, pressure)
     expect += throttling.grade(plan.expect, evidence.load, events, evidence.start_ns, ended)
     if ended != "completed":
         expect = [_cut_short(promise, ended) for promise in expect]
-    # A line of the timeline that is lost may be the one that says what failed.
-    damage = [problem for problem in evidence.event_problems if problem.startswith(evidence.run.events.name)]
-    verdict, reasons = decide(plan, checks, expect, faults, load, ended, reason, damage)
     draft = Verdict(
-        verdict=verdict,
+        verdict="invalid",
         playbook=plan.playbook,
         runtime=plan.runtime,
         seed=plan.seed,
@@ -175,11 +166,24 @@ def judge(
         elections=elections.elections(evidence.said, partitions.places(events), faults, recovery),
         replacements=replacements.replacements(evidence.said, partitions.places(events)),
     )
-    why = [wording.headline(draft, plan, reasons), *reasons, *wording.details(draft)]
+    verdict = decided(draft, plan, reason, list(_gaps(evidence, reason)), accepted)
+    why = [*verdict.why, *wording.details(verdict)]
+    why += [f"Excused ({excused.excuse}): {excused.what}." for excused in excused_by(verdict.claims)]
     why += [f"{check.name}: {check.why}" for check in checks if check.models and check.result == "ok"]
     if busy:
         why.append(f"Latency and availability may have suffered from the host: {busy}.")
-    return msgspec.structs.replace(draft, why=why)
+    return msgspec.structs.replace(verdict, why=why)
+
+
+def _gaps(evidence: Evidence, reason: str) -> Iterator[Claim]:
+    """The untested claims about the run as a whole."""
+    if any(event.get("event") == "run" and event.get("unsteady") for event in evidence.events):
+        yield Claim("steady-state", "untested", reason)
+    # A line of the timeline that is lost may be the one that says what failed.
+    for problem in evidence.event_problems:
+        if problem.startswith(evidence.run.events.name):
+            yield Claim("timeline", "untested", f"part of the timeline cannot be read: {problem}")
+            return
 
 
 def _ledger(run: RunDir) -> list[DamageEntry]:
@@ -226,57 +230,3 @@ def _with_planned(faults: list[FaultRecord], plan: Plan) -> list[FaultRecord]:
     return faults + [
         FaultRecord(name=p.name, kind=p.kind, targets=p.targets) for p in plan.faults if p.name not in seen
     ]
-
-
-def decide(
-    plan: Plan,
-    checks: Sequence[CheckResult],
-    expect: Sequence[Expectation],
-    faults: Sequence[FaultRecord],
-    load: LoadSummary,
-    ended: str,
-    reason: str,
-    damage: Sequence[str] = (),
-) -> tuple[Word, list[str]]:
-    """Decide the verdict from checks, expectations and the run's ending; also return the reasons against a pass."""
-    if plan.extra.get("unworkable"):
-        return "invalid", list(plan.extra["unworkable"])
-    failed = [f"{check.name}: {check.why}" for check in checks if check.result == "failed"]
-    failed += [f"{promise.name}: {promise.why}" for promise in expect if promise.result == "failed"]
-    doubts = [f"{check.name}: {check.why}" for check in checks if check.result == "unknown"]
-    doubts += [f"{promise.name}: {promise.why}" for promise in expect if promise.result == "unknown"]
-    doubts += [f"part of the timeline cannot be read: {problem}" for problem in damage[:1]]
-    idle = proved_nothing(plan, faults, load)
-    results = {check.result for check in checks if check.name not in OF_THE_PLATFORM} | {one.result for one in expect}
-    if ended == "completed" and results <= {"skipped"}:
-        idle.append("nothing about the system was checked: add a probe, a health check or a load with a client")
-    # Before all doubts: they are what follows from it.
-    trouble = [f"the platform failed: {reason}"] if ended == "error" else []
-    stopped = [f"the run was {ended}: {reason or 'no reason was given'}"] if ended in ("aborted", "interrupted") else []
-    if failed:
-        return "failed", failed + trouble + doubts + stopped
-    if doubts or trouble:
-        return "invalid", trouble + doubts + stopped + idle
-    if ended == "aborted" or ended == "interrupted":
-        return ("aborted" if ended == "aborted" else "interrupted"), stopped
-    return ("invalid", idle) if idle else ("passed", [])
-
-
-def proved_nothing(plan: Plan, faults: Sequence[FaultRecord], load: LoadSummary) -> list[str]:
-    """List reasons why a run without failures is inconclusive, such as too little load or an unconfirmed fault."""
-    reasons: list[str] = []
-    offered = load.offered_per_second or 0.0
-    if offered < plan.load.floor:
-        reasons.append(f"the load offered {offered:g} operations/s, below its floor of {plan.load.floor:g}")
-    arrivals = load.operations + load.skipped
-    if arrivals and load.skipped / arrivals > SKIPPED_SHARE_MAX:
-        reasons.append(f"{load.skipped} of {arrivals} arrivals were never sent: give the load more users")
-    if faults and all(fault.effect == "skipped" for fault in faults):
-        reasons.append("every fault was skipped: it exceeded the budget or had no targets")
-    for fault in faults:
-        if fault.effect == "planned":
-            reasons.append(f"the fault '{fault.name}' was never injected")
-        elif fault.effect not in ("confirmed", "skipped"):
-            effect = fault.effect.replace("-", " ")
-            reasons.append(f"the effect of the fault '{fault.name}' is {effect}: {fault.detail or 'no detail'}")
-    return reasons

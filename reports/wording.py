@@ -39,46 +39,49 @@ _VERBS = {
 }
 
 
-def headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
-    """The verdict in one sentence; ``reasons`` are what stands against ``passed``, the weightiest first.
+def subject(verdict: Verdict, plan: Plan) -> str:
+    """What a verdict is about. The system is not blamed if only Blackstart's cleanup or alarms failed."""
+    checks = [check.name for check in verdict.checks if check.result == "failed"]
+    expectations = [promise.name for promise in verdict.expect if promise.result == "failed"]
+    if _only_alarms_failed(verdict):
+        return "The check of the alarms"
+    if checks == ["leftovers"] and not expectations:
+        return "The run"
+    return "The system" if plan.foreign else "The database"
+
+
+def _only_alarms_failed(verdict: Verdict) -> bool:
+    if any(check.result == "failed" for check in verdict.checks):
+        return False
+    failed = [promise.name for promise in verdict.expect if promise.result == "failed"]
+    return bool(failed) and all(name.startswith("alarm ") for name in failed)
+
+
+def headline(sentence: str, verdict: Verdict, plan: Plan) -> str:
+    """A verdict's first ``sentence``, and what a reader must know with it.
 
     A seeded bug is named first, so that it is not mistaken for a real finding.
     """
-    told = _headline(verdict, plan, reasons)
-    return f"With the seeded bug '{plan.plant}': {told}" if plan.plant else told
-
-
-def _headline(verdict: Verdict, plan: Plan, reasons: Sequence[str]) -> str:
-    story = _story(verdict, plan)
-    subject = "The system" if plan.foreign else "The database"
+    sentences = [sentence]
+    if plan.plant:
+        sentences.insert(0, f"With the seeded bug '{plan.plant}':")
     if verdict.verdict == "passed":
-        return f"{subject} passed: {story}, {_proved(verdict)}{_redundant(verdict, plan)}.{_unjudged(verdict, plan)}"
-    if verdict.verdict == "failed":
-        broken = [check.name for check in verdict.checks if check.result == "failed"]
-        failed = [promise for promise in verdict.expect if promise.result == "failed"]
-        if failed and not broken and all(promise.name.startswith("alarm ") for promise in failed):
-            told = listed([_alarm(promise) for promise in failed])
-            return f"The alarms were not as the playbook expects: {story}, {told}."
-        who = f"{subject} failed" if failed or broken != ["leftovers"] else "The run failed"
-        return f"{who}: {story}, {_broken(verdict)}."
-    if verdict.verdict == "invalid":
-        return f"This run proves nothing either way: {reasons[0] if reasons else 'the evidence does not suffice'}."
-    ended = "A person interrupted the run"
-    if verdict.verdict == "aborted":
-        ended = reasons[0].rstrip(".").replace("the run", "The run", 1) if reasons else "The run was aborted"
-    if _passed(verdict).keys() & _OF_DATA:
-        return f"{ended}; until then no lost or wrong data was found."
-    return f"{ended}. No data was checked."
+        sentences += _redundant(verdict, plan)
+        sentences += _unjudged(verdict, plan)
+    elif verdict.verdict in ("aborted", "interrupted"):
+        checked = _passed(verdict).keys() & _OF_DATA
+        sentences.append("Until then no lost or wrong data was found." if checked else "No data was checked.")
+    return " ".join(sentences)
 
 
-def _redundant(verdict: Verdict, plan: Plan) -> str:
+def _redundant(verdict: Verdict, plan: Plan) -> list[str]:
     """How long it took, at worst, until every write was on three disks again, and whether the fault was active."""
     took = [recovery for recovery in verdict.recovery if recovery.redundancy_s is not None]
     if not took or any(recovery.redundancy_lost and recovery.redundancy_s is None for recovery in verdict.recovery):
-        return ""
+        return []
     worst = max(took, key=lambda recovery: recovery.redundancy_s or 0.0)
     still = f", {meanwhile(worst, verdict, plan)}" if worst.redundancy_after_heal_s == 0 else ""
-    return f"; every write was on three disks again within {seconds(worst.redundancy_s or 0.0)}{still}"
+    return [f"Every write was on three disks again within {seconds(worst.redundancy_s or 0.0)}{still}."]
 
 
 def meanwhile(recovery: Recovery, verdict: Verdict, plan: Plan) -> str:
@@ -93,30 +96,43 @@ def _passed(verdict: Verdict) -> dict[str, CheckResult]:
     return {check.name: check for check in verdict.checks if check.result == "ok"}
 
 
-def _proved(verdict: Verdict) -> str:
-    """Describe the passed checks for the verdict's headline; if data checks passed, leave the rest to the tables."""
-    passed, parts = _passed(verdict), []
+def proved(verdict: Verdict) -> dict[str, str]:
+    """The headline's clause for each passed check and expectation, by name. Several may share one.
+
+    If checks of data passed, the rest is left to the tables.
+    """
+    passed = _passed(verdict)
+    clauses = {name: words for name, words in _PROVED.items() if name in passed}
     if durable := passed.get("durability"):
-        parts.append(durable.why if durable.found else every(durable.looked_at, "acknowledged write") + " survived")
-    parts += [words for name, words in _PROVED.items() if name in passed]
-    if passed.keys() & _OF_DATA:
-        return listed(parts)
+        survived = every(durable.looked_at, "acknowledged write") + " survived"
+        clauses["durability"] = durable.why if durable.found else survived
+    if clauses:
+        return clauses
     if "recovered" in passed:
-        parts.append(passed["recovered"].why)
+        clauses["recovered"] = passed["recovered"].why
     if "replicas_agree" in passed:
-        parts.append("the replicas ended identical")
+        clauses["replicas_agree"] = "the replicas ended identical"
     held = [result.name for result in verdict.expect if result.result == "ok"]
-    probes = [name.removeprefix(STEADY_STATE).rpartition(" (") for name in held if name.startswith(STEADY_STATE)]
-    if probes:
-        names = list(dict.fromkeys(name for name, _, _ in probes))
-        when = [word for word in ("before", "during", "after") if any(part == f"{word})" for _, _, part in probes)]
-        parts.append(f"the probe{'s' * (len(names) > 1)} {shortened(names)} held {listed(when)} the faults")
-    if others := [name for name in held if not name.startswith(STEADY_STATE)]:
-        parts.append(f"{shortened(others)} {'was' if len(others) == 1 else 'were'} as expected")
-    return listed(parts) or f"the checks {shortened(list(passed))} passed"
+    probes = [name for name in held if name.startswith(STEADY_STATE)]
+    others = [name for name in held if name not in probes]
+    clauses |= dict.fromkeys(probes, _probes_held(probes))
+    clauses |= dict.fromkeys(others, agreeing(shortened(others), "was as expected"))
+    return clauses
 
 
-def _unjudged(verdict: Verdict, plan: Plan) -> str:
+def _probes_held(results: Sequence[str]) -> str:
+    """One clause for results named ``steady state: NAME (WHEN)``."""
+    names, parts = {}, set()
+    for result in results:
+        name, _, part = result.removeprefix(STEADY_STATE).rpartition(" (")
+        names[name] = True
+        parts.add(part.removesuffix(")"))
+    noun = "probe" if len(names) == 1 else "probes"
+    when = [part for part in ("before", "during", "after") if part in parts]
+    return f"the {noun} {shortened(list(names))} held {listed(when)} the faults"
+
+
+def _unjudged(verdict: Verdict, plan: Plan) -> list[str]:
     """Caveats for a passed run: unchecked data, and failed or stalled requests. May be empty."""
     sentences = [] if _passed(verdict).keys() & _OF_DATA else ["No data was checked."]
     share = verdict.availability.during_faults
@@ -127,7 +143,7 @@ def _unjudged(verdict: Verdict, plan: Plan) -> str:
         sentences.append(f"{failed} of the requests failed during the faults; {judged}.")
     elif (verdict.load.max_ms or 0.0) >= STALL_MS:  # requests that wait for the end of an outage all succeed
         sentences.append(f"The slowest request took {latency(verdict.load.max_ms or 0.0)}.")
-    return "".join(f" {sentence}" for sentence in sentences)
+    return sentences
 
 
 STALL_MS = 1000.0
@@ -167,6 +183,7 @@ _FAILED = {
     "recovered": "not every node was healthy again at the end",
     "leftovers": "the run left things behind on the host",
     "invariants": "a rule of the database's protocol was broken",
+    "explored": "a property that the explorer checks was broken",
 }
 """A failed check in words; durability has a count besides."""
 
@@ -182,19 +199,26 @@ _PROMISES = (
 """Prefix of an expectation's name, and the text for its failure."""
 
 
-def _broken(verdict: Verdict) -> str:
-    failed = [check for check in verdict.checks if check.result == "failed"]
-    parts = []
-    for check in failed:
-        if check.name == "durability":
-            parts.append(counted(check.found, "acknowledged write was", "acknowledged writes were") + " lost")
-        else:
-            parts.append(_FAILED.get(check.name, f"{check.name} failed"))
+def broken(verdict: Verdict) -> dict[str, str]:
+    """The headline's clause for each failed check and expectation, by name. Several may share one."""
+    clauses = {check.name: _failed_check(check) for check in verdict.checks if check.result == "failed"}
     for promise in verdict.expect:
-        if promise.result == "failed" and not (promise.name == "data.lost" and failed):
-            words = (words for begin, words in _PROMISES if promise.name.startswith(begin))
-            parts.append(next(words, f"{promise.name} was not met"))
-    return listed(list(dict.fromkeys(parts))) or "an expectation was not met"
+        if promise.result != "failed":
+            continue
+        if _only_alarms_failed(verdict):
+            clauses[promise.name] = _alarm(promise)
+        elif promise.name == "data.lost" and "durability" in clauses:
+            clauses[promise.name] = clauses["durability"]
+        else:
+            known = (words for begin, words in _PROMISES if promise.name.startswith(begin))
+            clauses[promise.name] = next(known, f"{promise.name} was not met")
+    return clauses
+
+
+def _failed_check(check: CheckResult) -> str:
+    if check.name == "durability":
+        return counted(check.found, "acknowledged write was", "acknowledged writes were") + " lost"
+    return _FAILED.get(check.name, f"{check.name} failed")
 
 
 def _alarm(promise: Expectation) -> str:
@@ -204,7 +228,8 @@ def _alarm(promise: Expectation) -> str:
     return f"{name} {promise.why.removeprefix('it ')}{wanted}"
 
 
-def _story(verdict: Verdict, plan: Plan) -> str:
+def story(verdict: Verdict, plan: Plan) -> str:
+    """The faults and the load, as the setting of the first sentence."""
     injected = [fault for fault in verdict.faults if fault.injected_s is not None]
     sent = verdict.load.sent_per_second
     under = f"under a load of {sent:,.0f} requests a second" if sent else ""

@@ -12,6 +12,7 @@ from rich.table import Table
 
 from blackstart.errors import InputError
 from chaos.commands.compare import hold_against
+from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.progress import working
 from chaos.commands.show import COLOURS
 from chaos.commands.terminal import console, results
@@ -58,6 +59,7 @@ def recheck(
     run: Annotated[str, typer.Argument(help=HELP)],
     as_json: Annotated[bool, typer.Option("--json", help="Print the new verdict on stdout.")] = False,
     write: Annotated[bool, typer.Option("--write", help="Replace the stored verdict, report and junit.xml.")] = False,
+    accept: AcceptOption = None,
 ) -> None:
     """Check a stored run again, offline, with the current checkers. The exit code is the new verdict's."""
     out = console()
@@ -65,7 +67,7 @@ def recheck(
     began = time.perf_counter()
     with working("reading the history and running the checkers"):
         evidence = gather(directory)
-        verdict = judge(evidence, also=unrepeatable(directory))
+        verdict = judge(evidence, also=unrepeatable(directory), accepted=accept or ())
     before = directory.read_verdict()
     show_verdict(verdict.for_display(), beside_json=as_json)
     took = time.perf_counter() - began
@@ -93,7 +95,7 @@ def show_verdict(verdict: Verdict, *, beside_json: bool = False) -> None:
         table.add_column(title, justify="right" if title == "checked" else "left")
     for check in verdict.checks:
         table.add_row(
-            check.name,
+            escape(check.name),
             f"[{COLOURS.get(check.result, 'red')}]{check.result}[/]",
             f"{check.looked_at:,}",
             "" if f"{check.name}: {check.why}" in verdict.why else escape(check.why),

@@ -16,6 +16,7 @@ from rich.markup import escape
 from blackstart.errors import ExitCode, InputError
 from chaos.commands.cluster import remote
 from chaos.commands.live import Display
+from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
 from chaos.commands.ownership import ForceOption
 from chaos.commands.plants import for_exploring, for_game_days
@@ -50,6 +51,7 @@ def run(
     force: ForceOption = False,
     seed: Annotated[int | None, typer.Option(min=0, help="Override the playbook's seed.")] = None,
     values: ValuesOption = None,
+    accept: AcceptOption = None,
     out: Annotated[Path, typer.Option(help="Where the run's directory goes.")] = Path("runs"),
     as_json: Annotated[
         bool, typer.Option("--json", help="Print verdict.json on stdout; with --dry, the plan.")
@@ -75,6 +77,8 @@ def run(
     scenario = None if cluster or targets else scenario_of(playbook)
     if notify is not None and (scenario is not None or runtime == "simulated"):
         raise InputError("--notify needs the real clock", hint="Play a playbook with --runtime embedded.")
+    if scenario is not None and accept:
+        raise InputError("--accept is for playbooks", hint="Give it to 'blackstart recheck latest' afterwards.")
     if scenario is not None:
         raise typer.Exit(run_scenario(scenario, runtime, seed, plant, out, dry=dry, as_json=as_json))
     planted = for_game_days(plant) if plant is not None else None
@@ -92,7 +96,9 @@ def run(
     if out.exists() and not out.is_dir():
         raise InputError(f"--out {out} is a file", hint="Give a directory; it is created if it does not exist.")
     environment.allow(force=force)
-    options = RunOptions(runtime=runtime, cluster=cluster, out=out, keep=keep, flags=environment.flags)
+    options = RunOptions(
+        runtime=runtime, cluster=cluster, out=out, keep=keep, flags=environment.flags, accepted=accept or ()
+    )
     if planted is not None:
         options = replace(options, plant=planted.name, plant_path=planted.path)
     finish(*play(prepared, options, people, audience, no_human=no_human), as_json=as_json)

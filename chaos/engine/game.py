@@ -96,12 +96,16 @@ class GameDay:
         self.system.records = RunRecords(self.run, self.emit, self.ledger)
         cluster = self.system.about.cluster
         self.emit("run", state="begin", playbook=self.prepared.name, seed=self.prepared.seed, cluster=cluster)
+        unsteady = False
         try:
             with aborts(self.stop, self.run.path, self._locked_out), self._threads_supervised():
                 self._forward()
         except Stopped:
             pass
-        except (InputError, Deviation) as error:
+        except Deviation as error:
+            unsteady = not self.stop.requested
+            self.stop.request("aborted", str(error))
+        except InputError as error:
             self.stop.request("aborted", str(error))
         except Exception as error:
             self.failure = self.failure or error
@@ -109,8 +113,8 @@ class GameDay:
             self.stop.request("error", str(error) if known else f"{type(error).__name__}: {error}")
         if not self.prepared.unworkable:
             self._backward()
-        sizes = file_sizes(self.run.history)
-        self.emit("run", state="end", ended=self.stop.ended, reason=self.stop.reason, history_bytes=sizes)
+        ending = {"ended": self.stop.ended, "reason": self.stop.reason, "unsteady": unsteady}
+        self.emit("run", state="end", **ending, history_bytes=file_sizes(self.run.history))
         try:
             return self._conclude()
         except OSError as error:

@@ -94,6 +94,8 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             "probes": [[probe.name, probe.mode] for probe in probes],
             "availability_probes": [probe.mode for probe in probes if probe.query == "availability"],
             "known_checks": list(CHECKS),
+            "accepted": list(options.accepted),
+            "left_out": left_out(prepared, about, options),
             "canaries": playbook.canaries.enabled,
             "unworkable": list(prepared.unworkable),
             "before_s": plan.before_s,
@@ -112,18 +114,24 @@ def environment(prepared: Prepared, options: RunOptions) -> dict[str, Any]:
     return {"shipped": False} if options.cluster else {}
 
 
+def left_out(prepared: Prepared, about: About, options: RunOptions) -> list[str]:
+    """The checks that could run on this system, but that the playbook or --keep switches off."""
+    names = []
+    if prepared.playbook.verify.logical == "none":
+        names += ["durability", "linearizability", "eventual_reads", "transactions"]
+    if options.keep:
+        names.append("leftovers")
+    return [name for name in names if name not in about.unseen]
+
+
 def required_checks(prepared: Prepared, about: About, options: RunOptions) -> list[str]:
     """The checks that this run must pass: all but those that the playbook, the system or --keep leaves out."""
     verify = prepared.playbook.verify
-    without = set(about.unseen)
-    if verify.logical == "none":
-        without |= {"durability", "linearizability", "eventual_reads", "transactions"}
+    without = {*about.unseen, *left_out(prepared, about, options)}
     if not prepared.playbook.canaries.enabled:
         without |= {"canaries", "alarms"}
     if about.promises is None:
         without.add("consistency")
-    if options.keep:
-        without.add("leftovers")
     if not any(action.kind == "bit-rot" for action in prepared.plan.actions):
         without.add("corruption")
     return [check for check in CHECKS if check not in without] + list(dict.fromkeys(verify.checks))

@@ -50,6 +50,8 @@ class RunOptions:
     """The id of a running cluster to play on."""
     flags: Mapping[str, str] | None = None
     """For a remote runtime."""
+    accepted: Sequence[str] = ()
+    """The labels of the claims that may stay untested."""
 
 
 # Time.

@@ -21,7 +21,7 @@ from chaos.explore.database import ITEM_BYTES
 from chaos.explore.faults import ExploredFaults
 from chaos.explore.picture import draw
 from chaos.explore.plain_words import in_plain_words
-from chaos.explore.play import PROPERTIES, Finding, play
+from chaos.explore.play import PROPERTIES, ScenarioOutcome, play
 from chaos.explore.scenario import Scenario, from_yaml, to_yaml
 from chaos.plants import Planted
 from chaos.systems.dynamo.simulated.clock import START_BOOT_S
@@ -65,9 +65,10 @@ def play_recorded(scenario: Scenario, planted: Planted | None, name: str, out: P
     run.write_plan(_plan(scenario, name, planted))
     outcome = play(scenario, planted, on_end=lambda cluster, faults: _record(run, cluster, faults))
     evidence = gather(run)
-    verdict = with_finding(judge(evidence), outcome.finding)
-    if outcome.missed_probe and verdict.verdict != "failed":
-        verdict = msgspec.structs.replace(verdict, verdict="invalid", why=outcome.unplayed)
+    verdict = judge(evidence, also=[explored(outcome)])
+    if outcome.finding is not None:
+        headline, *reasons = verdict.why
+        verdict = msgspec.structs.replace(verdict, why=[headline, in_plain_words(outcome.finding.prop), *reasons])
     run.write_verdict(verdict)
     publish(evidence, verdict)
     if outcome.finding is not None:
@@ -75,22 +76,15 @@ def play_recorded(scenario: Scenario, planted: Planted | None, name: str, out: P
     return run, verdict
 
 
-def with_finding(verdict: Verdict, finding: Finding | None) -> Verdict:
-    """Add the ``explored`` check to the verdict."""
+def explored(outcome: ScenarioOutcome) -> CheckResult:
+    """The result of the explorer's own properties, as a check of the run."""
     looked = len(INVARIANTS) + len(PROPERTIES)
-    if finding is None:
-        check = CheckResult(name=EXPLORED, result="ok", looked_at=looked, why=f"{looked} properties held")
-        return msgspec.structs.replace(verdict, checks=[*verdict.checks, check])
-    why = f"{finding.prop} at {finding.at_s:.3f} s: {finding.text}"
-    # Drop the reasons for a passed or inconclusive verdict, which no longer apply.
-    others = verdict.why if verdict.verdict == "failed" else []
-    check = CheckResult(name=EXPLORED, result="failed", looked_at=looked, why=why)
-    return msgspec.structs.replace(
-        verdict,
-        verdict="failed",
-        why=[f"{EXPLORED}: {why}", in_plain_words(finding.prop), *others],
-        checks=[*verdict.checks, check],
-    )
+    if finding := outcome.finding:
+        why = f"{finding.prop} at {finding.at_s:.3f} s: {finding.text}"
+        return CheckResult(name=EXPLORED, result="failed", looked_at=looked, why=why)
+    if outcome.missed_probe:
+        return CheckResult(name=EXPLORED, result="unknown", why="; ".join(outcome.unplayed))
+    return CheckResult(name=EXPLORED, result="ok", looked_at=looked, why=f"{looked} properties held")
 
 
 def _plan(scenario: Scenario, name: str, planted: Planted | None) -> Plan:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from blackstart.excuses import Excuse
 from reports.checkers.evidence import FINDINGS_MAX, History, faults_with_evidence
 from reports.phrases import counted, shortened
 from reports.rundir import CheckResult, DamageEntry, Finding, RunDir, read_ledger
@@ -47,7 +48,11 @@ def check(entries: list[DamageEntry], *, planned: bool, faults: Sequence[str] = 
         return CheckResult(name=NAME, result="unknown", looked_at=len(entries), why=f"{tally}: {doubt}")
     times = [entry.found_s - entry.injected_s for entry in live if entry.found_s is not None]
     slowest = f", the slowest after {max(times):.1f} s" if times else ""
-    return CheckResult(name=NAME, result="ok", looked_at=len(entries), why=tally + slowest)
+    excused = []
+    if undetected := [entry.id for entry in gone if entry.found_s is None]:
+        what = f"{counted(len(undetected), 'corruption was', 'corruptions were')} overwritten undetected"
+        excused.append(Excuse.REWRITTEN_DAMAGE.of(f"{what}: {shortened(undetected)}"))
+    return CheckResult(name=NAME, result="ok", looked_at=len(entries), why=tally + slowest, excused=excused)
 
 
 def _doubt(entries: list[DamageEntry], faults: Sequence[str]) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
+from blackstart.excuses import Excuse
 from reports.checkers.evidence import FINDINGS_MAX
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding, Leftovers
@@ -42,13 +43,13 @@ def check(leftovers: Leftovers | None) -> CheckResult:
         )
     if doubts:
         return CheckResult(name=NAME, result="unknown", looked_at=looked_at, why=doubts[0])
-    return CheckResult(
-        name=NAME,
-        result="ok",
-        looked_at=looked_at,
-        why=f"nothing of this run is left among {', '.join(sorted(leftovers.after))}"
-        + ("; the container engine keeps an empty network of ours until it restarts" if leftovers.kept else ""),
-    )
+    why = f"nothing of this run is left among {', '.join(sorted(leftovers.after))}"
+    excused = []
+    if leftovers.kept:
+        kept = "the container engine keeps an empty network of ours until it restarts"
+        why += f"; {kept}"
+        excused.append(Excuse.KEPT_NETWORK.of(kept))
+    return CheckResult(name=NAME, result="ok", looked_at=looked_at, why=why, excused=excused)
 
 
 def _finding(kind: str, thing: str, fate: str) -> Finding:

@@ -22,7 +22,7 @@ from typing import NamedTuple
 import msgspec
 
 from cluster.core.keys import encode_hash
-from reports.metrics import ANSWERS_ONLY, is_good
+from reports.metrics import ANSWERS_ONLY, is_good, write_gaps
 from reports.rundir import Chain, Event, FaultRecord, Operation, Recovery, Step
 from reports.rundir.history import CHANGES, TRANSACTIONS
 
@@ -297,6 +297,21 @@ def _back(stopped: RunSpan, begin: float) -> Step:
     """How long writes took to come back, counted from when they stopped."""
     step = _again(stopped.end, stopped.begin)
     return step if step == NEVER else msgspec.structs.replace(step, lost_s=round(max(0.0, stopped.begin - begin), 3))
+
+
+def write_outages(
+    events: Sequence[Event], load: Sequence[Operation], start_ns: int, slices: int
+) -> list[tuple[float, float]]:
+    """Every time without an acknowledged write, whatever its cause: by partition, or where the run recorded none, by
+    slice of the key space. One that never ended lasts until the last scheduled write."""
+    found = _partitions(events, load, start_ns, places(events)).values()
+    if not any(partition.due for partition in found):
+        return write_gaps(load, start_ns, slices)
+    outages = []
+    for partition in found:
+        for begin, end in partition.stopped:
+            outages.append((begin, partition.due[-1] if end == math.inf else end))
+    return outages
 
 
 # --- what the run recorded --------------------------------------------------------------------------------------------

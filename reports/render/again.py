@@ -29,6 +29,8 @@ def play_again(run: RunDir, plan: Plan) -> str:
     elif plan.runtime:
         words += ["--runtime", plan.runtime]
     words += ["--plant", plan.plant] if plan.plant else []
+    for label in plan.extra.get("accepted", ()):
+        words += ["--accept", label]
     return f"{program()} {shlex.join(words)}"
 
 

@@ -7,6 +7,7 @@ verdict. A verdict that no case explains (an unconfirmed fault, a person's inter
 from __future__ import annotations
 
 import re
+from typing import NamedTuple
 from xml.etree import ElementTree as Xml
 
 from reports.rundir import Verdict
@@ -14,26 +15,38 @@ from reports.rundir import Verdict
 _FORBIDDEN = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
+class Case(NamedTuple):
+    group: str
+    name: str
+    result: str
+    why: str
+    seconds: float
+    evidence: str
+
+
 def junit(verdict: Verdict) -> bytes:
     """Render a verdict as JUnit XML (UTF-8, with declaration), with one test case per check and expectation."""
     verdict = verdict.for_display()
     cases = [
-        ("checks", check.name, check.result, check.why, check.seconds, _evidence(check.findings))
+        Case("checks", check.name, check.result, check.why, check.seconds, _evidence(check.findings))
         for check in verdict.checks
     ]
     cases += [
-        ("promises", promise.name, promise.result, promise.why or promise.measured, 0.0, "")
+        Case("promises", promise.name, promise.result, promise.why or promise.measured, 0.0, "")
         for promise in verdict.expect
     ]
-    if verdict.verdict != "passed" and not any(case[2] in ("failed", "unknown") for case in cases):
-        cases.append(("run", verdict.verdict, "unknown", "; ".join(verdict.why), 0.0, ""))
+    if verdict.verdict == "passed":
+        # Whatever is unknown then, the user has accepted.
+        cases = [_accepted(case) for case in cases]
+    elif not any(case.result in ("failed", "unknown") for case in cases):
+        cases.append(Case("run", verdict.verdict, "unknown", "; ".join(verdict.why), 0.0, ""))
     suite = Xml.Element(
         "testsuite",
         name=_clean(verdict.playbook or "run"),
         tests=str(len(cases)),
-        failures=str(sum(1 for c in cases if c[2] == "failed")),
-        errors=str(sum(1 for c in cases if c[2] == "unknown")),
-        skipped=str(sum(1 for c in cases if c[2] == "skipped")),
+        failures=str(sum(1 for c in cases if c.result == "failed")),
+        errors=str(sum(1 for c in cases if c.result == "unknown")),
+        skipped=str(sum(1 for c in cases if c.result == "skipped")),
         time=f"{verdict.seconds:.3f}",
     )
     if verdict.started:
@@ -52,6 +65,12 @@ def junit(verdict: Verdict) -> bytes:
     root.append(suite)
     Xml.indent(root)
     return bytes(Xml.tostring(root, encoding="utf-8", xml_declaration=True)) + b"\n"
+
+
+def _accepted(case: Case) -> Case:
+    if case.result != "unknown":
+        return case
+    return case._replace(result="skipped", why=f"accepted: {case.why}")
 
 
 def _evidence(findings: list[dict[str, object]]) -> str:

@@ -112,7 +112,7 @@ VERDICT_WORDS = {
     "failed": "Failed",
     "aborted": "Aborted",
     "interrupted": "Interrupted",
-    "invalid": "Invalid: proves nothing",
+    "invalid": "Invalid",
 }
 
 

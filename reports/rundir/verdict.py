@@ -9,12 +9,14 @@ from typing import Any, Literal
 
 import msgspec
 
-from blackstart.claims import EXIT_CODES, Word
+from blackstart.claims import EXIT_CODES, Claim, State, Word
 from blackstart.excuses import Excused
 from reports.rundir.ledger import DamageEntry
 from reports.rundir.records import CHECKS
 
 Result = Literal["ok", "failed", "unknown", "skipped"]
+STATES: dict[Result, State] = {"ok": "held", "failed": "refuted", "unknown": "untested", "skipped": "untested"}
+"""What each result of a check says of its claim."""
 
 SCHEMA = 1
 
@@ -240,6 +242,8 @@ class Verdict(msgspec.Struct, kw_only=True, frozen=True):
     elections: list[Election] | None = None
     """Changes of leaders, by time; None where the nodes did not say why."""
     replacements: list[Replacement] = []
+    claims: list[Claim] = []
+    """What the verdict was decided on; empty in verdicts that older releases stored."""
 
     @property
     def exit_code(self) -> int:

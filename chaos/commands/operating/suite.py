@@ -18,6 +18,7 @@ import yaml
 from blackstart.errors import ExitCode, InputError
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.cluster.up import wait_serving
+from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
 from chaos.commands.ownership import ForceOption
 from chaos.commands.progress import working
@@ -53,6 +54,7 @@ def suite(
     values: Annotated[
         list[str] | None, typer.Option("--set", metavar="NAME=VALUE", help="A value for ${NAME}; repeatable.")
     ] = None,
+    accept: AcceptOption = None,
     keep_going: Annotated[bool, typer.Option("--keep-going", help="Continue if a game day does not pass.")] = False,
     every: Annotated[str | None, typer.Option(help="Start a new round at this interval, such as 2h.")] = None,
     rounds: Annotated[
@@ -73,7 +75,8 @@ def suite(
         raise InputError(f"--every: {error}") from None
     if out.exists() and not out.is_dir():
         raise InputError(f"--out {out} is a file", hint="Give a directory.")
-    it = Suite(listed(playbooks), environment, seed, values or [], Hours.of(hours) if hours else None, keep_going)
+    working_hours = Hours.of(hours) if hours else None
+    it = Suite(listed(playbooks), environment, seed, values or [], working_hours, keep_going, accept or ())
     plans = it.check()
     if dry:
         for prepared in plans:
@@ -128,6 +131,7 @@ class Suite:
     values: Sequence[str]
     hours: Hours | None
     keep_going: bool
+    accepted: Sequence[str] = ()
 
     def check(self) -> list[Prepared]:
         """Plan all playbooks; raises if any is invalid."""
@@ -182,7 +186,9 @@ class Suite:
                 prepared = environment.prepare(str(path), self.seed, self.values, shared=True)
             prepared = self._until_closing(prepared)
             show_plan(prepared, console())
-            options = RunOptions(runtime=environment.runtime, out=directory, cluster=environment.cluster)
+            options = RunOptions(
+                runtime=environment.runtime, out=directory, cluster=environment.cluster, accepted=self.accepted
+            )
             game, verdict = play(prepared, options, console(), None, no_human=True)
         except InputError as error:
             return Played(path.stem, "refused", str(error), ExitCode.INPUT, interrupted=isinstance(error, LockedOut))

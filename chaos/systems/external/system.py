@@ -22,6 +22,7 @@ from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.prepare import Prepared
+from chaos.systems.external.aftermath import recovered, still_failing
 from chaos.systems.external.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.external.load import CustomLoad
 from chaos.systems.external.locks import occupied, refuse_taken
@@ -30,41 +31,13 @@ from chaos.systems.external.promises import history_checks, promises_of
 from chaos.systems.external.resolve import ResolvedTargets, system_on
 from cluster.runtime import engine
 from cluster.runtime.claims import GAME_DAY
-from reports.phrases import every
-from reports.rundir import CHECKS, CheckResult, Leftovers, RunDir, read_events, read_history
+from reports.rundir import CHECKS, CheckResult, Leftovers, read_events, read_history
 
 FIRST_ANSWERS_S = 3.0
 HEALTHY_S = 30.0
-RECOVERED = "recovered"
 OUTSIDE = "Load and probes came from the controller's machine, which no partition cuts off."
 IN_ZONES = "Load and canaries ran in each zone. Probes came from the controller, which no partition cuts off."
 ONE_MACHINE = "All containers ran on one machine: they shared its kernel, its clocks, its disk and its processor."
-
-
-def recovered(health: TargetHealth) -> CheckResult:
-    """Check that every node is healthy at the end of the run, except those whose files a fault damaged."""
-    result = partial(CheckResult, name=RECOVERED, looked_at=len(health.roles))
-    if missing := health.missing():
-        why = f"not healthy at the end: {'; '.join(missing)}"
-        return result(result="failed", findings=[{"what": it} for it in missing], found=len(missing), why=why)
-    down = ", ".join(name for name, trouble in health.trouble.items() if trouble)
-    but = f", except {down}, whose files were damaged" if down else ""
-    unchecked, nodes = health.unchecked(), every(len(health.roles), "node is", "nodes are")
-    if not unchecked:
-        return result(result="ok", why=f"{nodes} healthy at the end{but}")
-    if len(unchecked) == len(health.roles):  # Blackstart has started them itself, so that they run proves nothing
-        return result(result="skipped", why=f"{nodes} running at the end{but}, and none has a health check")
-    known = f"nothing more is known of {', '.join(unchecked)} (no health check), and the others are healthy"
-    return result(result="ok", why=f"{nodes} running at the end{but}; {known}")
-
-
-def still_failing(run: RunDir) -> str | None:
-    """A message if no request succeeded after the last fault. A health check can pass while the service hangs."""
-    ended = [it["boot"] for it in read_events(run.events)[0] if it["event"] == "fault" and it["state"] == "healing"]
-    since = [it.outcome for it in read_history(run.history)[0] if it.ended_ns > ended[-1] * 1e9] if ended else []
-    if not since or "ok" in since:
-        return None
-    return "no request succeeded after the last fault; if the system only recovers slowly, raise report.after"
 
 
 class ExternalSystem(InstrumentedSystem):
@@ -174,8 +147,9 @@ class ExternalSystem(InstrumentedSystem):
         if self._health is None or self._load is None or self.stop.hurry.is_set():
             return []
         in_vain = self._load.in_vain()
-        if not in_vain and not self._health.damaged and not self.stop.requested:
-            in_vain = still_failing(self.records.run)
+        if not in_vain and not self.stop.requested:
+            run = self.records.run
+            in_vain = still_failing(read_events(run.events)[0], read_history(run.history)[0], self._health.damaged)
         return [
             recovered(self._health),
             *([CheckResult(name="load", result="unknown", why=in_vain)] if in_vain else []),

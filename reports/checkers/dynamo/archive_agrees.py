@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from blackstart.excuses import Excuse
 from reports.checkers.dynamo.replicas_agree import missing_partitions, missing_replicas, planned_partitions
 from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.dynamo.keys import key_in_words
@@ -60,7 +61,10 @@ def check(scrub: Scrub | None, *, expected: bool, planned: Mapping[str, int] | N
     groups = sum(1 for group in scrub.groups if group.reference is not None)
     why = f"{counted(groups, 'partition')} rebuilt from {counted(looked_at, 'segment')}: "
     why += "identical to the replicas"
-    return CheckResult(name=NAME, result="ok", looked_at=looked_at, why="; ".join([why, *notes[:3]]))
+    excused = [Excuse.ARCHIVE_IMAGE.of(note) for note in notes[:FINDINGS_MAX]]
+    # A partition that was rebuilt from an image alone has no segment, and was compared all the same.
+    looked_at = max(looked_at, groups)
+    return CheckResult(name=NAME, result="ok", looked_at=looked_at, why="; ".join([why, *notes[:3]]), excused=excused)
 
 
 def _told(event: dict[str, Any]) -> Finding:

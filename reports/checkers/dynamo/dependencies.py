@@ -12,9 +12,12 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
+from blackstart.excuses import Excuse, Excused
 from reports.checkers.evidence import History, conclude, describe, faults_with_evidence, finding
 from reports.metrics import fault_records, is_good, load_operations
 from reports.phrases import counted
@@ -70,15 +73,17 @@ def check(run: RunDir, history: History) -> CheckResult:
     recorded = {event.get("name") for event in events if event.get("event") == "fault"}
     unrecorded = [fault.name for fault in faults_with_evidence(run) if fault.name not in recorded]
     doubts += [f"the timeline has no event for '{name}'" for name in unrecorded]
+    excused = list(_excused_by_other_faults(windows, calm, outages))
     if len(suspected) > len(failed):
         doubts.append(TIMED_OUT)
+        excused.append(Excuse.BUSY_HOST.of(f"{NAME}: {suspected[0]['what']}"))
     if not lookups:
         doubts.append("MemDS left no record of its look-ups")
     if not said:
         doubts.append("no window had enough plain requests and no fault of storage nodes")
     elif not served and _tests_stability(outages):
         doubts.append("no request to a warm router was served during a fault of services")
-    return conclude(
+    result = conclude(
         NAME,
         history,
         sum(map(len, calm.values())),
@@ -87,6 +92,35 @@ def check(run: RunDir, history: History) -> CheckResult:
         fine="; ".join(said),
         bad=lambda n: f"{counted(n, 'finding')}: {(findings + failed)[0]['what']}",
     )
+    return replace(result, excused=excused)
+
+
+def _excused_by_other_faults(
+    windows: dict[int, list[Operation]], calm: dict[int, list[Operation]], outages: Sequence[Outage]
+) -> Iterator[Excused]:
+    """The failed requests that static stability leaves to a fault of storage nodes or routers."""
+    failed = 0
+    for window, sent in sorted(windows.items())[1:-1]:
+        if not (away := _away(outages, window)):
+            continue
+        if window in calm:
+            cold = _cold_zones(outages, away, window)
+            sent = [operation for operation in sent if operation.az in cold]
+        failed += sum(not is_good(operation) for operation in sent)
+    if failed:
+        what = f"{counted(failed, 'request')} failed while a service was away, but storage nodes or routers were, too"
+        yield Excuse.OTHER_FAULT.of(what)
+
+
+def _away(outages: Sequence[Outage], window: int) -> list[Outage]:
+    return [outage for outage in outages if outage.role in SERVICES and outage.touches(window)]
+
+
+def _cold_zones(outages: Sequence[Outage], away: Sequence[Outage], window: int) -> set[str]:
+    """The zones whose routers had a fault since the services went ``away``, and so may have lost their caches."""
+    since_s, until_s = min(outage.begin_s for outage in away) - AFTERMATH_S, (window + 2) * WINDOW_S
+    routers = [outage for outage in outages if outage.role == "router"]
+    return {outage.az for outage in routers if since_s < outage.end_s and outage.begin_s < until_s}
 
 
 def _outages(events: Iterable[Event], plan: Plan) -> list[Outage]:
@@ -149,11 +183,9 @@ def _static_stability(
     """Check that warm routers kept serving while a dependency was down; return the served count and the findings."""
     served, findings = 0, []
     for window, sent in windows.items():
-        away = [outage for outage in outages if outage.role in SERVICES and outage.touches(window)]
-        if not away:
+        if not (away := _away(outages, window)):
             continue
-        since_s, until_s = min(outage.begin_s for outage in away) - AFTERMATH_S, (window + 2) * WINDOW_S
-        cold = {o.az for o in outages if o.role == "router" and since_s < o.end_s and o.begin_s < until_s}
+        cold = _cold_zones(outages, away, window)
         warm = [operation for operation in sent if operation.az not in cold]
         bad = [operation for operation in warm if not is_good(operation)]
         served += len(warm) - len(bad)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 
+from blackstart.excuses import Excuse, Excused
 from cluster.core.paxos import causes
 from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.dynamo.deployments import Story, stories
@@ -51,11 +52,22 @@ def check(run: RunDir, history: History) -> CheckResult:
     doubts += [history.damage()] if history.problems else []
     doubts += [] if any(run.nodes.glob("*.jsonl")) else ["the nodes left no record of their elections"]
     doubts += [f"'{story.name}' {text}" for story in over for text in _gaps(story, planned[story.name])]
-    if any(any(_felt(story, planned[story.name], events, elected, HostPressure())) for story in over):
+    excused = [excuse for story in over for excuse in _excused(story, planned[story.name], events, elected)]
+    if any(excuse.excuse == Excuse.BUSY_HOST.id for excuse in excused):
         doubts.append(TIMED_OUT)
     if doubts:
-        return CheckResult(name=NAME, result="unknown", looked_at=len(told), why="; ".join(doubts))
-    return CheckResult(name=NAME, result="ok", looked_at=len(told), why="; ".join(map(_summary, told)))
+        return CheckResult(name=NAME, result="unknown", looked_at=len(told), why="; ".join(doubts), excused=excused)
+    return CheckResult(name=NAME, result="ok", looked_at=len(told), why="; ".join(map(_summary, told)), excused=excused)
+
+
+def _excused(
+    story: Story, action: PlannedFault, events: Sequence[Event], elected: Sequence[Event]
+) -> Iterator[Excused]:
+    """The harm that would count against a deployment without findings on a quiet host, or else without other faults."""
+    if on_a_quiet_host := next(_felt(story, action, events, elected, HostPressure()), ""):
+        yield Excuse.BUSY_HOST.of(f"'{story.name}' {on_a_quiet_host}")
+    elif alone := next(_felt(story, action, (), elected, HostPressure()), ""):
+        yield Excuse.OTHER_FAULT.of(f"'{story.name}' {alone}, around another fault")
 
 
 def _summary(story: Story) -> str:

@@ -11,7 +11,11 @@ from __future__ import annotations
 import math
 from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 
+from msgspec.structs import replace
+
+from blackstart.excuses import Excuse
 from reports.checkers.dynamo.stream import unrecorded
 from reports.checkers.evidence import History, conclude, describe, finding, item_text
 from reports.phrases import counted, listed
@@ -44,16 +48,23 @@ def check(
     doubts += [] if read.regions else ["no region was read"]
     loaded = {key: found for (table, key), found in history.by_item.items() if table == read.table}
     findings: list[Finding] = []
+    skew_ns = SKEW_S * 1e9 if clocks_agree else math.inf
+    reordered = 0
     for key in sorted({*loaded, *(key for items in held.values() for key in items)}):
         ends = {region: items.get(key) for region, items in held.items()}
         if len(set(ends.values())) > 1:
             findings.append(_unequal(read, key, ends))
         elif key in loaded and not doubts:
-            item = _Item(loaded[key], SKEW_S * 1e9 if clocks_agree else math.inf, history.start_ns)
-            findings += [*item.wrong_end(*set(ends.values())), *item.wrong_sights()][:1]
+            (end,) = set(ends.values())
+            if _Item(loaded[key], 0.0, history.start_ns).first_wrong(end) is None:
+                continue
+            if wrong := _Item(loaded[key], skew_ns, history.start_ns).first_wrong(end):
+                findings.append(wrong)
+            else:
+                reordered += 1
     writes = sum(each.is_write and each.outcome == "ok" for found in loaded.values() for each in found)
     doubts += unrecorded(history, read.table, (key for items in held.values() for key in items))
-    return conclude(
+    result = conclude(
         NAME,
         history,
         writes,
@@ -63,6 +74,10 @@ def check(
         f"{counted(len(loaded), 'item', 'items')}",
         bad=lambda n: f"the regions are wrong about {counted(n, 'item', 'items')}: {findings[0]['what']}",
     )
+    if not reordered:
+        return result
+    what = f"an earlier write won over a later one on {counted(reordered, 'item')}"
+    return replace(result, excused=[Excuse.CLOCK_SKEW.of(what)])
 
 
 def _unequal(read: RegionItems, key: str, ends: Mapping[str, str | None]) -> Finding:
@@ -93,6 +108,10 @@ class _Item:
         seen_ns = self._seen_ns.get(value, math.inf) if value is not None else math.inf
         rivals = (each for each in self._by_value.get(value, ()) if each.invoked_ns < before_ns)
         return all(min(each.ended_ns, seen_ns) + self._skew_ns < winner.invoked_ns for each in rivals)
+
+    def first_wrong(self, end: str | None) -> Finding | None:
+        """The first violation, if the item ends with the value ``end``."""
+        return next(chain(self.wrong_end(end), self.wrong_sights()), None)
 
     def wrong_end(self, value: str | None) -> Iterator[Finding]:
         if value is not None and value not in self._by_value:

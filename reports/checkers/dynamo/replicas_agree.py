@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from msgspec.structs import replace
+
+from blackstart.excuses import Excuse
 from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.dynamo.keys import key_in_words
-from reports.phrases import counted
+from reports.phrases import counted, shortened
 from reports.rundir import (
     CheckResult,
     Finding,
@@ -31,9 +34,21 @@ FAILING_WRITES = ("disk-error", "disk-full", "disk-read-only")
 def check_run(run: RunDir, history: History) -> CheckResult:
     damaged = frozenset(entry.node for entry in read_ledger(run.ledger))
     scrub, events = run.read_scrub(), read_events(run.events)[0]
-    excused = damaged.union(*(it.get("targets", ()) for it in events if it.get("fault_kind") in FAILING_WRITES))
-    disks = [disk for disk in scrub.disks if disk.node not in excused] if scrub else []
-    return check(scrub, damaged, planned_partitions(run.read_plan()), disks)
+    struck = damaged.union(*(event.get("targets", ()) for event in events if event.get("fault_kind") in FAILING_WRITES))
+    disks = [disk for disk in scrub.disks if disk.node not in struck] if scrub else []
+    result = check(scrub, damaged, planned_partitions(run.read_plan()), disks)
+    if scrub is None:
+        return result
+    return replace(result, excused=[Excuse.DAMAGED_DISK.of(what) for what in _explained(scrub, damaged, struck)])
+
+
+def _explained(scrub: Scrub, damaged: frozenset[str], struck: frozenset[str]) -> Iterator[str]:
+    """What would be findings, had no fault ``damaged`` the nodes' files or ``struck`` their disks."""
+    if bad := [disk.node for disk in scrub.disks if disk.node in struck and (disk.bad or disk.error)]:
+        yield f"the scrub found damage on {shortened(bad)}"
+    differences = [event for event in scrub.background if _unexplained(event, frozenset())]
+    if explained := sum(not _unexplained(event, damaged) for event in differences):
+        yield f"a replica on a damaged disk differed from its peers {counted(explained, 'time')} during the run"
 
 
 def planned_partitions(plan: Plan) -> dict[str, int]:

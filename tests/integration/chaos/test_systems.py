@@ -6,8 +6,6 @@ import threading
 import pytest
 
 from chaos.commands.operating.environment import Environment
-from chaos.systems.external.system import still_failing
-from reports.rundir import HistoryWriter, RunDir
 from tests.helpers.places import DOCS
 from tests.helpers.platform.systems import keeps_the_contract, play
 
@@ -93,16 +91,3 @@ def test_a_set_up_that_hangs_can_be_interrupted(tmp_path, example, monkeypatch):
     game, verdict = play(example, tmp_path, "two", lambda game, _: games.append(game))
     over.set()
     assert (verdict.verdict, running(game)) == ("interrupted", [])
-
-
-@pytest.mark.parametrize("outcome", ["ok", "fail", None])
-def test_a_load_must_succeed_again_after_the_last_fault(tmp_path, outcome):
-    run = RunDir.create(tmp_path, "day", 1)
-    run.events.write_text('{"t": 5, "boot": 5, "wall": 5, "event": "fault", "state": "healing"}\n')
-    history = HistoryWriter(run.history / "load.log", "load")
-    for second, result in ((1, "ok"), (6, outcome)):
-        number = history.invoke("get", "load", "k", None, az="a", t_ns=second * 10**9)
-        if result:
-            history.complete(number, result, t_ns=second * 10**9 + 1)
-    history.close()
-    assert bool(still_failing(run)) == (outcome != "ok")

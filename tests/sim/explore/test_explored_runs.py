@@ -6,13 +6,10 @@ import json
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import pytest
 
 from chaos.cli import run as cli
 from chaos.engine.records import resolved_playbook
-from chaos.explore.play import Finding
-from chaos.explore.recorded import with_finding
 from chaos.explore.scenario import LEADER, Action, Scenario, to_yaml
 from chaos.planning.prepare import prepare
 from reports.judge import gather, judge
@@ -49,11 +46,9 @@ def test_a_saved_scenario_passes_with_a_report(tmp_path: Path, saved: Path, caps
 def test_with_its_plant_it_fails_the_same_way(tmp_path: Path, saved: Path, capsys: pytest.CaptureFixture[str]) -> None:
     verdict, run, code = played(tmp_path, capsys, saved, "--plant", "answers-at-once")
     assert (code, verdict["verdict"], verdict["plant"]) == (1, "failed", "answers-at-once")
-    assert verdict["why"][0].startswith("explored: leases-exclusive")
+    assert "a property that the explorer checks was broken" in verdict["why"][0]
     assert "readers can get old values" in verdict["why"][1]
-    unsure = msgspec.structs.replace(run.read_verdict(), verdict="invalid", why=["This run proves nothing either way."])
-    failed = with_finding(unsure, Finding("leases-exclusive", "two at once", 1.0))
-    assert (failed.verdict, len(failed.why)) == ("failed", 2), "it cannot fail and prove nothing at once"
+    assert any(why.startswith("explored: leases-exclusive") for why in verdict["why"])
     assert "<svg" in (run.path / "messages.svg").read_text()
 
 

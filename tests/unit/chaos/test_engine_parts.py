@@ -485,6 +485,7 @@ def test_the_catalogue_of_plants(tmp_path: Path) -> None:
         find_plant("loose", tmp_path)
 
 
+@pytest.mark.excuse("kept-network")
 def test_an_empty_network_that_the_engine_keeps_is_set_apart_from_what_we_left() -> None:
     after = {
         "links": ["bs7ec001 master -"],

@@ -16,9 +16,9 @@ from chaos.engine.system import About, RunOptions
 from chaos.explore.scenario import Scenario, to_yaml
 from chaos.planning.prepare import Prepared, prepare
 from cluster.topology import DIRECTORY
-from reports import wording
 from reports.render import again
-from reports.rundir import Expectation, Plan, RunDir, Verdict
+from reports.rundir import Expectation, Plan, RunDir
+from tests.helpers.verdicts import verdict_on
 
 MINE = """\
 title: costs $${MONEY}, in ${ZONE:-b}
@@ -99,6 +99,5 @@ def test_a_scenario_is_known_however_it_was_saved(tmp_path: Path, capsys: pytest
 )
 def test_a_wrong_expectation_about_alarms_does_not_blame_the_database(name: str, why: str, told: str) -> None:
     promise: Any = Expectation(name=name, expected="", measured="", result="failed", why=why)
-    verdict = Verdict(verdict="failed", playbook="x", runtime="docker", seed=1, expect=[promise])
-    wanted = f"The alarms were not as the playbook expects: with no fault injected, {told}."
-    assert wording.headline(verdict, Plan(playbook="x"), []) == wanted
+    wanted = f"The check of the alarms failed: with no fault injected, {told}."
+    assert verdict_on(Plan(playbook="x"), expect=[promise]).why[0] == wanted

@@ -30,7 +30,8 @@ def shop_run(out, routes=("GET /", "GET /products")):
     fault = {"event": "fault", "name": "freeze", "fault_kind": "pause", "targets": ["db"]}
     states = {"injected": 4, "confirmed": 4, "healed": 6}
     run.events.write_text("".join(json.dumps(fault | {"state": state, "t": t}) + "\n" for state, t in states.items()))
-    conclude(run, ended="completed", also=[CheckResult(name="recovered", result="ok", why="all nodes are healthy")])
+    recovered = CheckResult(name="recovered", result="ok", looked_at=2, why="all nodes are healthy")
+    conclude(run, ended="completed", also=[recovered])
     return run
 
 

@@ -2,14 +2,14 @@
 
 import msgspec
 
-from reports import metrics, wording
-from reports.judge import decide
-from reports.rundir import Availability, CheckResult, Expectation, FaultRecord, LoadSummary, Plan, Verdict
+from reports import metrics
+from reports.rundir import Availability, CheckResult, Expectation, FaultRecord, LoadSummary, Plan
 from tests.helpers.report_synth import operation
+from tests.helpers.verdicts import verdict_on
 
 SHOP = Plan(playbook="shop", extra={"targets": "shop.yaml", "availability_probes": ["edge"]})
 CRASH = FaultRecord(name="f", kind="pause", targets=["web"], injected_s=1.0, healed_s=3.0, effect="confirmed")
-CLEAN = CheckResult(name="leftovers", result="ok")
+CLEAN = CheckResult(name="leftovers", result="ok", looked_at=5)
 EDGES = [
     Expectation(name=f"steady state: up ({when})", expected="", measured="", result="ok")
     for when in ("before", "after")
@@ -18,10 +18,7 @@ EDGES = [
 
 def headline(plan, during_faults, *checks):
     availability = Availability(during_faults=during_faults)
-    verdict = Verdict(
-        verdict="passed", faults=[CRASH], checks=[CLEAN, *checks], expect=EDGES, availability=availability
-    )
-    return wording.headline(verdict, plan, [])
+    return verdict_on(plan, faults=[CRASH], checks=[CLEAN, *checks], expect=EDGES, availability=availability).why[0]
 
 
 def test_with_edge_probes_only_it_names_them_and_the_requests_that_failed_unjudged():
@@ -39,17 +36,15 @@ def test_what_was_checked_is_not_called_unchecked():
 
 
 def test_an_outage_that_requests_merely_waited_out_is_named():
-    verdict = Verdict(verdict="passed", expect=EDGES, load=LoadSummary(max_ms=7000.0))
-    assert wording.headline(verdict, SHOP, []).endswith("The slowest request took 7.0 s.")
+    verdict = verdict_on(SHOP, expect=EDGES, load=LoadSummary(max_ms=7000.0))
+    assert verdict.why[0].endswith("The slowest request took 7.0 s.")
 
 
 def test_a_run_that_checks_nothing_of_the_system_is_invalid():
-    def verdict(*expect):
-        return decide(SHOP, [CLEAN], expect, [CRASH], LoadSummary(), "completed", "")
-
-    assert verdict(*EDGES) == ("passed", [])
-    assert verdict()[0] == "invalid"
-    assert "nothing about the system was checked" in verdict()[1][0]
+    assert verdict_on(SHOP, checks=[CLEAN], expect=EDGES, faults=[CRASH]).verdict == "passed"
+    verdict = verdict_on(SHOP, checks=[CLEAN], faults=[CRASH])
+    assert verdict.verdict == "invalid"
+    assert "nothing about the system was checked" in verdict.why[0]
 
 
 def test_only_requests_that_were_due_during_a_fault_count_for_it():

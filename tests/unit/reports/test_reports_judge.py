@@ -13,7 +13,7 @@ import pytest
 from reports import expectations, metrics, wording
 from reports.conclude import conclude
 from reports.expectations import Measurements
-from reports.judge import decide, gather, judge
+from reports.judge import gather, judge
 from reports.phrases import percent
 from reports.render.charts import nice_ceiling
 from reports.render.junit import junit
@@ -33,6 +33,7 @@ from reports.rundir import (
 )
 from tests.helpers.report_runs import FAULT, HEAL, S, Shape, make_run
 from tests.helpers.report_synth import operation
+from tests.helpers.verdicts import verdict_on
 
 PLAN = Plan(playbook="p", load=LoadPlan(floor=100.0))
 GOOD_LOAD = LoadSummary(operations=1000, offered_per_second=120.0)
@@ -40,7 +41,7 @@ CONFIRMED = FaultRecord(name="f", kind="power-off", targets=["n"], injected_s=1.
 
 
 def check(result: str) -> CheckResult:
-    return CheckResult(name="durability", result=result, why="because")  # type: ignore[arg-type]
+    return CheckResult(name="durability", result=result, why="because", looked_at=1)  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(
@@ -69,9 +70,9 @@ def test_rules(result: str, promise: str, effect: str, offered: float, ended: st
     expect = [Expectation(name="p", expected="", measured="", result=promise, why="so")]  # type: ignore[arg-type]
     fault = msgspec.structs.replace(CONFIRMED, effect=effect)  # type: ignore[arg-type]
     load = msgspec.structs.replace(GOOD_LOAD, offered_per_second=offered)
-    decided, reasons = decide(PLAN, [check(result)], expect, [fault], load, ended, "reason")
-    assert decided == verdict
-    assert bool(reasons) == (verdict != "passed")
+    decided = verdict_on(PLAN, "reason", checks=[check(result)], expect=expect, faults=[fault], load=load, ended=ended)
+    assert decided.verdict == verdict
+    assert bool(decided.why[1:]) == (verdict != "passed")
 
 
 def test_faults_that_overlap_each_have_their_own_recovery() -> None:
@@ -99,12 +100,12 @@ def test_faults_that_overlap_each_have_their_own_recovery() -> None:
 def test_what_made_the_platform_fail_comes_before_what_follows_from_it() -> None:
     doubt = Expectation(name="alarm", expected="", measured="", result="unknown", why="no fault was injected")
     planned = msgspec.structs.replace(CONFIRMED, effect="planned")
-    args = ([check("ok")], [doubt], [planned], LoadSummary(), "error", "no space left")
-    verdict, reasons = decide(PLAN, *args)
-    assert (verdict, reasons[0]) == ("invalid", "the platform failed: no space left")
-    verdict, reasons = decide(PLAN, [check("failed")], *args[1:])
-    assert (verdict, reasons[0]) == ("failed", "durability: because")
-    assert "the platform failed: no space left" in reasons
+    results = {"expect": [doubt], "faults": [planned], "ended": "error"}
+    verdict = verdict_on(PLAN, "no space left", checks=[check("ok")], **results)
+    assert (verdict.verdict, verdict.why[1]) == ("invalid", "the platform failed: no space left")
+    verdict = verdict_on(PLAN, "no space left", checks=[check("failed")], **results)
+    assert (verdict.verdict, verdict.why[1]) == ("failed", "durability: because")
+    assert "the platform failed: no space left" in verdict.why
 
 
 @pytest.mark.parametrize("ended", ["interrupted", "aborted"])
@@ -127,10 +128,7 @@ def test_what_was_broken_is_told_in_words() -> None:
         for name in ("data.lost", "recovery.writes (x)", "recovery.redundancy (x)", "alarm a fires", "alarm b clears")
     ]
     lost = CheckResult(name="durability", result="failed", found=3)
-    draft = Verdict(
-        verdict="failed", playbook="p", runtime="docker", seed=1, checks=[lost, check("ok")], expect=promises
-    )
-    assert wording.headline(draft, PLAN, []) == (
+    assert verdict_on(PLAN, checks=[lost], expect=promises, load=LoadSummary(offered_per_second=120.0)).why[0] == (
         "The database failed: with no fault injected, 3 acknowledged writes were lost, "
         "writes were refused for longer than expected, writes were not on three disks again in the expected time "
         "and alarms did not fire, clear or stay quiet as expected."
@@ -139,13 +137,12 @@ def test_what_was_broken_is_told_in_words() -> None:
 
 def test_the_headline_claims_no_load_that_was_never_sent() -> None:
     load = LoadSummary(operations=20_000, skipped=10_000, offered_per_second=3000.0)
-    draft = Verdict(verdict="passed", playbook="p", runtime="docker", seed=1, load=load)
-    assert "under a load of 2,000 requests a second" in wording.headline(draft, PLAN, [])
+    assert "under a load of 2,000 requests a second" in verdict_on(PLAN, checks=[check("ok")], load=load).why[0]
 
 
 def test_arrivals_never_sent_prove_nothing() -> None:
     load = msgspec.structs.replace(GOOD_LOAD, skipped=1001)
-    assert decide(PLAN, [check("ok")], [], [CONFIRMED], load, "completed", "")[0] == "invalid"
+    assert verdict_on(PLAN, checks=[check("ok")], faults=[CONFIRMED], load=load).verdict == "invalid"
 
 
 @pytest.mark.long
@@ -175,8 +172,8 @@ def test_a_whole_run_passes_and_its_figures_are_right(tmp_path: Path) -> None:
         (Shape(rate=60, stale=1), "failed", "wrong answers"),
         (Shape(rate=60, replica_differs=True), "failed", "replicas of the same data differ"),
         (Shape(rate=60, leftover=True), "failed", "The run failed"),
-        (Shape(rate=60, confirmed=False), "invalid", "proves nothing"),
-        (Shape(rate=60, ended="interrupted"), "interrupted", "A person interrupted"),
+        (Shape(rate=60, confirmed=False), "invalid", "was not fully tested: the effect of the fault"),
+        (Shape(rate=60, ended="interrupted"), "interrupted", "The run was interrupted"),
         (Shape(rate=60, ended="aborted"), "aborted", "The run was aborted"),
     ],
 )

@@ -383,3 +383,64 @@ def test_what_a_checker_says_of_mutated_evidence(
     mutate(evidence)
     result = check(*stored(evidence, tmp_path))
     assert result.result == expected, result.why
+
+
+def judged(check: Any, evidence: Evidence, directory: Path, *mutations: Mutation) -> tuple[str, list[str]]:
+    """A check's result on mutated evidence, and the excuses that it used."""
+    for mutate in mutations:
+        mutate(evidence)
+    result = check(*stored(evidence, directory))
+    return result.result, [use.excuse for use in result.excused]
+
+
+def fault_of(node: str, kind: str, begin_s: float, end_s: float) -> Mutation:
+    fault = {"event": "fault", "name": "other", "fault_kind": kind, "targets": [node]}
+    events = [fault | {"t": begin_s, "state": "injected"}, fault | {"t": end_s, "state": "healed"}]
+    return lambda evidence: evidence.setdefault("events", []).extend(events)
+
+
+FAILED: tuple[str, list[str]] = ("failed", [])
+
+
+@pytest.mark.excuse("damaged-disk")
+@pytest.mark.parametrize(("node", "expected"), [("s1", ("ok", ["damaged-disk"])), ("s2", FAILED)])
+def test_a_failing_disk_excuses_bad_places_on_that_disk_only(node, expected, tmp_path):
+    assert (
+        judged(replicas_agree.check_run, scrubbed(), tmp_path, BAD_DISK, fault_of(node, "disk-error", 1, 2)) == expected
+    )
+
+
+@pytest.mark.excuse("archive-image")
+@pytest.mark.parametrize(("digest", "expected"), [("d", ("ok", ["archive-image"])), ("other rows", FAILED)])
+def test_an_image_excuses_missing_log_only_if_it_has_the_right_rows(digest, expected, tmp_path):
+    bridged = alter(f"{GROUP}.reference", {"digest": digest, "items": 4, "segments": 0, "bridged": [[1, 9]]})
+    assert judged(archive_agrees.check_run, scrubbed(), tmp_path, bridged) == expected
+
+
+@pytest.mark.excuse("rewritten-damage")
+@pytest.mark.parametrize(("gone_s", "expected"), [(2, ("ok", ["rewritten-damage"])), (None, FAILED)])
+def test_undetected_damage_is_excused_only_if_it_is_gone(gone_s, expected, tmp_path):
+    undetected = drop("corruption.1"), alter("corruption.0.gone_s", gone_s)
+    assert judged(corruption.check_run, damaged(), tmp_path, *undetected) == expected
+
+
+@pytest.mark.excuse("clock-skew")
+@pytest.mark.parametrize(("replaced", "expected"), [(None, ("ok", ["clock-skew"])), ("a", FAILED)])
+def test_clock_skew_does_not_excuse_a_write_that_loses_to_what_it_replaced(replaced, expected, tmp_path):
+    later = operation("put", 2, 2 * S + S // 10, 4 * S, value="b", observed=replaced, endpoint="far")
+    old_wins = [alter(f"regions.regions.{region}.k", "a") for region in ("r1", "r2", "r3")]
+    assert judged(regions.check_run, replicated(), tmp_path, alter("history.1", later), *old_wins) == expected
+
+
+@pytest.mark.excuse("other-fault")
+@pytest.mark.parametrize(("healed_s", "expected"), [(-3, ("ok", ["other-fault"])), (-4, FAILED)])
+def test_another_fault_excuses_a_deployment_for_five_seconds(healed_s, expected, tmp_path):
+    unanswered = requests(slice(30, 31), **UNANSWERED)  # at 1.5 s
+    assert judged(deployments.check, deployed(), tmp_path, unanswered, fault_of("m", "pause", -9, healed_s)) == expected
+
+
+@pytest.mark.parametrize(("healed_s", "expected"), [(17, ("ok", ["other-fault"])), (15, FAILED)])
+def test_a_fault_of_storage_excuses_static_stability_only_around_it(healed_s, expected, tmp_path):
+    unanswered = requests(slice(400, 440), **UNANSWERED)  # from 20 s to 22 s
+    other = fault_of("s1", "pause", 14, healed_s)
+    assert judged(dependencies.check, without_a_service(), tmp_path, unanswered, other) == expected

@@ -175,7 +175,7 @@ def test_a_promise_binds_the_fault_that_took_the_replicas() -> None:
 
     def graded(*more: Event) -> dict[str, str]:
         recoveries = with_chains(metrics.recoveries(faults, events, [], 0), faults, [*events, *more], [], 0)
-        return {promise.name: promise.result for promise in grade(plan, Measurements(recovery=recoveries))}
+        return {promise.name: promise.result for promise in grade(plan, Measurements((), faults, recoveries))}
 
     back = graded(copies(31, "g0", True, True))
     assert back == {
@@ -186,6 +186,19 @@ def test_a_promise_binds_the_fault_that_took_the_replicas() -> None:
         "recovery.detect (second)": "ok",
     }
     assert graded()["recovery.whole (dark)"] == "failed", "three durable copies are not three storage replicas"
+
+
+@pytest.mark.excuse("earlier-fault")
+@pytest.mark.parametrize(("lost_s", "result"), [(11, "skipped"), (35, "unknown")])
+def test_an_earlier_fault_excuses_only_what_it_was_graded_for(lost_s: float, result: str) -> None:
+    """Copies go missing while the zone is dark, or after it has come back; either way before the second fault."""
+    faults = [DARK, FaultRecord(name="second", kind="power-off", injected_s=40.0, healed_s=45.0)]
+    events = [partition(0), copies(1, "g0", True, True), copies(lost_s, "g0", True, False)]
+    events.append(copies(41, "g0", False, False))
+    recoveries = with_chains(metrics.recoveries(faults, events, [], 0), faults, events, [], 0)
+    plan = Plan(playbook="p", expect={"recovery": {"whole": 30}})
+    _, second = grade(plan, Measurements((), faults, recoveries))
+    assert (second.result, bool(second.excused)) == (result, result == "skipped")
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -229,7 +242,7 @@ def test_chain_verdict_and_headline_say_the_same(seed: int) -> None:
             assert (worst.copies, worst.whole, recovery.redundancy_lost) == (KEPT, KEPT, False)
         if recovery.redundancy_s is not None:
             assert f"three durable copies {seconds(recovery.redundancy_s)}" in line
-    headline = wording.headline(verdict, Plan(playbook="p"), [])
+    headline = wording.headline("It passed.", verdict, Plan(playbook="p"))
     longest = max((r.redundancy_s for r in recoveries if r.redundancy_s is not None), default=None)
     if longest is None or any("fewer than three durable copies to the end" in line for line in wording.chains(verdict)):
         assert "three disks" not in headline

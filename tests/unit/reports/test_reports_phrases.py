@@ -6,7 +6,8 @@ import pytest
 
 from reports import phrases
 from reports.rundir import CheckResult, FaultRecord, LoadSummary, NodeInfo, Plan, PlannedFault, Verdict
-from reports.wording import headline, place
+from reports.wording import place, story
+from tests.helpers.verdicts import verdict_on
 
 
 def test_lists_and_plurals() -> None:
@@ -64,7 +65,7 @@ def test_a_headline_of_four_faults_is_a_sentence() -> None:
     assert (
         "when zone a lost power for 18 s, zones a and b lost power for 18 s, zone c lost power for 18 s and "
         "1 more fault occurred"
-    ) in headline(verdict, Plan(playbook="p", nodes=nodes), [])
+    ) in story(verdict, Plan(playbook="p", nodes=nodes))
     assert place(["storage-a", "storage-c"], nodes) == "zones a and c"
 
 
@@ -77,10 +78,11 @@ def test_all_zones_of_a_region_are_called_by_it() -> None:
 
 def test_a_headline_tells_of_a_faulty_job_and_what_was_restored() -> None:
     job = PlannedFault(name="job", kind="surge", targets=["table load"], at_s=0, options={"profile": "careless"})
-    faults = [FaultRecord(name="job", kind="surge", targets=job.targets, injected_s=1.0, healed_s=6.0)]
-    checks = [CheckResult(name="restores", result="ok")]
-    verdict = Verdict(verdict="passed", playbook="p", runtime="local", seed=1, faults=faults, checks=checks)
-    assert headline(verdict, Plan(playbook="p", faults=[job]), []) == (
+    faults = [
+        FaultRecord(name="job", kind="surge", targets=job.targets, injected_s=1.0, healed_s=6.0, effect="confirmed")
+    ]
+    checks = [CheckResult(name="restores", result="ok", looked_at=1)]
+    assert verdict_on(Plan(playbook="p", faults=[job]), faults=faults, checks=checks).why[0] == (
         "The database passed: when a job overwrote and deleted items of table load for 5 s, "
         "what was restored was exactly as of its restore time."
     )

@@ -9,9 +9,10 @@ import pytest
 from blackstart.machine import MachineNode
 from chaos.machines.docker.containers import Containers
 from chaos.machines.record import TargetRecord
+from chaos.systems.external.aftermath import recovered, still_failing
 from chaos.systems.external.health import TargetHealth
-from chaos.systems.external.system import recovered
 from cluster.runtime.base import Process
+from tests.helpers.report_synth import operation
 
 CHECK = {"Test": ["CMD", "true"], "Interval": 10**9, "StartPeriod": 120 * 10**9}
 LONG_AGO = "2020-01-01T00:00:00.123456789+01:00"
@@ -87,3 +88,41 @@ def test_a_container_in_a_restart_loop_has_not_come_back():
     web = Web(None)
     for web.starts in (1, 2, 3):
         assert web.at_the_end(polls=1).result == "failed"
+
+
+HEALING = [{"boot": 5, "event": "fault", "state": "healing"}]
+
+
+def request(second, outcome, route="GET /", node="web"):
+    """One that is not ``ok`` has no answer."""
+    ended_ns = second * 10**9 + 1 if outcome == "ok" else None
+    return operation("request", second, second * 10**9, ended_ns, key=route, endpoint=node)
+
+
+@pytest.mark.parametrize(
+    ("later", "message"),
+    [
+        ([request(6, "ok")], None),
+        ([request(6, "failed")], "no request succeeded"),
+        ([request(6, "ok"), request(7, "failed", "POST /order")], "no request for POST /order succeeded"),
+        ([request(6, "failed", "POST /order"), request(7, "ok", "POST /order")], None),
+        ([request(4, "failed", "POST /order"), request(6, "ok")], None),
+        ([request(6, "ok"), request(7, "failed", "GET /never-worked")], None),
+    ],
+)
+def test_each_route_that_worked_must_work_again_after_the_last_fault(later, message):
+    found = still_failing(HEALING, [request(1, "ok"), request(2, "ok", "POST /order"), *later], ())
+    assert (found and found.partition(" after")[0]) == message
+
+
+@pytest.mark.excuse("damaged-node")
+def test_damage_excuses_only_the_node_that_has_it():
+    web = Web(CHECK)
+    web.inspected["State"] = state("unhealthy", 1)
+    web.health.corrupted(["db"])
+    assert web.at_the_end().result == "failed"
+    assert still_failing(HEALING, [request(6, "failed")], {"db"})
+    web.health.corrupted(["web"])
+    check = web.at_the_end()
+    assert (check.result, [use.excuse for use in check.excused]) == ("ok", ["damaged-node"])
+    assert not still_failing(HEALING, [request(6, "failed")], {"web"})

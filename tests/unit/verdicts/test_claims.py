@@ -40,7 +40,7 @@ def test_the_sentence_names_every_claim_that_did_not_hold():
     slow = Claim("latency", "untested", "no request was answered")
     assert decide([KEPT, UNREAD, slow], "The shop").sentence == (
         "The shop was not fully tested: the probe shop was never read [untested:probe:shop]; "
-        "also not tested: untested:latency."
+        "also not tested: untested:latency; 1 other claim held."
     )
     assert decide([LOST, UNREAD], "The shop", "when db crashed").sentence == (
         "The shop failed: when db crashed, 2 writes were lost; not tested: untested:probe:shop."
@@ -51,7 +51,8 @@ def test_a_pass_names_what_was_accepted_left_out_and_excused():
     excused = replace(KEPT, excused=(Excuse.BUSY_HOST.of("requests were slow"),))
     skipped = Claim("pause:db", "untested", excluded=True)
     assert decide([excused, UNREAD, skipped], "The shop", accepted=["untested:probe:shop"]).sentence == (
-        "The shop passed: all 7 writes survived; accepted: untested:probe:shop; left out: pause:db; excused: busy-host."
+        "The shop passed: all 7 writes survived; accepted: untested:probe:shop; left out: pause:db; "
+        "excused: busy-host (requests were slow)."
     )
 
 

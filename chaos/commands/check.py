@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
+from dataclasses import asdict
 from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 
-from blackstart.errors import ExitCode, InputError
+from blackstart.claims import Claim, Decision, decide
+from blackstart.errors import InputError
 from chaos.commands.ownership import AsJson
 from chaos.commands.which_run import LATEST, PREVIOUS, RUNS, game_day
 from reports.checkers import History
@@ -20,15 +22,13 @@ from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories import runs
 from reports.histories.files import read_file
 from reports.phrases import counted
-from reports.rundir import Finding
+from reports.rundir import CheckResult, Finding
+from reports.rundir.verdict import STATES
 
 app = typer.Typer(add_completion=False)
 
-_VERDICTS = {
-    "ok": ("valid", True, ExitCode.PASSED),
-    "failed": ("not valid", False, ExitCode.FAILED),
-    "unknown": ("unknown", None, ExitCode.INCONCLUSIVE),
-}
+_VALIDITY = {"passed": ("valid", True), "failed": ("not valid", False), "invalid": ("unknown", None)}
+"""Jepsen's terms for each verdict, in text and in JSON."""
 _MODELS = ", ".join(MODELS).replace("bounded-staleness", "bounded-staleness(5s)")
 _VALUE_WIDTH = 300
 
@@ -67,15 +67,22 @@ def check(
             workload, result = recognise_and_judge(read_file(path), promised, workload)
         except InputError as error:
             raise InputError(_printable(f"{file}: {error.message}"), hint=error.hint) from None
-    word, valid, code = _VERDICTS[result.result]
+    decision = decision_on(result)
+    word, valid = _VALIDITY[decision.word]
     if as_json:
-        answer = {"schema": 1, "valid": valid, "model": model, "workload": workload, "why": result.why}
+        answer: dict[str, Any] = {"schema": 1, "valid": valid, "model": model, "workload": workload, "why": result.why}
+        answer |= {"headline": decision.sentence, "claims": [asdict(claim) for claim in decision.claims]}
         print(json.dumps(answer | {"operations": result.looked_at, "anomalies": result.findings}, skipkeys=True))
     else:
-        print(_printable(f"{word} ({workload or 'empty'}, {model}): {result.why}"))
+        print(_printable(f"{word} ({workload or 'empty'}, {model}): {decision.sentence}"))
         for finding in result.findings:
             show_finding(finding, map(_describe, finding["operations"]))
-    raise typer.Exit(code)
+    raise typer.Exit(decision.exit_code)
+
+
+def decision_on(result: CheckResult) -> Decision:
+    """The verdict on the one claim of a check: that the model explains the history."""
+    return decide([Claim(result.name, STATES[result.result], result.why, result.looked_at)], "The history")
 
 
 def show_finding(finding: Finding, example: Iterable[str]) -> None:

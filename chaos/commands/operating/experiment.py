@@ -14,7 +14,9 @@ from typing import Annotated, Any
 
 import typer
 
-from blackstart.errors import ExitCode, InputError
+from blackstart.errors import InputError
+from chaos.commands.operating.accept import AcceptOption
+from chaos.commands.operating.journal_claims import decision_on
 from cluster.documents.variables import settings
 
 app = typer.Typer(add_completion=False)
@@ -37,6 +39,7 @@ def experiment(
     ] = None,
     journal_path: Annotated[Path, typer.Option(dir_okay=False, help="Where its journal goes.")] = Path("journal.json"),
     rollback_strategy: Annotated[RollbackStrategy | None, typer.Option(help="When to run rollbacks.")] = None,
+    accept: AcceptOption = None,
     dry: Annotated[bool, typer.Option("--dry", help="Validate it and stop.")] = False,
 ) -> None:
     """Run a Chaos Toolkit experiment as it is. Its activities run with your privileges and no blast radius limit."""
@@ -48,9 +51,10 @@ def experiment(
         journal = run(file, settings(values or ()), rollback_strategy, dry=dry)
     if journal is not None:
         journal_path.write_text(json.dumps(journal, indent=2, default=str) + "\n")
+        decision = decision_on(journal, accept or ())
+        print(f"{decision.word.upper()}  {decision.sentence}")
         print(f"{'deviated' if journal['deviated'] else journal['status']}; journal: {journal_path}")
-        completed = ExitCode.PASSED if journal["status"] == "completed" else ExitCode.INCONCLUSIVE
-        raise typer.Exit(ExitCode.FAILED if journal["deviated"] else completed)
+        raise typer.Exit(decision.exit_code)
 
 
 def run(file: Path, values: dict[str, str], rollbacks: str | None, *, dry: bool) -> dict[str, Any] | None:

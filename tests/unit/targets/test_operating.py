@@ -99,6 +99,8 @@ def python(module: str, func: str, **arguments: str) -> dict[str, Any]:
         ({"type": "process", "path": "touch", "arguments": "${file}"}, 0, "completed", False),
         ({"type": "process", "path": "rm", "arguments": "${file}"}, 1, "completed", True),
         (python("blackstart.chaostoolkit", "inject", kind="pause", select="all"), 3, "interrupted", False),
+        (python("os", "remove", path="missing"), 3, "completed", False),
+        ({"type": "process", "path": "false"}, 3, "completed", False),
     ],
 )
 def test_an_experiment_runs_as_it_is_and_leaves_its_journal(

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Sequence
 
+from blackstart.excuses import Excuse, Excused
 from chaos.audit import stores
-from chaos.audit.analysis import Analysis, Suspect
+from chaos.audit.analysis import LASTING, Analysis, Suspect
 from chaos.audit.playbooks import AFTER_S
+from chaos.audit.routes import Observation
 from chaos.audit.runner import Runner
 from chaos.audit.series import Experiment, tiers
+from chaos.audit.sightings import Record
 from reports.audit.result import Audit, Finding, Outcome, ServiceInfo, Untested
-from reports.phrases import listed, shortened
+from reports.phrases import listed
 
-FIRST_WAIT_S = 10.0
+SHORT_WAIT_S = 10.0
 MYSQL_RETRY_S = 60.0
 """How long MySQL waits before it tries a full disk again."""
 CUTS_MAX = 6
@@ -25,92 +27,124 @@ class Auditor:
         self._runner, self._result, self._recovery_s, self._found = runner, result, recovery_s, found
         self._damaged = False
         layout = self._layout = runner.layout
-        result.untested += runner.discovery.untested
         result.routes = {route: round(1000 * usual_s, 1) for route, usual_s in layout.usual_s.items()}
         result.dependencies = sorted(layout.links)
-        for tier, name in ((tier, name) for tier, names in enumerate(tiers(layout)) for name in names):
-            store, written = layout.services[name].store, runner.sandbox.project.services[name]
-            restarts = written.get("restart", "no") != "no" or "restart_policy" in (written.get("deploy") or {})
-            result.services.append(
-                ServiceInfo(name, tier, store.kind if store else "", bool(store and store.cache), restarts)
-            )
+        for tier, names in enumerate(tiers(layout)):
+            result.services += [self._service_info(name, tier) for name in names]
+
+    def _service_info(self, name: str, tier: int) -> ServiceInfo:
+        store, written = self._layout.services[name].store, self._runner.sandbox.project.services[name]
+        restarts = written.get("restart", "no") != "no" or "restart_policy" in (written.get("deploy") or {})
+        return ServiceInfo(name, tier, store.kind if store else "", bool(store and store.cache), restarts)
 
     def examine(self, experiment: Experiment) -> None:
-        first = self._play(experiment, self._first_wait_s(experiment))
-        if self._unsafe_settings(experiment):
-            first = self._cut_until_loss(first)
-        outcome = self._record(first)
-        pending = {it.id: it for it in first.suspects if not self._add_to_known(it, first)}
-        misses = Counter[str]()
-        # One replay that disagrees does not clear a suspect, and a replay may raise a new one.
-        while suspects := [it for it in pending.values() if misses[it.id] < 2]:
-            self._runner.sandbox.say(
-                f"playing {experiment.name} again, to confirm {listed([it.id for it in suspects])}"
-            )
-            again = self._replay(first, suspects)
-            misses.update(it.id for it in suspects)
-            for suspect in again.suspects:
-                if suspect.id in (it.id for it in suspects):
-                    del pending[suspect.id]
-                    self._report(suspect, again)
-                    # So that the tables have the figures of the finding.
-                    outcome.run, outcome.routes, outcome.writes = again.seen.run, again.cells, again.seen.writes
-                    outcome.recovery_s, outcome.waited_s = again.recovery_s(), round(again.seen.waited_s)
-                elif not self._add_to_known(suspect, again):
-                    pending[suspect.id] = suspect
-            if outcome.recovery_s is None and (took_s := again.recovery_s()) is not None:
-                outcome.recovery_s = took_s
-                if took_s > first.seen.waited_s / 2:  # it was only slow
-                    pending = {name: it for name, it in pending.items() if not it.lasting}
-        for it in pending.values():
-            # A store that lost data or stayed down even once has not passed.
-            why, blocks = f"seen once, but not again: {it.what}", experiment.writes or bool(again.trouble)
-            self._result.untested.append(Untested(f"untested:{it.id}", why, blocks))
+        """Play an experiment, and again for each new suspect. However that ends, the result has what was seen."""
+        plays = [self._play(experiment, self._first_wait_s(experiment))]
+        try:
+            while self._may_have_missed_a_loss(plays):
+                plays.append(self._play(experiment, self._recovery_s))
+            while unsettled := [record for record in self._new_suspects(plays) if record.needs_replay()]:
+                ids = listed([record.best.suspect.id for record in unsettled])
+                self._runner.sandbox.say(f"playing {experiment.name} again, to confirm {ids}")
+                plays.append(self._replay(plays, [record.best.suspect for record in unsettled]))
+        finally:
+            found = self._settle(plays)
+        for finding in found:
+            if finding.kind == "loss":
+                finding.detail = self._compare_safe_settings(experiment)
+            if finding.experiments == [experiment.name]:
+                self._found(finding)
+
+    def _may_have_missed_a_loss(self, plays: Sequence[Analysis]) -> bool:
+        latest = plays[-1]
+        if latest.trouble or latest.suspects or len(plays) == CUTS_MAX:
+            return False
+        return bool(self._unsafe_settings(latest.experiment))
+
+    def _new_suspects(self, plays: Sequence[Analysis]) -> list[Record]:
+        return [record for record in _records(plays) if self._known(record.best.suspect, plays[0].experiment) is None]
+
+    def _settle(self, plays: Sequence[Analysis]) -> list[Finding]:
+        """Add what the plays have shown to the result. Returns the findings that they showed."""
+        experiment, records = plays[0].experiment, _records(plays)
+        proven = [record.best.play for record in records if record.is_finding()]
+        usable = [play for play in plays if not play.trouble]
+        # The tables have the figures of a finding, or else those of the last play that proved anything.
+        outcome = self._record((proven or usable or plays)[-1])
+        for play in usable:
+            outcome.excused += play.excused
+            self._result.untested += [gap for gap in play.untested if gap not in self._result.untested]
+        found = []
+        for record in records:
+            suspect = record.best.suspect
+            if known := self._known(suspect, experiment):
+                if experiment.name not in known.experiments:
+                    known.experiments.append(experiment.name)
+                    found.append(known)
+            elif record.is_finding():
+                found.append(self._report(record))
+            elif clearance := record.clearance():
+                outcome.excused.append(clearance)
+            else:
+                why = f"seen in {record.frequency}, which is not conclusive: {suspect.what}"
+                excused = (Excuse.SEEN_ONCE.of(suspect.what),) if suspect.conclusive else ()
+                self._result.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True, excused=excused))
+        return found
 
     def _full_wait_s(self, experiment: Experiment) -> float:
         store = self._layout.services[experiment.service].store if experiment.fault == "disk-full" else None
         return self._recovery_s + (MYSQL_RETRY_S if store and store.kind == "mysql" else 0.0)
 
     def _first_wait_s(self, experiment: Experiment) -> float:
-        """How long to wait for recovery at first. A suspect gets the full time when it is played again."""
-        if experiment.writes:  # they can be checked only once the store is back
+        """How long to wait for recovery at first. A play that recovers sooner ends sooner."""
+        # Writes can be checked only once the store is back.
+        if experiment.writes or not self._known_to_stay_broken(experiment):
             return self._full_wait_s(experiment)
-        slowest_s = max((it.recovery_s or 0.0 for it in self._result.experiments), default=0.0)
-        return min(self._recovery_s, round(FIRST_WAIT_S * (1 if experiment.service else 2) + slowest_s))
+        slowest_s = max((outcome.recovery_s or 0.0 for outcome in self._result.experiments), default=0.0)
+        short_s = SHORT_WAIT_S if experiment.service else 2 * SHORT_WAIT_S
+        return min(self._recovery_s, round(short_s + slowest_s))
+
+    def _known_to_stay_broken(self, experiment: Experiment) -> bool:
+        """Whether the project has already failed to recover from a fault of the services that this one strikes."""
+        for finding in self._result.findings:
+            cause = finding.id.rpartition(":")[2]
+            if finding.kind in LASTING and experiment.service in (cause, ""):
+                return True
+        return False
+
+    def _analyse(self, experiment: Experiment, seen: Observation) -> Analysis:
+        return Analysis(experiment, self._layout, seen, self._runner.timeout_s, self._full_wait_s(experiment))
 
     def _play(self, experiment: Experiment, recovery_s: float, after_s: float = AFTER_S) -> Analysis:
         """Play on a copy that works; if that proves nothing, once more, and then on a new one."""
+        excused: list[Excused] = []
         for attempt in range(3):
             if self._damaged:
                 self._runner.restart()
-            seen = self._runner.play(experiment, recovery_s, after_s)
-            analysis = Analysis(experiment, self._layout, seen, self._runner.timeout_s)
+            analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s, after_s))
+            excused += analysis.excused
             self._damaged = attempt > 0 if analysis.trouble else analysis.recovery_s() is None
             if not analysis.trouble:
                 break
             self._runner.sandbox.say(f"this play of {experiment.name} proved nothing: {analysis.trouble}")
             if attempt == 1:  # an earlier fault may have had a late effect, which a new copy hides
                 why = f"the copy had to be replaced for {experiment.name}: {analysis.trouble}"
-                self._result.untested.append(Untested(f"untested:before:{experiment.name}", why))
+                self._result.untested.append(Untested(f"untested:before:{experiment.name}", why, blocks=True))
+        analysis.excused = excused
         return analysis
 
-    def _replay(self, first: Analysis, suspects: Sequence[Suspect]) -> Analysis:
-        first_s = self._first_wait_s(first.experiment)
-        lasting, seen = any(it.lasting for it in suspects), first.seen
-        recovery_s = self._full_wait_s(first.experiment) if lasting else first_s
-        # The playbook's probes see all routes together, and may have ended the wait although one was unwell.
-        unnoticed = lasting and (seen.waited_s < first_s or "overload" in {it.kind for it in suspects})
-        again = self._play(first.experiment, recovery_s, recovery_s if unnoticed else AFTER_S)
-        if any(it.lasting for it in again.suspects) and again.seen.waited_s < recovery_s:
-            again = self._play(first.experiment, recovery_s, recovery_s)
-        return self._cut_until_loss(again) if suspects[0].kind == "loss" and not lasting else again
-
-    def _cut_until_loss(self, latest: Analysis) -> Analysis:
-        for _ in range(CUTS_MAX - 1):
-            if latest.trouble or latest.suspects:
-                break
-            latest = self._play(latest.experiment, self._recovery_s)
-        return latest
+    def _replay(self, plays: Sequence[Analysis], suspects: Sequence[Suspect]) -> Analysis:
+        """Play again, and for long enough if a play was too short for a suspect."""
+        experiment = plays[-1].experiment
+        too_short = [suspect for suspect in suspects if not suspect.conclusive]
+        if any(suspect.kind == "hang" for suspect in too_short):
+            experiment = experiment._replace(longer_s=experiment.longer_s + self._runner.timeout_s)
+        if not any(suspect.lasting for suspect in suspects):
+            return self._play(experiment, self._first_wait_s(experiment))
+        wait_s = self._full_wait_s(experiment)
+        # The playbook's probes see all routes together, and may end the wait although one is unwell.
+        unnoticed = any(suspect.kind in ("recovery", "overload") for suspect in suspects)
+        return self._play(experiment, wait_s, wait_s if unnoticed else AFTER_S)
 
     def _unsafe_settings(self, experiment: Experiment) -> tuple[str, ...]:
         store = self._layout.services[experiment.service].store if experiment.writes else None
@@ -125,44 +159,44 @@ class Auditor:
         )  # fmt: skip
         if analysis.trouble:
             why = f"{experiment.name} proved nothing: {analysis.trouble}"
-            self._result.untested.append(Untested(f"untested:{experiment.name}", why, blocks=True))
+            gap = Untested(f"untested:{experiment.name}", why, blocks=True, excused=tuple(analysis.excused))
+            self._result.untested.append(gap)
         else:
             self._result.experiments.append(outcome)
-            if routes := analysis.unanswered():
-                why = f"while {experiment.title}, later requests for {shortened(routes)} either hung or queued up"
-                self._result.untested.append(Untested(f"untested:{experiment.name}", why))
         return outcome
 
-    def _add_to_known(self, suspect: Suspect, analysis: Analysis) -> bool:
-        """Whether the suspect is a finding already. Restarting everything repeats what restarting one has shown."""
+    def _known(self, suspect: Suspect, experiment: Experiment) -> Finding | None:
+        """The finding that a suspect is already. Restarting everything repeats what restarting one has shown."""
         for finding in self._result.findings:
-            repeated = not analysis.experiment.service and finding.kind == suspect.kind
+            repeated = not experiment.service and finding.kind == suspect.kind
             if finding.id == suspect.id or (repeated and set(suspect.affected) <= set(finding.affected)):
-                if analysis.experiment.name in finding.experiments:
-                    return True
-                finding.experiments.append(analysis.experiment.name)
-                if suspect.kind == "loss":
-                    finding.detail = self._compare_safe_settings(analysis.experiment)
-                return True
-        return False
+                return finding
+        return None
 
-    def _report(self, suspect: Suspect, analysis: Analysis) -> None:
-        if self._add_to_known(suspect, analysis):
-            return
-        experiment = analysis.experiment
-        playbook, targets = (str(it.relative_to(self._runner.directory)) for it in self._runner.files(experiment))
+    def _report(self, record: Record) -> Finding:
+        suspect, play = record.best
+        playbook, targets = self._runner.files(play.experiment)
         finding = Finding(
-            id=suspect.id, kind=suspect.kind, what=suspect.what, affected=list(suspect.affected),
-            experiments=[experiment.name], run=analysis.seen.run, playbook=playbook, targets=targets,
-        )  # fmt: skip
-        self._result.add(finding)
+            id=suspect.id,
+            kind=suspect.kind,
+            what=suspect.what,
+            affected=list(suspect.affected),
+            experiments=[play.experiment.name],
+            run=play.seen.run,
+            playbook=str(playbook.relative_to(self._runner.directory)),
+            targets=str(targets.relative_to(self._runner.directory)),
+            seen=len(record.sightings),
+            plays=len(record.plays),
+        )
+        if finding.seen < finding.plays:
+            finding.what += f" It was seen in {record.frequency}."
         if suspect.kind == "down":
-            finding.detail = self._runner.sandbox.log_tail(suspect.affected[0], 3)
-            if any(it.name in suspect.affected and not it.restart_policy for it in self._result.services):
+            (name,) = suspect.affected
+            finding.detail = play.seen.logs.get(name, "")
+            if any(service.name == name and not service.restart_policy for service in self._result.services):
                 finding.what += " It has no restart policy."
-        elif suspect.kind == "loss":
-            finding.detail = self._compare_safe_settings(experiment)
-        self._found(finding)
+        self._result.add(finding)
+        return finding
 
     def _compare_safe_settings(self, experiment: Experiment) -> str:
         """Play again with the settings that sync every write, and say what that changed."""
@@ -182,9 +216,15 @@ class Auditor:
                 return f"{has} Its start script does not let the audit try {listed(safe)}."
         except Exception as error:  # each driver has its own
             return f"{has} Trying {listed(safe)} failed: {runner.sandbox.project.redact(str(error))}"
-        again = Analysis(experiment, self._layout, runner.play(experiment, self._recovery_s), runner.timeout_s)
+        again = self._analyse(experiment, runner.play(experiment, self._recovery_s))
         if again.seen.writes is None:
             return f"{has} The run with {listed(safe)} proved nothing."
         outcome = self._record(again)
         outcome.name, outcome.settings = f"{experiment.name}:safe", safe
         return f"{has} With {listed(safe)}, {again.seen.writes.summary}."
+
+
+def _records(plays: Sequence[Analysis]) -> list[Record]:
+    """The record of each suspect that the plays have raised."""
+    ids = [suspect.id for play in plays if not play.trouble for suspect in play.suspects]
+    return [Record(suspect_id, plays) for suspect_id in dict.fromkeys(ids)]

@@ -8,14 +8,16 @@ import time
 from base64 import b64decode
 from collections.abc import Iterator
 from dataclasses import replace
+from datetime import datetime
 from functools import partial
 from pathlib import PurePosixPath
 
 from blackstart import Invocation, Node
 from blackstart.errors import Deviation, InputError
-from chaos.audit import sockets, stores
+from chaos.audit import gaps, sockets, stores
 from chaos.audit.copy.project import Project, replicas
 from chaos.audit.copy.sandbox import ISOLATED, START_S, Sandbox, trouble_of
+from chaos.audit.gaps import CACHE_LABEL, Gap
 from chaos.audit.model import Layout, Link, Service, Store, Traffic, role_of
 from chaos.machines.docker.containers import health_of, networks_of
 from chaos.machines.docker.sharing import Inspected
@@ -26,14 +28,12 @@ from loadgen.clients.base import TABLE, StoreClient
 from loadgen.custom import urls
 from loadgen.custom.plugin import BadClient, load_client
 from loadgen.custom.recorder import Orders
-from reports.audit.result import Untested
 
 PATIENCE_S = 60.0
 """How long to wait for what may never come: a port that is only declared, or a route that is broken."""
 STABLE_S = 2.0
 POLL_S = 0.5
 STARTS_MAX = 5
-CACHE_LABEL = "blackstart.cache"
 
 
 def expected(project: Project, traffic: Traffic) -> Layout:
@@ -55,7 +55,7 @@ def _address(container: Inspected) -> str:
 class Discovery:
     def __init__(self, sandbox: Sandbox) -> None:
         self._sandbox = sandbox
-        self.untested: list[Untested] = []
+        self.gaps: list[Gap] = []
 
     def running(self) -> dict[str, list[Inspected]]:
         return {name: each for name, each in self._sandbox.containers().items() if each[0]["State"]["Running"]}
@@ -123,18 +123,18 @@ class Discovery:
             store = self._store(name, container, kind, port) if kind and port else None
             services[name] = Service(1 + len(more), health_of(container) is not None, port, store)
             if kind and not port:
-                self.note(f"writes:{name}", f"{name} has a data store's image, but does not listen", blocks=True)
+                self.gaps.append(Gap(f"writes:{name}", f"{name} has a data store's image, but does not listen"))
             elif not port and health_of(container) is None:
-                self.note(f"health:{name}", f"{name} has no health check and no port, so only its running is checked")
+                self.gaps.append(gaps.of_health(name))
         for name in sorted(self._sandbox.project.services.keys() - services.keys()):
             serves = any(behind == name for behind, _ in wanted.ports.values())
-            self.note(name, f"{name} has exited with 0, and is taken for a job that is done", blocks=serves)
+            self.gaps.append(gaps.of_exited(name, publishes=serves))
         if not services:
             raise Deviation("no service of the project keeps running")
         ports_in_use = {port: behind for port, behind in traffic.ports.items() if behind[0] in services}
-        if not traffic and not any(it.id.startswith("untested:route:") for it in self.untested):
-            serves = any(services[name].store is None for name, _ in ports_in_use.values())
-            self.note("routes", "no published port speaks HTTP, so no route is tested", blocks=serves)
+        has_application = any(service.store is None for service in services.values())
+        if has_application and not traffic and not any(gap.what.startswith("route:") for gap in self.gaps):
+            self.gaps.append(Gap("routes", "no published port speaks HTTP, so no route is tested"))
         return Layout(services, replace(traffic, ports=ports_in_use))
 
     def _http_hosts(self, wanted: Traffic) -> list[str]:
@@ -172,7 +172,7 @@ class Discovery:
         for route, url in urls.routes_of(list(traffic.urls)).items():
             if url in errors:
                 why = f"{route} fails without any fault ({errors[url]}); name routes that work with --url"
-                self.note(f"route:{route.removeprefix('GET ')}", why, blocks=bool(wanted.urls) or not working)
+                self.gaps.append(Gap(f"route:{route.removeprefix('GET ')}", why))
         return replace(traffic, urls=working)
 
     def connections(self) -> Iterator[Link]:
@@ -187,21 +187,50 @@ class Discovery:
         store, why = Store(kind, cache=False), "Blackstart has no client for it"
         if kind in SHIPPED:
             store, why = self._log_in(name, container, kind, port)
-        written = self._sandbox.project.services[name]
         data = self._data(name, container, store.persistence.directory)
-        directory = PurePosixPath(store.persistence.directory or data)
-        declared = any(it["source"] and directory.is_relative_to(it["target"]) for it in written["volumes"])
-        journals = store.persistence.directory and "appendonly=no" not in store.persistence.unsafe
-        keeps = not store.persistence.volatile and (journals or (declared and "cache" not in name.lower()))
-        label = str((written.get("labels") or {}).get(CACHE_LABEL, "")).lower()
-        cache = label == "true" if label else kind == "memcached" or (kind == "redis" and not keeps)
+        store = replace(store, data=data)
+        store = replace(store, cache=self._is_cache(name, store))
         if not data:
             why = "disk faults need its data on a volume that no other container uses, with no mount below it"
         if why:
-            # A pooler or proxy answers like a store too, but has neither its image nor a volume.
-            blocks = not cache and kind in SHIPPED and bool(data or self._kind_by_image(name))
-            self.note(f"writes:{name}", f"lost writes of {name} are not counted: {why}", blocks=blocks)
-        return replace(store, cache=cache, data=data)
+            self.gaps.append(gaps.of_writes(name, store, why, has_image=bool(self._kind_by_image(name))))
+        return store
+
+    def _is_cache(self, name: str, store: Store) -> bool:
+        """Whether a store may lose its data. A guess is noted as a gap."""
+        written = self._sandbox.project.services[name]
+        if label := str((written.get("labels") or {}).get(CACHE_LABEL, "")):
+            return label.lower() == "true"
+        if store.kind != "redis":
+            return store.kind == "memcached"
+        persistence = store.persistence
+        if persistence.volatile:
+            return True
+        if persistence.directory and "appendonly=no" not in persistence.unsafe:
+            return False
+        if "cache" in name.lower():
+            return True
+        directory = PurePosixPath(persistence.directory or store.data)
+        if any(mount["source"] and directory.is_relative_to(mount["target"]) for mount in written["volumes"]):
+            return False
+        self.gaps.append(gaps.of_doubtful_cache(name))
+        return True
+
+    def note_volumes(self, layout: Layout) -> None:
+        """Note each volume that a service has written to, and that no experiment cuts the power of."""
+        noted = {gap.what for gap in self.gaps}
+        for name, (container, *_) in self.running().items():
+            store = layout.services[name].store if name in layout.services else None
+            if store is not None and (store.cache or f"writes:{name}" in noted):
+                continue  # its data may be lost, or is a gap already
+            root = f"/proc/{container['State']['Pid']}/root"
+            created_s = datetime.fromisoformat(container["Created"]).timestamp()
+            for mount in container["Mounts"]:
+                path = mount["Destination"]
+                if not mount["RW"] or mount["Type"] == "tmpfs" or (store is not None and path == store.data):
+                    continue
+                if self._sandbox.host.call("written_since", source=root + path, wall_s=created_s):
+                    self.gaps.append(gaps.of_volume(name, path))
 
     def _data(self, name: str, container: Inspected, directory: str) -> str:
         """The service's own file system that has the directory; if that is not known, the one with the most data."""
@@ -253,6 +282,3 @@ class Discovery:
             )
         except (HostError, UnicodeDecodeError):  # the login then fails, and is reported
             return ""
-
-    def note(self, what: str, why: str, *, blocks: bool = False) -> None:
-        self.untested.append(Untested(f"untested:{what}", why, blocks))

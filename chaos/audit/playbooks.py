@@ -7,8 +7,9 @@ from typing import Any
 
 import yaml
 
-from chaos.audit.analysis import can_hang, is_cache_outage, slow_above_s
+from chaos.audit.analysis import can_hang, is_cache_outage
 from chaos.audit.model import Layout, role_of
+from chaos.audit.routes import slow_above_s
 from chaos.audit.series import Experiment, tiers
 from chaos.engine.records import written
 from loadgen.distributions import KEYS_MAX
@@ -61,7 +62,7 @@ def playbook(
         "targets": targets,
         "safety": {
             "budget": {"az": sum(it.replicas for it in layout.services.values())},
-            "max-duration": 600 + timeout_s + recovery_s,
+            "max-duration": 600 + timeout_s + experiment.longer_s + recovery_s,
         },
         "method": method,
         "report": {"before": before_s, "after": after_s},
@@ -130,7 +131,11 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
         "reset": {"action": "connection-reset", "with": {"peers": caller}},
     }
     silent = any(can_hang(experiment, layout, route) for route in layout.usual_s or [""])
-    length_s = timeout_s + 2 if silent else 2 * BRIEF_S if fault == "disk-full" else BRIEF_S
+    length_s = BRIEF_S
+    if silent:
+        length_s = timeout_s + 2 + experiment.longer_s
+    elif fault == "disk-full":
+        length_s = 2 * BRIEF_S
     victim = {"select": f"role={role_of(experiment.service)}", "mode": "all" if caller else "one"}
     return {"victim": victim}, [
         common | on_links.get(fault, {}) | {"for": length_s + BRIEF_S * bool(layout.traffic.locustfile)}

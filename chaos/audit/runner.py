@@ -11,11 +11,12 @@ from urllib.parse import urlsplit
 
 from blackstart.errors import Deviation, InputError, Interrupted
 from blackstart.nodes import select
-from chaos.audit import playbooks, sockets
-from chaos.audit.analysis import TAIL_S, Observation, Request, usual_latencies
+from chaos.audit import gaps, playbooks, sockets
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.discovery import Discovery, expected
+from chaos.audit.gaps import Gap
 from chaos.audit.model import Link, Traffic, role_of
+from chaos.audit.routes import TAIL_S, Observation, Request, usual_latencies
 from chaos.audit.series import Experiment
 from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest, signals
@@ -24,8 +25,9 @@ from chaos.nemesis.lockout import why_locked
 from chaos.planning.prepare import Prepared
 from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.external import file
+from chaos.systems.external.aftermath import RECOVERED
 from chaos.systems.external.resolve import prepare_external
-from chaos.systems.external.system import RECOVERED, ExternalSystem
+from chaos.systems.external.system import ExternalSystem
 from cluster.documents.variables import Variables
 from cluster.runtime.host import HostError
 from loadgen.clients import PASSWORD_VARIABLE
@@ -68,7 +70,7 @@ class Runner:
         self.discovery.await_services()
         for _ in sandbox.project.services:  # a job, such as a migration, shows that it is one only by ending
             sandbox.say("looking at ports, data stores and connections")
-            self.discovery.untested.clear()
+            self.discovery.gaps.clear()
             self.layout = self.discovery.layout(traffic)
             baseline = self._baseline()
             if self.discovery.running().keys() == self.layout.services.keys():
@@ -92,13 +94,12 @@ class Runner:
         layout.usual_s = dict(sorted(usual_s.items()))
         layout.availability = sum(not it.error for it in requests) / len(requests) if requests else 1.0
         layout.links = dict.fromkeys(self.discovery.connections(), 0.0) | dict(baseline.rates)
-        for caller, name in expected(self.sandbox.project, layout.traffic).links:
-            if {caller, name} <= layout.services.keys() and not layout.links.get((caller, name)):
-                why = f"{caller} depends on {name}, but sends it nothing under this load; add a route that uses it"
-                self.discovery.note(f"link:{caller}:{name}", why)
+        self.discovery.gaps += gaps.of_load(layout, expected(self.sandbox.project, layout.traffic).links)
         for route in sorted(baseline.requests.keys() - usual_s.keys()):
-            why = f"{route} has errors even without a fault"
-            self.discovery.note(f"route:{route.partition(' ')[2]}", why, blocks=True)
+            self.discovery.gaps.append(
+                Gap(f"route:{route.partition(' ')[2]}", f"{route} has errors even without a fault")
+            )
+        self.discovery.note_volumes(layout)
 
     def restart(self, commands: Mapping[str, Sequence[str]] | None = None) -> None:
         """Replace the copy's containers and data."""
@@ -194,6 +195,7 @@ class Runner:
             seen.down[services[node]] = why
         if any(it.get("name") == "writable" and not it["ok"] for it in evidence.events):
             seen.down = dict.fromkeys(services.values(), "it takes no writes") | seen.down
+        seen.logs = {name: self.sandbox.log_tail(name, 3) for name in seen.down}
         if (durability := checks["durability"]).result in ("ok", "failed"):
             seen.writes = Writes(durability.looked_at, durability.found, durability.lost_s)
         return seen

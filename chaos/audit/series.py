@@ -33,6 +33,8 @@ class Experiment(NamedTuple):
     service: str = ""
     caller: str = ""
     writes: bool = False
+    longer_s: float = 0.0
+    """How much longer than usual a silent fault lasts, for a hang that begins late."""
 
     @property
     def name(self) -> str:

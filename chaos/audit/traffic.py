@@ -16,11 +16,11 @@ import yaml
 
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
+from chaos.audit.gaps import Gap
 from chaos.audit.model import Traffic
 from chaos.systems.external.load import require_locust
 from cluster.documents.source import decode
 from loadgen.custom.ports import host_and_port, is_localhost
-from reports.audit.result import Untested
 
 ROUTES_MAX = 40
 FILE_BYTES_MAX = 20 << 20
@@ -28,7 +28,7 @@ FILE_BYTES_MAX = 20 << 20
 
 def traffic_of(
     project: Project, urls: Sequence[str], openapi: Path | None, locustfile: Path | None
-) -> tuple[Traffic, list[Untested]]:
+) -> tuple[Traffic, list[Gap]]:
     """The load, and why routes of the OpenAPI file are left out. Bare paths get their host from discovery."""
     # Where Docker chooses the published port, the container's own stands for it.
     ports = {
@@ -54,8 +54,8 @@ def traffic_of(
         left_out |= {urlsplit(url).path: f"the limit is {ROUTES_MAX} routes" for url in urls[ROUTES_MAX:]}
     elif len(urls) > ROUTES_MAX:
         raise InputError(f"--url is given {len(urls)} times; the limit is {ROUTES_MAX}")
-    untested = [Untested(f"untested:route:{path}", f"GET {path}: {why}") for path, why in left_out.items()]
-    return Traffic(ports, tuple(dict.fromkeys(urls[:ROUTES_MAX]))), untested
+    gaps = [Gap(f"route:{path}", f"GET {path}: {why}") for path, why in left_out.items()]
+    return Traffic(ports, tuple(dict.fromkeys(urls[:ROUTES_MAX]))), gaps
 
 
 def _check(url: str, ports: Mapping[int, tuple[str, int]], source: str) -> None:

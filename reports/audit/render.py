@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from blackstart.excuses import Excused
 from reports.audit.result import KINDS, Audit
 from reports.phrases import listed
 from reports.render import markdown
@@ -55,8 +56,15 @@ def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
         if manual
         else [],
         "Not tested": [f"{it.why} [{it.id}]" if it.blocks else it.why for it in audit.untested],
+        "Excused": [f"{use.what.rstrip('.')} [{use.excuse}]" for use in _excused(audit)],
     }
     return ((title, lines) for title, lines in sections.items() if lines)
+
+
+def _excused(audit: Audit) -> list[Excused]:
+    uses = [use for outcome in audit.experiments for use in outcome.excused]
+    uses += [use for gap in audit.untested for use in gap.excused]
+    return list(dict.fromkeys(uses))
 
 
 def _markdown(audit: Audit) -> str:

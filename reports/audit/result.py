@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Iterator
+from dataclasses import replace
 from typing import Literal
 
 import msgspec
 
-from blackstart.claims import EXIT_CODES, Word
+from blackstart.claims import UNTESTED, Claim, Stop, Word, decide
+from blackstart.excuses import Excused
 from reports.phrases import counted
 
 KINDS = {
@@ -19,6 +22,15 @@ KINDS = {
     "cache": "Hard dependency on a cache",
 }
 """The kinds of finding, worst first."""
+_CLAUSES = {
+    "loss": "{} loses writes",
+    "down": "{} stays down",
+    "recovery": "routes do not recover after a fault of {}",
+    "overload": "routes stay slow after a fault of {}",
+    "hang": "requests hang without {}",
+    "cache": "routes fail without the cache {}",
+}
+"""A finding in the first sentence, with the service that its id names."""
 
 
 class Cell(msgspec.Struct, frozen=True):
@@ -55,14 +67,25 @@ class Outcome(msgspec.Struct, kw_only=True):
     retries: list[str] = []
     writes: Writes | None = None
     settings: list[str] = []
+    excused: list[Excused] = []
 
     @property
     def recovery(self) -> str:
         return f"not in {self.waited_s:g} s" if self.recovery_s is None else f"{self.recovery_s:.1f} s"
 
+    def as_claim(self) -> Claim:
+        """That the experiment showed no flaw. It rests on the check of the services' health, and on the load."""
+        evidence = 1 + sum(cell.requests for cell in self.routes.values())
+        if self.writes is not None:
+            evidence += self.writes.acknowledged
+        return Claim(self.name, "held", evidence=evidence, excused=tuple(dict.fromkeys(self.excused)))
+
 
 class Finding(msgspec.Struct, kw_only=True):
-    """What was seen at least twice. ``id`` is the same in every audit; paths are relative to the audit's directory."""
+    """A flaw that was ``seen`` in so many of the first experiment's ``plays``.
+
+    ``id`` is the same in every audit; paths are relative to the audit's directory.
+    """
 
     id: str
     kind: str
@@ -74,14 +97,26 @@ class Finding(msgspec.Struct, kw_only=True):
     targets: str
     detail: str = ""
     accepted: bool = False
+    seen: int = 2
+    plays: int = 2
+
+    def as_claim(self) -> Claim:
+        service = self.id.split(":")[1]
+        clause = _CLAUSES[self.kind].format("all services" if service == "all" else service)
+        return Claim(self.id, "refuted", clause, self.seen)
 
 
 class Untested(msgspec.Struct, frozen=True):
-    """With ``blocks``, it should have been testable, so the audit cannot pass unless it is accepted."""
+    """With ``blocks``, the audit cannot pass unless it is accepted. Otherwise the user or an excuse left it out."""
 
     id: str
     why: str
     blocks: bool = False
+    excused: tuple[Excused, ...] = ()
+
+    def as_claim(self) -> Claim:
+        name = self.id.removeprefix(UNTESTED)
+        return Claim(name, "untested", self.why, excused=self.excused, excluded=not self.blocks)
 
 
 class ServiceInfo(msgspec.Struct, frozen=True):
@@ -110,6 +145,7 @@ class Audit(msgspec.Struct, kw_only=True):
     routes: dict[str, float] = {}
     """The median latency without a fault, in milliseconds."""
     experiments: list[Outcome] = []
+    claims: list[Claim] = []
 
     def add(self, finding: Finding) -> None:
         finding.accepted = finding.id in self.accepted
@@ -123,13 +159,21 @@ class Audit(msgspec.Struct, kw_only=True):
         files = ["--play", f"{self.directory}/{finding.playbook}", "--targets", f"{self.directory}/{finding.targets}"]
         return f"{self.command} {shlex.join(files)}"
 
-    def conclude(self, cut_short: Literal["interrupted", "aborted"] | None = None) -> None:
-        new = sum(not it.accepted for it in self.findings)
-        proved = self.experiments and not self.gaps()
-        self.verdict = "failed" if new else cut_short or ("passed" if proved else "invalid")
-        self.exit_code = EXIT_CODES[self.verdict]
-        found = counted(new, "finding") if new else "No findings"
-        accepted = f", besides {len(self.findings) - new} accepted," if len(self.findings) > new else ""
+    def conclude(self, stop: Stop | None = None) -> None:
+        """Decide the verdict. ``stop`` says why the series ended early."""
         scope = f"{counted(len(self.services), 'service')} and {counted(len(self.routes), 'route')}"
-        self.headline = f"{found}{accepted} in {counted(len(self.experiments), 'experiment')} on {scope}."
-        self.headline += " The audit is incomplete." if cut_short or not proved else ""
+        setting = f"in {counted(len(self.experiments), 'experiment')} on {scope}"
+        decision = decide(self._claims(stop), "The project", setting, self.accepted, stop)
+        self.verdict, self.headline, self.claims = decision
+        self.exit_code = decision.exit_code
+
+    def _claims(self, stop: Stop | None) -> Iterator[Claim]:
+        yield from (finding.as_claim() for finding in self.findings)
+        clause = "nothing new was found" if self.findings else "nothing was found"
+        involved = {name for finding in self.findings if not finding.accepted for name in finding.experiments}
+        # Lost writes first: the first sentence gives the figures of the first excuse.
+        for outcome in sorted(self.experiments, key=lambda outcome: outcome.writes is None):
+            if outcome.name not in involved:
+                yield replace(outcome.as_claim(), text=clause)
+        for gap in self.untested:
+            yield replace(gap.as_claim(), stopped=stop is not None)

@@ -7,10 +7,11 @@ import secrets
 import tempfile
 import time
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated
 
 import typer
 
+from blackstart.claims import Stop
 from blackstart.errors import Deviation, InputError, Interrupted
 from chaos.audit.auditor import Auditor
 from chaos.audit.discovery import expected
@@ -55,7 +56,9 @@ def audit(
     skipped: Skipped = None,
     allowed: Allowed = None,
     only: Annotated[list[str] | None, typer.Option(help="A fault, service or experiment to play; repeatable.")] = None,
-    accept: Annotated[Path | None, typer.Option(metavar="FILE", help="Ids of accepted findings, one a line.")] = None,
+    accept: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="Ids of accepted findings and gaps, one a line.")
+    ] = None,
     timeout: Annotated[str, typer.Option(help="A request hangs if it is unanswered for so long.")] = f"{TIMEOUT_S:g}s",
     recovery: Annotated[str, typer.Option(help="How long recovery may take.")] = f"{RECOVERY_S:g}s",
     playbook: Annotated[str | None, typer.Option("--play", help="Play this playbook instead of the series.")] = None,
@@ -78,7 +81,7 @@ def audit(
         raise InputError("--play and --targets go together, and their files decide the load and the faults")
     accepted = _accepted(accept) if accept else []
     subject = Subject(files, profiles, skipped, allowed)
-    traffic, untested = traffic_of(subject.project, urls or (), openapi, locustfile)
+    traffic, gaps = traffic_of(subject.project, urls or (), openapi, locustfile)
     chosen(conceivable(list(subject.project.services)), only := split(only))
     if playbook and targets:
         _play_one(subject, traffic, playbook, targets, out, as_json=as_json)
@@ -86,6 +89,7 @@ def audit(
         show.plan(subject, expected(subject.project, traffic), only, timeout_s, as_json=as_json)
         return
     directory = out / time.strftime(f"%Y%m%dT%H%M%SZ-audit-{secrets.token_hex(2)}", time.gmtime())
+    untested = [gap.as_untested(only) for gap in gaps]
     untested += [Untested(f"untested:{name}", f"{name} is left out by --skip") for name in subject.skipped]
     result = Audit(
         project=subject.project.name,
@@ -107,10 +111,11 @@ def _audit(
 ) -> None:
     """Play the series. However that ends, the report has what was found until then."""
     began, directory = time.monotonic(), Path(result.directory)
-    cut_short: Literal["interrupted", "aborted"] | None = "aborted"
+    stop: Stop | None = Stop("aborted", "Blackstart itself failed")
     try:
         with subject.running(traffic, directory, timeout_s) as runner:
             auditor = Auditor(runner, result, recovery_s, lambda finding: show.finding(finding, console()))
+            result.untested += [gap.as_untested(only) for gap in runner.discovery.gaps]
             show.discovered(result)
             experiments = chosen(everything := list(series(runner.layout)), only)
             if left_out := len(everything) - len(experiments):
@@ -118,17 +123,15 @@ def _audit(
             for number, experiment in enumerate(experiments):
                 show.progress(experiments, number, runner.layout, timeout_s)
                 auditor.examine(experiment)
-        cut_short = None
+        stop = None
     except (KeyboardInterrupt, Interrupted, Deviation) as error:
         if not result.services:
             raise
-        cut_short = "aborted" if isinstance(error, Deviation) else "interrupted"
-        result.untested.append(
-            Untested("untested:rest", f"the audit ended early: {str(error) or 'it was interrupted'}")
-        )
+        stop = Stop("aborted" if isinstance(error, Deviation) else "interrupted", str(error) or "a person stopped it")
+        result.untested.append(Untested("untested:rest", f"the audit ended early: {stop.reason}", blocks=True))
     finally:
         result.seconds = round(time.monotonic() - began, 1)
-        result.conclude(cut_short)
+        result.conclude(stop)
         if any(directory.iterdir()):
             render.publish(result, directory)
         else:

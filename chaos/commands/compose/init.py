@@ -57,8 +57,8 @@ def init(
     with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as runner:
         texts = dict(scaffold.files(subject.project.name, runner.layout, TIMEOUT_S, RECOVERY_S))
     targets, playbook = write_new(texts, out)
-    for it in (*left_out, *runner.discovery.untested):
-        typer.echo(f"note: {it.why}", err=True)
+    for gap in (*left_out, *runner.discovery.gaps):
+        typer.echo(f"note: {gap.why}", err=True)
     print(f"To play one on a private copy: {subject.command} --play {playbook} --targets {targets}")
 
 

@@ -39,6 +39,15 @@ def survey_tree(root: str, files_max: int) -> dict[str, object]:
 
 
 @op
+def written_since(source: str, wall_s: float) -> bool:
+    """Whether a file at or below ``source`` was written since a time. Python's bytecode is nobody's data."""
+    for path, found in entries(source):
+        if stat.S_ISREG(found.st_mode) and found.st_mtime >= wall_s and "/__pycache__/" not in path:
+            return True
+    return False
+
+
+@op
 def copy_tree(source: str, target: str, leave_out: str, timeout_s: float = 0.0) -> None:
     """Copy files, directories and links with their owners, modes and times. ``timeout_s`` is for the caller."""
     for path, found in list(entries(source)):

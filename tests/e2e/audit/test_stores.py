@@ -94,3 +94,26 @@ http.server.ThreadingHTTPServer(("", 8000), Handler).serve_forever()
       web: {image: "${PYTHON_IMAGE}", command: python3 /app.py, volumes: ["./app.py:/app.py:ro"], ports: [8000]}""")
     code, result = project.blackstart.call("audit", str(project.folder), "--only=pause", "--recovery=10", "--json")
     assert (code, [it["id"] for it in result.get("findings", ())]) == (1, ["overload:web"]), project.blackstart.said()
+
+
+def test_data_that_is_never_tested_keeps_the_audit_from_passing(project):
+    """A volume that never loses power, a Redis that the load does not reach, and a store that takes no test data."""
+    (project.folder / "compose.yaml").write_text("""services:
+      web:
+        image: "${PYTHON_IMAGE}"
+        command: sh -c 'echo 1 > /data/orders && exec python3 -m http.server'
+        ports: [8000]
+        volumes: [/data, /never-written]
+        stop_signal: SIGKILL
+      jobs: {image: "${REDIS_IMAGE}"}
+      db:
+        image: "${POSTGRES_IMAGE}"
+        environment: {POSTGRES_PASSWORD: unused}
+        command: postgres -c default_transaction_read_only=on
+    """)
+    only = "--only=crash:web,crash:jobs,power-off:web,power-off:*:writes"
+    code, result = project.blackstart.call("audit", str(project.folder), only, "--json", timeout_s=900)
+    gaps = {gap["id"].removeprefix("untested:") for gap in result.get("untested", ()) if gap["blocks"]}
+    assert (code, gaps) == (3, {"volume:web:/data", "load:jobs", "persistence:jobs", "writes:db"}), (
+        project.blackstart.said()
+    )

@@ -1,0 +1,173 @@
+"""What the requests of one game day show of each route: during the fault, and afterwards. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from statistics import median, mode
+from typing import NamedTuple
+
+from chaos.audit.model import Link
+from reports.audit.result import Cell, Writes
+from reports.phrases import latency, whole_percent
+
+TAIL_S = 3.0
+STUCK_S = 1.0
+"""A shorter wait may be chance."""
+ERRORS_MAX = 0.1
+"""The share of a route's requests that may fail without being a finding."""
+
+
+class Request(NamedTuple):
+    sent_s: float
+    took_s: float
+    error: str | None
+
+    @property
+    def ended_s(self) -> float:
+        return self.sent_s + self.took_s
+
+
+@dataclass
+class Observation:
+    """The evidence of one game day. Times are seconds since it began."""
+
+    run: str = ""
+    trouble: str = ""
+    """Why it proves nothing."""
+    injected_s: float = 0.0
+    healing_s: float = 0.0
+    healthy_s: float = 0.0
+    """When the last service became healthy."""
+    ended_s: float = 0.0
+    requests: dict[str, list[Request]] = field(default_factory=dict)
+    """By route, in the order of sending."""
+    down: dict[str, str] = field(default_factory=dict)
+    """Why services were unhealthy at the end."""
+    logs: dict[str, str] = field(default_factory=dict)
+    """The last lines of those services' logs."""
+    rates: Mapping[Link, float] = field(default_factory=dict)
+    """Packets with requests per second, during the fault."""
+    writes: Writes | None = None
+    busy_host: bool = False
+
+    @property
+    def waited_s(self) -> float:
+        return self.ended_s - self.healing_s
+
+
+def slow_above_s(usual_s: float) -> float:
+    return max(5 * usual_s, usual_s + 0.25)
+
+
+def usual_latencies(baseline: Observation) -> dict[str, float]:
+    """The median latency of each route that had no error."""
+    usual_s = {}
+    for route, requests in baseline.requests.items():
+        if not errors_of(requests):
+            usual_s[route] = median(request.took_s for request in requests)
+    return usual_s
+
+
+def errors_of(requests: Sequence[Request]) -> list[str]:
+    return [request.error for request in requests if request.error]
+
+
+class Waiting(Enum):
+    """How a route's requests waited for a service that was silent."""
+
+    ENDED = auto()
+    """None waited, or a timeout ended the wait."""
+    RELEASED = auto()
+    """The fault ended before a timeout could show."""
+    QUEUED = auto()
+    """One was unanswered for the whole timeout, but behind calls that do time out."""
+    HUNG = auto()
+
+
+class Route:
+    """One route's requests in one game day. A request hangs if it is unanswered for ``timeout_s``."""
+
+    def __init__(self, name: str, usual_s: float, seen: Observation, timeout_s: float) -> None:
+        self._usual_s, self._seen, self._timeout_s = usual_s, seen, timeout_s
+        self.requests = seen.requests.get(name, [])
+        self.during = [request for request in self.requests if self._met_the_fault(request)]
+        self.tail = self._tail()
+
+    def _met_the_fault(self, request: Request) -> bool:
+        if request.sent_s >= self._seen.healing_s:
+            return False
+        # Those in flight at the injection count if they got stuck: a locustfile's users then send no more.
+        return request.sent_s >= self._seen.injected_s or request.ended_s > self._seen.injected_s + STUCK_S
+
+    def _tail(self) -> list[Request]:
+        """The requests that show how the route ended: those of the last seconds, or of a rarely called route the last
+        one, if all services were healthy by then."""
+        seen = self._seen
+        since_s = max(seen.healing_s, seen.ended_s - TAIL_S)
+        tail = [request for request in self.requests if request.sent_s >= since_s or request.ended_s >= seen.ended_s]
+        if tail:
+            return tail
+        return [request for request in self.requests[-1:] if request.sent_s >= max(seen.healing_s, seen.healthy_s)]
+
+    def waiting(self) -> Waiting:
+        hung = next(filter(self._hung, self.during), None)
+        if hung is not None:
+            return Waiting.QUEUED if self._queued(hung) else Waiting.HUNG
+        released = next(filter(self._released, self.during), None)
+        if released is None or self._timed_out_before(released):
+            return Waiting.ENDED
+        return Waiting.RELEASED
+
+    def times_out(self) -> bool:
+        """Whether the fault slowed requests down or made them fail, and the route ended them by itself."""
+        felt = any(request.error or request.took_s > slow_above_s(self._usual_s) for request in self.during)
+        return felt and self.waiting() is Waiting.ENDED
+
+    def _hung(self, request: Request) -> bool:
+        return min(request.took_s, self._seen.healing_s - request.sent_s) >= self._timeout_s
+
+    def _released(self, request: Request) -> bool:
+        waited_s = self._seen.healing_s - request.sent_s
+        return request.ended_s >= self._seen.healing_s and waited_s > max(STUCK_S, slow_above_s(self._usual_s))
+
+    def _queued(self, hung: Request) -> bool:
+        """Whether an earlier request of this route, which was answered in time, explains half of the wait."""
+        for earlier in self.during:
+            answered = earlier.sent_s < hung.sent_s and earlier.ended_s < self._seen.healing_s
+            if answered and earlier.ended_s >= hung.sent_s + self._timeout_s / 2:
+                return True
+        return False
+
+    def _timed_out_before(self, released: Request) -> bool:
+        """Whether the route has shown a timeout that would also have ended ``released``, had the fault gone on."""
+        waited_s = self._seen.healing_s - released.sent_s
+        for request in self.during:
+            ended = request.ended_s < self._seen.healing_s and request.took_s > slow_above_s(self._usual_s)
+            # Twice, because the wait for a connection and that for the answer may add up.
+            if ended and waited_s <= 2 * request.took_s:
+                return True
+        return False
+
+    def cell(self, *, can_hang: bool) -> Cell:
+        """The route's entry in the matrix of routes by fault."""
+        sent = len(self.during)
+        if not sent:
+            return Cell("unknown", "no requests")
+        if can_hang and self.waiting() is Waiting.HUNG:
+            return Cell("hangs", "hangs", sent)
+        if errors := errors_of(self.during):
+            return Cell("errors", f"{whole_percent(len(errors) / sent)} errors", sent, len(errors), mode(errors))
+        more_s = median(request.took_s for request in self.during) - self._usual_s
+        if more_s > max(self._usual_s, 0.1):
+            return Cell("slower", f"+{latency(1000 * more_s)}", sent)
+        return Cell("unaffected", "ok", sent)
+
+    def is_overloaded(self) -> bool:
+        """Whether the route was still slow at the end."""
+        return bool(self.tail) and median(request.took_s for request in self.tail) > slow_above_s(self._usual_s)
+
+    def last_seen_failing(self) -> bool:
+        """Whether its last request failed, too early to say that the route does not recover."""
+        return not self.tail and bool(errors_of(self.requests[-1:]))

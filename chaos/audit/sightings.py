@@ -1,0 +1,65 @@
+"""What several plays of one experiment say about a suspect: a finding, cleared, or still open. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from blackstart.excuses import Excuse, Excused
+from chaos.audit.analysis import Analysis, Suspect
+
+REPLAYS_MAX = 2
+FACTS = ("loss", "down", "recovery")
+"""The kinds of which one conclusive sighting is a finding. The others depend on timing, and must be seen twice."""
+
+
+class Sighting(NamedTuple):
+    suspect: Suspect
+    play: Analysis
+
+
+class Record:
+    """One suspect's record over the ``plays`` of an experiment, in their order."""
+
+    def __init__(self, suspect_id: str, plays: Sequence[Analysis]) -> None:
+        self.plays = [play for play in plays if not play.trouble]
+        self.sightings = [
+            Sighting(suspect, play) for play in self.plays for suspect in play.suspects if suspect.id == suspect_id
+        ]
+        self._conclusive = [sighting for sighting in self.sightings if sighting.suspect.conclusive]
+        self.best = (self._conclusive or self.sightings)[-1]
+        """The sighting to show."""
+        # Plays that proved nothing count here, or the audit might never end.
+        first_seen = plays.index(self.sightings[0].play)
+        self._replays = plays[first_seen + 1 :]
+
+    @property
+    def frequency(self) -> str:
+        return f"{len(self.sightings)} of {len(self.plays)} plays"
+
+    def _seen_twice(self) -> bool:
+        return bool(self._conclusive) and len(self.sightings) >= 2
+
+    def is_finding(self) -> bool:
+        if self.best.suspect.kind in FACTS:
+            return bool(self._conclusive)
+        return self._seen_twice()
+
+    def needs_replay(self) -> bool:
+        if self._seen_twice() or self.clearance():
+            return False
+        return len(self._replays) < REPLAYS_MAX
+
+    def clearance(self) -> Excused | None:
+        """Why the suspect is none: it was seen only in plays that were too short, and a longer one explains it."""
+        if self._conclusive:
+            return None
+        suspect, play = self.sightings[-1]
+        for later in self.plays[self.plays.index(play) + 1 :]:
+            if suspect.kind == "hang" and later.shows_timeouts(suspect.affected):
+                return Excuse.LATE_TIMEOUT.of(f"{suspect.what} Under a longer fault, a timeout ends them")
+            took_s = later.recovery_s()
+            # A play that recovers much sooner does not explain why the other one had not.
+            if suspect.lasting and took_s is not None and took_s > play.seen.waited_s / 2:
+                return Excuse.SLOW_RECOVERY.of(f"{suspect.what} In another play, recovery took {took_s:g} s")
+        return None

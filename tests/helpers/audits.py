@@ -1,0 +1,62 @@
+"""An audit of a small shop, on made-up evidence."""
+
+from contextlib import nullcontext, suppress
+from pathlib import Path
+from types import SimpleNamespace
+
+from chaos.audit.auditor import Auditor
+from chaos.audit.model import Layout, Service, Store, Traffic
+from chaos.audit.routes import Observation, Request
+from chaos.audit.series import Experiment
+from reports.audit.result import Audit
+
+LAYOUT = Layout(
+    {
+        "client": Service(port=80),
+        "db": Service(store=Store("postgres", False, "/pg", {}, "hunter2")),
+        "redis": Service(store=Store("redis", True, "/data", {})),
+    },
+    Traffic({8080: ("client", 80)}, ("http://localhost:8080/",)),
+    {("client", "db"): 5.0, ("client", "redis"): 5.0},
+    {"GET /": 0.01},
+)
+OK, ERROR, HANG, SLOW = (0.01, None), (0.01, "HTTP 500"), (10.0, "no answer"), (2.0, None)
+PAUSE, CRASH, CUT_POWER = (
+    Experiment("pause", "db"),
+    Experiment("crash", "db"),
+    Experiment("power-off", "db", writes=True),
+)
+
+
+def seen(during=OK, after=OK, first=None, **more):
+    """A fault from 0 s to 12 s, and a minute after it."""
+    results = {at: (first or during) if at == 0 else during if at < 12 else after for at in range(72)}
+    requests = [Request(at, *result) for at, result in results.items() if result]
+    return Observation("run", healing_s=12, ended_s=72, requests={"GET /": requests}, **more)
+
+
+def audit_of(experiment, play, accepted=(), layout=LAYOUT, stop=None):
+    """The result of one experiment whose evidence comes from ``play(experiment, recovery_s, after_s)``."""
+    project = SimpleNamespace(services={name: {} for name in layout.services})
+    runner = SimpleNamespace(
+        layout=layout,
+        timeout_s=10,
+        directory=Path(),
+        restart=lambda: None,
+        sandbox=SimpleNamespace(say=lambda text: None, project=project),
+        play=play,
+        files=lambda _: (Path("a"), Path("b")),
+    )
+    result = Audit(project="shop", accepted=list(accepted))
+    with suppress(KeyboardInterrupt) if stop else nullcontext():
+        Auditor(runner, result, 60, lambda finding: None).examine(experiment)
+    result.conclude(stop)
+    return result
+
+
+def audited(experiment, *evidence, accepted=(), layout=LAYOUT):
+    """The result if the plays yield this evidence, all of which must be asked for."""
+    left = list(evidence)
+    result = audit_of(experiment, lambda *_: left.pop(0), accepted, layout)
+    assert not left
+    return result

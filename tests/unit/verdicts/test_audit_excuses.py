@@ -1,0 +1,182 @@
+"""What an audit excuses, and the nearest case that it must not."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from blackstart.claims import Stop
+from chaos.audit import gaps
+from chaos.audit.discovery import Discovery
+from chaos.audit.model import Store
+from chaos.audit.routes import Observation, Request
+from chaos.audit.series import Experiment
+from loadgen.clients.base import Persistence
+from reports.audit import render
+from reports.audit.result import Writes
+from tests.helpers.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audit_of, audited, seen
+
+
+def outcome(result):
+    """The verdict, the ids of the findings, and the excuses that were used."""
+    excuses = {use.excuse for claim in result.claims for use in claim.excused}
+    return result.verdict, [finding.id for finding in result.findings], excuses
+
+
+def behind_a_cache(*cached_s, timeout_s=None):
+    """Plays in which calls reach the paused store only once a cache has expired: after each of ``cached_s`` in turn."""
+    expiries = list(cached_s)
+
+    def play(experiment, *_):
+        healing_s = 12 + experiment.longer_s
+        expired_s = expiries.pop(0) if expiries[1:] else expiries[0]
+        requests = []
+        for sent_s in range(int(healing_s) + 4):
+            wait_s = healing_s + 0.02 - sent_s if expired_s <= sent_s < healing_s else 0.01
+            limit_s = timeout_s or 10
+            requests.append(Request(sent_s, min(wait_s, limit_s), "timed out" if wait_s > limit_s else None))
+        return Observation("run", healing_s=healing_s, ended_s=healing_s + 4, requests={"GET /": requests})
+
+    return play
+
+
+@pytest.mark.parametrize("cached_s", [0, 3, 9, 10])
+def test_a_hang_behind_a_cache_is_found_with_a_longer_fault(cached_s):
+    assert outcome(audit_of(PAUSE, behind_a_cache(cached_s))) == ("failed", ["hang:db"], set())
+
+
+@pytest.mark.excuse("late-timeout")
+def test_a_released_request_is_cleared_only_by_a_timeout_that_was_seen():
+    assert outcome(audit_of(PAUSE, behind_a_cache(9, timeout_s=5))) == ("passed", [], {"late-timeout"})
+    assert outcome(audit_of(PAUSE, behind_a_cache(9, 99))) == ("invalid", [], set())
+
+
+@pytest.mark.excuse("queueing")
+def test_a_hang_is_taken_for_a_queue_only_behind_requests_that_are_answered():
+    queue = seen(HANG)
+    queue.requests["GET /"][:2] = [Request(0, 4, "timed out"), Request(1, 7, "timed out")]
+    assert outcome(audited(PAUSE, queue)) == ("invalid", [], {"queueing"})
+    one_timeout = seen(HANG, first=(2.0, "timed out"))
+    assert outcome(audited(PAUSE, one_timeout, one_timeout)) == ("failed", ["hang:db"], set())
+
+
+@pytest.mark.excuse("entry-service")
+def test_only_the_service_that_requests_are_sent_to_may_make_them_hang():
+    assert outcome(audited(Experiment("pause", "client"), seen(HANG))) == ("passed", [], {"entry-service"})
+    cut_off = Experiment("cut", "client", caller="db")
+    assert outcome(audited(cut_off, seen(HANG), seen(HANG))) == ("failed", ["hang:client"], set())
+
+
+WITH_CHECKOUT = replace(LAYOUT, usual_s={"GET /": 0.01, "POST /checkout": 0.01})
+
+
+def with_checkout(*requests):
+    evidence = seen(ERROR)
+    evidence.requests["POST /checkout"] = [Request(sent_s, 0.01, error) for sent_s, error in requests]
+    return evidence
+
+
+@pytest.mark.excuse("rare-errors")
+def test_one_error_in_many_is_excused_but_not_the_only_request_of_a_rare_route():
+    often = [(69 + number / 10, None) for number in range(20)]
+    one_in_many = with_checkout(*often, (71.5, "HTTP 500"))
+    assert outcome(audited(CRASH, one_in_many, layout=WITH_CHECKOUT)) == ("passed", [], {"rare-errors"})
+    rare = with_checkout((3, "HTTP 500"), (30, "HTTP 500"))
+    assert outcome(audited(CRASH, rare, rare, layout=WITH_CHECKOUT)) == ("failed", ["recovery:db"], set())
+
+
+def test_a_route_that_failed_and_was_never_asked_again_is_untested():
+    result = audited(CRASH, with_checkout((3, "HTTP 500")), layout=WITH_CHECKOUT)
+    assert (result.verdict, "[untested:recovery:db]" in result.headline) == ("invalid", True)
+    accepted = audited(CRASH, with_checkout((3, "HTTP 500")), layout=WITH_CHECKOUT, accepted=["untested:recovery:db"])
+    assert (accepted.verdict, "accepted: untested:recovery:db" in accepted.headline) == ("passed", True)
+
+
+@pytest.mark.excuse("seen-once")
+def test_a_service_that_stays_dead_once_is_a_finding_but_a_hang_is_untested():
+    assert outcome(audited(PAUSE, seen(HANG), seen(), seen())) == ("invalid", [], {"seen-once"})
+    dead = seen(ERROR, ERROR, down={"client": "it is not running"})
+    result = audited(CRASH, dead, seen(ERROR), seen(ERROR))
+    assert outcome(result) == ("failed", ["down:client:after:db"], set())
+    assert "It was seen in 1 of 3 plays." in result.findings[0].what
+
+
+@pytest.mark.excuse("slow-recovery")
+def test_a_short_wait_is_explained_only_by_a_recovery_that_is_as_slow():
+    early = replace(seen(ERROR, ERROR), ended_s=27)
+    slowly, at_once = seen(ERROR, healthy_s=40), seen(ERROR)
+    assert outcome(audited(CRASH, early, slowly)) == ("passed", [], {"slow-recovery"})
+    assert outcome(audited(CRASH, early, at_once, at_once)) == ("invalid", [], set())
+    assert outcome(audited(CRASH, seen(ERROR, ERROR), slowly, slowly)) == ("failed", ["recovery:db"], set())
+
+
+@pytest.mark.excuse("busy-host")
+def test_a_busy_host_excuses_slowness_but_no_errors():
+    assert outcome(audited(CRASH, seen(after=SLOW, busy_host=True), seen())) == ("passed", [], {"busy-host"})
+    failing = seen(after=ERROR, busy_host=True)
+    assert outcome(audited(CRASH, failing, failing)) == ("failed", ["recovery:db"], set())
+
+
+def test_a_copy_that_broke_between_two_experiments_is_not_replaced_in_silence():
+    broken = seen(trouble="there was no steady state to begin with")
+    assert audited(PAUSE, broken, broken, seen()).verdict == "invalid"
+
+
+def test_a_pass_above_lost_writes_says_so_in_its_first_sentence_and_in_the_report():
+    result = audited(CUT_POWER._replace(service="redis"), seen(writes=Writes(486, 301, None)))
+    lost = "when redis loses power, 301 of 486 acknowledged writes are lost"
+    assert result.headline.endswith(f"nothing was found; excused: cache ({lost}).")
+    assert dict(render.notes(result))["Excused"] == [f"{lost} [cache]"]
+
+
+def test_an_interruption_keeps_what_was_seen():
+    plays = [seen(down={"db": "it is not running"})]
+
+    def play(*_):
+        if not plays:
+            raise KeyboardInterrupt
+        return plays.pop()
+
+    result = audit_of(CRASH, play, stop=Stop("interrupted", "a person stopped it"))
+    assert outcome(result) == ("failed", ["down:db"], set())
+
+
+@pytest.mark.excuse("cache")
+@pytest.mark.parametrize(
+    ("name", "labels", "volatile", "cache", "doubt"),
+    [
+        ("redis", {}, False, True, True),
+        ("redis", {"blackstart.cache": "true"}, False, True, False),
+        ("redis", {"blackstart.cache": "false"}, True, False, False),
+        ("redis", {}, True, True, False),
+        ("page-cache", {}, False, True, False),
+    ],
+)
+def test_the_lack_of_a_volume_does_not_prove_that_redis_is_a_cache(name, labels, volatile, cache, doubt):
+    project = SimpleNamespace(services={name: {"labels": labels, "volumes": []}})
+    discovery = Discovery(SimpleNamespace(project=project))
+    persistence = Persistence(directory="/data", unsafe=("appendonly=no",), volatile=volatile)
+    assert discovery._is_cache(name, Store("redis", False, persistence=persistence)) == cache
+    assert any(gap.as_untested(()).blocks for gap in discovery.gaps) == doubt
+
+
+@pytest.mark.excuse("pooler")
+@pytest.mark.parametrize(("data", "has_image", "blocks"), [("", False, False), ("/db", False, True), ("", True, True)])
+def test_a_store_without_a_client_is_untested_unless_it_can_hold_no_data(data, has_image, blocks):
+    gap = gaps.of_writes("db", Store("other", False, data), "Blackstart has no client for it", has_image=has_image)
+    assert gap.as_untested(()).blocks == blocks
+
+
+@pytest.mark.excuse("finished-job")
+def test_a_service_that_publishes_a_port_is_no_job():
+    assert not gaps.of_exited("migrate", publishes=False).as_untested(()).blocks
+    assert gaps.of_exited("web", publishes=True).as_untested(()).blocks
+
+
+def test_a_store_that_the_load_does_not_reach_is_untested_unless_the_user_left_it_out():
+    idle = replace(LAYOUT, links={("client", "db"): 0.0, ("client", "redis"): 5.0})
+    (undeclared,) = gaps.of_load(idle, [])
+    (declared,) = gaps.of_load(idle, [("client", "db")])
+    assert [gap.as_untested(()).id for gap in (undeclared, declared)] == ["untested:load:db", "untested:link:client:db"]
+    assert [declared.as_untested(only).blocks for only in ([], ["pause:db"], ["pause:redis"])] == [True, True, False]
+    assert list(gaps.of_load(LAYOUT, [("client", "db")])) == []

@@ -8,7 +8,7 @@ from typing import Any
 
 from chaos.audit.copy.policy import BUILD_KEPT, KEPT, used
 from chaos.audit.copy.project import Project, Service
-from chaos.audit.copy.storage import Storage
+from chaos.audit.copy.storage import Mount, Storage
 from chaos.audit.stores import kind_by_image
 
 IMAGE_LABEL = "blackstart.audit"
@@ -33,6 +33,7 @@ class Copy:
     project: Project
     id: str
     allowed: Collection[str] = ()
+    for_compose_1: bool = False
 
     def image_of(self, name: str) -> str:
         """The service's image. One that the project builds gets a new tag, also where another service uses it."""
@@ -67,8 +68,19 @@ class Copy:
             for name in storage.volumes
         }
         mark = {"type": "bind", "source": boot_mark(self.id), "target": "/dev/.blackstart", "read_only": True}
-        services = {name: self._service(name) | {"volumes": [*storage.mounts[name], mark]} for name in storage.mounts}
+        services = {}
+        for name, mounts in storage.mounts.items():
+            services[name] = self._service(name) | {"volumes": [self._strict(mount) for mount in (*mounts, mark)]}
         return {"services": services, "networks": networks, "volumes": volumes, **self._files()}
+
+    def _strict(self, mount: Mount) -> Mount:
+        """A mount that fails if its source is missing. Docker would otherwise create a directory there."""
+        if mount["type"] != "bind":
+            return mount
+        if self.for_compose_1:
+            # It never creates the source of a mount in this long form, and refuses the option.
+            return mount
+        return mount | {"bind": {"create_host_path": False}}
 
     def _service(self, name: str) -> Service:
         service, present = self.project.services[name], self.project.services

@@ -97,6 +97,13 @@ def compose_command() -> tuple[str, ...]:
     raise InputError("Docker Compose is not installed", hint="Install docker-compose-plugin, or docker-compose.")
 
 
+@cache
+def is_compose_1() -> bool:
+    """Whether Compose is the old program in Python, which refuses the newer keys of the file format."""
+    version = subprocess.run([*compose_command(), "version", "--short"], capture_output=True, text=True).stdout
+    return version.startswith("1.")
+
+
 def load(paths: Sequence[Path], profiles: Sequence[str] = (), skip: Sequence[str] = ()) -> Project:
     """Resolve Compose files, or those that Compose finds in a directory. Raises :class:`InputError`."""
     paths = [path.absolute() for path in paths] or [Path.cwd()]

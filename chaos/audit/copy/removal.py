@@ -26,7 +26,7 @@ from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
 from chaos.systems.external.locks import records
 from cluster.runtime import engine, processes, state
-from cluster.runtime.host import Host
+from cluster.runtime.host import Host, is_root
 from cluster.runtime.victimops.inside import pids
 
 MARK_VARIABLE = "BLACKSTART_AUDIT"
@@ -35,6 +35,11 @@ MARK_VARIABLE = "BLACKSTART_AUDIT"
 
 def home() -> Path:
     return state.home() / "audits"
+
+
+def for_agent(path: str) -> str:
+    """A path of the host as the privileged agent sees it, which without root runs in a container."""
+    return path if is_root() or not path else f"/proc/{os.getpid()}/root{path}"
 
 
 @contextmanager
@@ -102,11 +107,19 @@ def remove(copy_id: str) -> None:
             for network in api.networks(filters={"label": f"{PROJECT}={copy_id}"}):
                 engine.remove(api.remove_network, network["Id"])
             host.call("nft", text=firewall.remove(copy_id))
+            _remove_boot_mark(host, Path(boot_mark(copy_id)))
         for image in api.images(quiet=True, filters={"label": f"{IMAGE_LABEL}={copy_id}"}):
             engine.remove(api.remove_image, image, force=True)
         engine.remove(api.remove_container, f"{copy_id}-helper", force=True)
-    Path(boot_mark(copy_id)).unlink(missing_ok=True)
     shutil.rmtree(directory)
+
+
+def _remove_boot_mark(host: Host, mark: Path) -> None:
+    if mark.is_dir():
+        # After a reboot, Docker has created it as root for the copy of an earlier version.
+        host.call("remove_tree", path=for_agent(str(mark)))
+    else:
+        mark.unlink(missing_ok=True)
 
 
 if __name__ == "__main__":

@@ -19,7 +19,8 @@ import docker.errors
 from blackstart.errors import Deviation, InputError
 from chaos.audit.copy import firewall, policy, removal
 from chaos.audit.copy.document import Copy, boot_mark
-from chaos.audit.copy.project import Project, compose_command, literal
+from chaos.audit.copy.project import Project, compose_command, is_compose_1, literal
+from chaos.audit.copy.removal import for_agent
 from chaos.audit.copy.storage import Storage
 from chaos.machines.docker.containers import health_of, networks_of
 from chaos.machines.docker.machine import helper_for
@@ -28,7 +29,7 @@ from chaos.systems.external.discovery import ONE_OFF
 from cluster.documents.units import format_size
 from cluster.runtime import engine, state
 from cluster.runtime.base import tail
-from cluster.runtime.host import Host, is_root
+from cluster.runtime.host import Host
 
 DISK_BYTES = 4 << 30
 COPIED_BYTES_MAX = 2 << 30
@@ -55,7 +56,7 @@ def private_copy(project: Project, allowed: Collection[str], say: Callable[[str]
     refuse_unsafe(project)
     if why := engine.missing():
         raise InputError(f"a private copy cannot run here: {why}")
-    copy = Copy(project, f"bs{secrets.token_hex(3)}", allowed)
+    copy = Copy(project, f"bs{secrets.token_hex(3)}", allowed, for_compose_1=is_compose_1())
     say(f"making the private copy {copy.id} of {project.name}")
     with (
         removal.removed_afterwards(copy.id) as directory,
@@ -66,11 +67,6 @@ def private_copy(project: Project, allowed: Collection[str], say: Callable[[str]
             yield Sandbox(copy, directory, api, host, say)
         finally:
             say(f"removing the private copy {copy.id}")
-
-
-def _for_agent(path: str) -> str:
-    """A path of the host as the privileged agent sees it, which without root runs in a container."""
-    return path if is_root() or not path else f"/proc/{os.getpid()}/root{path}"
 
 
 class Sandbox:
@@ -93,7 +89,7 @@ class Sandbox:
                     raise InputError(f"{name}: there is no file {file}")
                 sources.append((file, False))
             for source, writable in sources:
-                found = self.host.call("survey_tree", root=_for_agent(source), files_max=FILES_MAX)
+                found = self.host.call("survey_tree", root=for_agent(source), files_max=FILES_MAX)
                 sizes |= {source: found["bytes"]} if writable else {}
                 if found["special"] == "." or (found["special"] and not writable):
                     why = f"{Path(source, found['special'])} is a socket, pipe, device or mount of the host"
@@ -157,14 +153,14 @@ class Sandbox:
         removal.clear(self.api, self.host, self.id)
         for name in ("disks", "files"):
             (self._directory / name).mkdir(exist_ok=True)
-        how = {"leave_out": _for_agent(str(state.home())), "timeout_s": COPY_S}
+        how = {"leave_out": for_agent(str(state.home())), "timeout_s": COPY_S}
         for source, target in self.storage.copies.items():
-            self.host.call("copy_tree", source=_for_agent(source), target=str(target), **how)
+            self.host.call("copy_tree", source=for_agent(source), target=str(target), **how)
         devices = {}
         for volume, source in self.storage.disks.items():
             image = str(self._directory / "disks" / f"{volume}.img")
             devices[volume] = self.host.call(
-                "make_volume", image=image, size=DISK_BYTES, source=_for_agent(source), **how
+                "make_volume", image=image, size=DISK_BYTES, source=for_agent(source), **how
             )
         document = self._copy.for_running(self.storage, devices)
         for name, command in commands.items():
@@ -178,6 +174,18 @@ class Sandbox:
                 continue
             hint = "\n".join([why, *map(self.log_tail, self._awaited()), ISOLATED])
             raise Deviation("the copy did not start", hint=hint)
+        self._check_boot_mark()
+
+    def _check_boot_mark(self) -> None:
+        """Refuse a Compose that has told Docker to create a missing boot mark. Its versions differ in that."""
+        for container, *_ in self.containers().values():
+            mounts = {mount.get("Source"): mount for mount in container["HostConfig"].get("Mounts") or ()}
+            mark = mounts.get(boot_mark(self.id))
+            if mark is None or mark.get("BindOptions", {}).get("CreateMountpoint"):
+                raise InputError(
+                    "with this version of Compose, the copy could return after a reboot without its firewall",
+                    hint="Install a current version of Compose.",
+                )
 
     def containers(self) -> dict[str, list[Inspected]]:
         """The containers of each service."""

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from blackstart.errors import InputError
-from chaos.audit.copy.document import Copy
+from chaos.audit.copy.document import Copy, boot_mark
 from chaos.audit.copy.project import Port, Project, load, normalized
 from chaos.audit.copy.sandbox import refuse_unsafe
 from chaos.audit.copy.storage import Storage
@@ -95,6 +95,15 @@ def test_writable_bind_mounts_are_copies_that_overlap_as_the_originals_do(projec
     assert sources == ["copy/0", "copy/0/static", "conf", "copy/1"]
     assert (storage.disks_of("db"), storage.disks_of("cache")) == (["/pg"], ["/data"])
     assert list(storage.disks.values()) == [f"{tmp_path}/app/pg", ""]
+
+
+@pytest.mark.parametrize(("for_compose_1", "option"), [(False, {"create_host_path": False}), (True, None)])
+def test_docker_may_create_the_source_of_no_bind_mount(project, tmp_path, for_compose_1, option):
+    shop = project("services: {web: {image: x, volumes: [HERE:/conf:ro]}}")
+    copy = Copy(shop, "bs000000", for_compose_1=for_compose_1)
+    mounts = copy.for_running(Storage(shop, {}, tmp_path / "copy"), {})["services"]["web"]["volumes"]
+    options = {mount["source"]: mount.get("bind") for mount in mounts}
+    assert options == {str(tmp_path): option, boot_mark(copy.id): option}
 
 
 def test_a_copy_keeps_modes_and_links_but_no_pipe(tmp_path):

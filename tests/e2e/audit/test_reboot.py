@@ -1,0 +1,79 @@
+"""A reboot takes the firewall of a private copy, so the copy must stay down, and the next audit must remove it.
+
+The versions of Compose send mounts to Docker in different ways. These tests use the one that an audit would.
+"""
+
+from pathlib import Path
+
+import docker.errors
+import pytest
+
+from blackstart.errors import InputError
+from chaos.audit.copy import removal
+from chaos.audit.copy.document import Copy, boot_mark
+from chaos.audit.copy.project import Project, normalized
+from chaos.audit.copy.sandbox import private_copy
+from chaos.machines.docker.sharing import PROJECT
+from cluster.runtime import engine
+from tests.e2e.systems.images import image_of
+from tests.helpers.programs import needs
+
+pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.root, pytest.mark.timeout(600), needs("docker-compose")]
+
+
+@pytest.fixture(scope="module")
+def image():
+    yield from image_of(["sleep"], {})
+
+
+@pytest.fixture
+def sleeper(image, tmp_path, monkeypatch):
+    """A project whose only service restarts, and reads a file of the user's."""
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    (tmp_path / "settings").touch()
+    service = {
+        "image": image,
+        "command": ["sleep", "600"],
+        "restart": "always",
+        "volumes": [f"{tmp_path}/settings:/settings:ro"],
+    }
+    return Project("sleeper", tmp_path, normalized({"services": {"web": service}}))
+
+
+@pytest.mark.parametrize("lost", ["boot mark", "file of the user's"])
+def test_a_container_stays_down_without_a_file_that_it_mounts(sleeper, lost):
+    with private_copy(sleeper, (), print) as copy:
+        copy.start({})
+        (container,) = copy.containers()["web"]
+        copy.api.restart(container, timeout=0)
+        file = Path(boot_mark(copy.id)) if lost == "boot mark" else sleeper.directory / "settings"
+        file.unlink()
+        with pytest.raises(docker.errors.APIError, match=file.name):
+            copy.api.restart(container, timeout=0)
+        assert not copy.api.inspect_container(container)["State"]["Running"]
+        assert not file.exists()
+
+
+def test_a_copy_is_refused_if_compose_lets_docker_create_the_mark(sleeper, monkeypatch):
+    def with_short_syntax(self, *args, **kwargs):
+        document = for_running(self, *args, **kwargs)
+        document["services"]["web"]["volumes"] = [f"{boot_mark(self.id)}:/dev/.blackstart:ro"]
+        return document
+
+    for_running = Copy.for_running
+    monkeypatch.setattr(Copy, "for_running", with_short_syntax)
+    with pytest.raises(InputError, match="without its firewall"), private_copy(sleeper, (), print) as copy:
+        copy.start({})
+
+
+def test_the_next_audit_removes_a_copy_whose_mark_docker_has_made_a_directory(sleeper, image):
+    abandoned = f"bs{image[-6:]}"
+    (removal.home() / abandoned).mkdir(parents=True)
+    with engine.connect() as api:
+        how = api.create_host_config(binds=[f"{boot_mark(abandoned)}:/dev/.blackstart:ro"], network_mode="none")
+        api.start(api.create_container(image, ["sleep", "600"], labels={PROJECT: abandoned}, host_config=how))
+        assert Path(boot_mark(abandoned)).is_dir()
+        with private_copy(sleeper, (), print):
+            assert not api.containers(all=True, filters={"label": f"{PROJECT}={abandoned}"})
+    assert not Path(boot_mark(abandoned)).exists()
+    assert not list(removal.home().iterdir())

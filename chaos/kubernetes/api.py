@@ -1,4 +1,4 @@
-"""Requests to the API server, as plain JSON. The official client reads the kubeconfig and authenticates."""
+"""Requests to the API server, as plain JSON."""
 
 from __future__ import annotations
 
@@ -11,13 +11,14 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
-from blackstart.errors import InputError
+from chaos.kubernetes.credentials import CredentialsError, Headers
+from chaos.kubernetes.kubeconfig import Context
 from chaos.kubernetes.settings import Kubernetes
-from cluster.documents.problems import suggest
 from cluster.runtime.base import RuntimeFailed
 
 Json = dict[str, Any]
 TIMEOUT_S = 15.0
+CONNECTIONS = 64
 GROUPS = {
     **dict.fromkeys(("statefulsets", "deployments", "daemonsets"), "apps"),
     "jobs": "batch",
@@ -51,44 +52,32 @@ class Api:
     """Thread-safe. Requests raise :class:`ApiError`."""
 
     def __init__(self, settings: Kubernetes) -> None:
-        try:
-            from kubernetes import client, config
-        except ImportError:
-            raise InputError("the Kubernetes client is missing", hint="pip install 'blackstart[kubernetes]'") from None
-        self.context, files = settings.context, pinned(settings).kubeconfig
-        self._configuration: Any = client.Configuration()
-        self._configuration.connection_pool_maxsize = 64
-        try:
-            merged = config.kube_config.KubeConfigMerger(files).config
-            known = [it["name"] for it in merged.value.get("contexts") or ()] if merged else []
-            if self.context in known:
-                config.load_kube_config(files, self.context, self._configuration, persist_config=False)
-        except Exception as error:  # a parser's message could quote a token
-            why = error if isinstance(error, config.ConfigException | OSError) else "it is not a valid kubeconfig"
-            raise InputError(f"{files} cannot be used: {why}") from None
-        if self.context not in known:
-            hint = "'kubectl config get-contexts' lists them."
-            raise InputError(
-                f"there is no context '{self.context}' in {files}{suggest(self.context, known)}", hint=hint
-            )
-        self._pool = client.ApiClient(self._configuration).rest_client.pool_manager
+        self.context = settings.context
+        self._login = Context(str(pinned(settings).kubeconfig), settings.context)
+        self._configuration = self._login.configuration
+        self._pool = self._login.connection_pool(CONNECTIONS)
 
     def _url(self, path: str, query: Json) -> str:
         return f"{self._configuration.host}{path}?{urlencode(query, doseq=True)}"
 
-    def _credentials(self) -> dict[str, str]:
-        """This runs a credential plug-in again if its token has expired."""
-        return {it["key"]: it["value"] for it in self._configuration.auth_settings().values()}
+    def _identity(self) -> Headers:
+        try:
+            return self._login.headers()
+        except CredentialsError as error:
+            raise ApiError(f"context {self.context}: {error}") from None
 
     @contextmanager
     def _response(self, method: str, path: str, body: object, query: Json, timeout_s: float) -> Iterator[Any]:
         import urllib3
 
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        headers = urllib3.HTTPHeaderDict({"Content-Type": kind})
+        for name, value in self._identity():
+            headers.add(name, value.encode().decode("latin-1"))  # the server reads UTF-8, and urllib3 writes Latin-1
         try:
             with self._pool.request(
                 method, self._url(path, query), body=None if body is None else json.dumps(body), preload_content=False,
-                headers={"Content-Type": kind, **self._credentials()}, redirect=False,
+                headers=headers, redirect=False,
                 timeout=urllib3.Timeout(connect=TIMEOUT_S, read=timeout_s),
                 retries=urllib3.Retry(1, respect_retry_after_header=False),
             ) as response:  # fmt: skip
@@ -119,14 +108,16 @@ class Api:
             yield from response
 
     def websocket(self, path: str, **query: Any) -> Any:
+        """Open a stream. The official client would leave out all headers but the token, and so not impersonate."""
         import websocket
         from kubernetes.stream import ws_client
 
-        websocket.setdefaulttimeout(TIMEOUT_S)
-        headers = {"sec-websocket-protocol": "v4.channel.k8s.io", **self._credentials()}
+        headers = [f"{name}: {value}" for name, value in self._identity()]
+        options = {"header": [*headers, "Sec-WebSocket-Protocol: v4.channel.k8s.io"], "redirect_limit": 0}
+        url = ws_client.get_websocket_url(self._url(path, query))
+        options = ws_client.websocket_proxycare(options, self._configuration, url, None)
         try:
-            url = ws_client.get_websocket_url(self._url(path, query))
-            return ws_client.create_websocket(self._configuration, url, headers)
+            return websocket.create_connection(url, TIMEOUT_S, sslopt=self._login.websocket_tls(), **options)
         except (OSError, websocket.WebSocketException) as error:
             raise ApiError(_message(getattr(error, "resp_body", None) or str(error).encode())) from None
 

@@ -1,0 +1,131 @@
+"""One context of a kubeconfig. The official client merges the files, and reads the address and TLS settings."""
+
+from __future__ import annotations
+
+import ssl
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from blackstart.errors import InputError
+from chaos.kubernetes.credentials import (
+    IMPERSONATION,
+    CredentialsError,
+    Headers,
+    Plugin,
+    bearer,
+    impersonation,
+    token_of,
+)
+from cluster.documents.problems import suggest
+
+MISSING_FILE = "File does not exist"
+"""The only error of the official client that is safe to show. Others quote the user's whole entry, with its token."""
+
+
+class Context:
+    """Where the API server is, and who we are to it. Raises :class:`InputError`."""
+
+    def __init__(self, files: str, name: str) -> None:
+        try:
+            from kubernetes import client, config
+        except ImportError:
+            raise InputError("the Kubernetes client is missing", hint="pip install 'blackstart[kubernetes]'") from None
+        self.configuration: Any = client.Configuration()
+        self._authorization = self._from_client
+        self._impersonation: Headers = []
+        self._has_provider = False
+        try:
+            merged = config.kube_config.KubeConfigMerger(files).config
+            known = [entry["name"] for entry in merged.value.get("contexts") or ()] if merged else []
+            if name in known:
+                self._load(merged, name)
+                self.headers()
+        except CredentialsError as error:
+            raise InputError(f"context {name}: {error}") from None
+        except Exception as error:
+            if isinstance(error, OSError) or str(error).startswith(MISSING_FILE):
+                raise InputError(f"{files} cannot be used: {error}") from None
+            hint = f"'kubectl --context {name} version' may say what is wrong."
+            raise InputError(f"{files} cannot be used: it is not a valid kubeconfig", hint=hint) from None
+        if name not in known:
+            hint = "'kubectl config get-contexts' lists them."
+            raise InputError(f"there is no context '{name}' in {files}{suggest(name, known)}", hint=hint)
+
+    def headers(self) -> Headers:
+        """The headers of every request and every WebSocket. Raises :class:`CredentialsError`."""
+        if authorization := self._authorization():
+            return [("Authorization", authorization), *self._impersonation]
+        return list(self._impersonation)
+
+    def connection_pool(self, size: int) -> Any:
+        """A ``PoolManager`` of urllib3, with the context's TLS settings and proxy."""
+        from kubernetes import client
+
+        self.configuration.connection_pool_maxsize = size
+        return client.ApiClient(self.configuration).rest_client.pool_manager
+
+    def websocket_tls(self) -> dict[str, Any]:
+        """The same TLS settings, as the ``sslopt`` of websocket-client."""
+        import certifi
+
+        settings = self.configuration
+        options = {"certfile": settings.cert_file, "keyfile": settings.key_file, "cert_reqs": ssl.CERT_NONE}
+        if settings.verify_ssl:
+            options |= {"cert_reqs": ssl.CERT_REQUIRED, "ca_certs": settings.ssl_ca_cert or certifi.where()}
+        if settings.tls_server_name:
+            options["server_hostname"] = settings.tls_server_name
+        return options
+
+    def _load(self, merged: Any, name: str) -> None:
+        from kubernetes.config.kube_config import KubeConfigLoader
+
+        context = merged["contexts"].get_with_name(name)["context"].value
+        cluster = merged["clusters"].get_with_name(context["cluster"])["cluster"].value
+        if any(key in context for key in IMPERSONATION):
+            raise CredentialsError("'as' and its like have no effect in a context; move them to the entry of its user")
+        user, directory = _user_of(merged, context.get("user"))
+        self._impersonation = impersonation(user)
+        self._has_provider = bool(user.get("auth-provider"))
+        # Taken out, so that the official client does not act on them.
+        token, file, program = (user.pop(key, None) for key in ("token", "tokenFile", "exec"))
+        KubeConfigLoader(merged, name, config_base_path=None).load_and_set(self.configuration)
+        if self._has_provider and self.configuration.api_key:
+            return
+        if token:
+            self._authorization = partial(bearer, token, "'token' in the kubeconfig")
+        elif file:
+            self._authorization = partial(token_of, directory / file)
+        elif program:
+            plugin = Plugin(program, cluster, directory, name)
+            self._authorization = plugin.authorization
+            if plugin.certificate:
+                self.configuration.cert_file = str(plugin.certificate)
+                self.configuration.key_file = None
+
+    def _from_client(self) -> str:
+        """The Authorization header that the official client makes of a password or of an ``auth-provider``."""
+        failed = CredentialsError("its 'auth-provider' gives no token; log in again, or use a credential plug-in")
+        try:
+            settings = list(self.configuration.auth_settings().values())
+        except Exception:  # its text could quote the refresh token
+            raise failed from None
+        if settings and _is_header(settings[0]["value"]):
+            return str(settings[0]["value"])
+        if self._has_provider:
+            raise failed
+        return ""
+
+
+def _is_header(value: str) -> bool:
+    return value.isascii() and value.isprintable()
+
+
+def _user_of(merged: Any, name: str | None) -> tuple[dict[str, Any], Path]:
+    """A user's entry, and the directory to which its paths are relative. Behind ``kubectl proxy`` there is no user."""
+    if not name:
+        return {}, Path()
+    entry = merged["users"].get_with_name(name, safe=True)
+    if entry is None:
+        raise CredentialsError(f"the kubeconfig has no user '{name}'; 'kubectl config get-users' lists them")
+    return entry["user"].value, Path(entry.path).parent

@@ -18,6 +18,7 @@ from blackstart.change import Change, Effect, Lease, Step, least_confirmed, step
 from blackstart.errors import FaultRefused
 from blackstart.machine import Machine
 from blackstart.nodes import Pair
+from chaos.kubernetes import services
 from chaos.kubernetes.api import Json
 from chaos.kubernetes.pods import Pod
 from chaos.kubernetes.site import REMOVED, Site
@@ -72,6 +73,7 @@ class OnAgents(Remote):
             cgroup=victim.host.call("freezer_of", pid=victim.process[0]),
             peers=victim.peers and [*victim.peers, *self._fronts(peers)],
             others=[*victim.others, *[own] * everybody],
+            routes=partial(services.routes, self.site.api, self.site.settings.namespace),
         )
 
     # The undo. Agents end the fault; starting pods and looking at them afterwards is left to the controller.

@@ -39,6 +39,20 @@ def carry_out(host: Host, steps: Iterable[Step], **more: Any) -> None:
         host.call(operation, **args, **more)
 
 
+@dataclass(frozen=True, slots=True)
+class Route:
+    """A port of a virtual address, such as a Kubernetes Service's, with the addresses and ports that it leads to."""
+
+    address: str
+    port: int
+    is_tcp: bool
+    endpoints: Sequence[tuple[str, int]]
+
+
+def no_routes(name: str, address: str) -> Sequence[Route]:
+    return ()
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Victim:
     """A running node, container or service on a host, as a single-node fault sees it."""
@@ -59,6 +73,8 @@ class Victim:
     """The addresses that :meth:`Kind.peers` selects; None for all traffic."""
     others: Sequence[tuple[str, int]] = ()
     """Running peers that may be probed: address, and a port that it listens on, or 0."""
+    routes: Callable[[str, str], Sequence[Route] | None] = no_routes
+    """For a name and its address: the ports of that address if it is virtual; None if they cannot be found out."""
     spared: tuple[str, int] | None = None
     """The controller's address and the port of sshd, between which no packet may be harmed."""
     also_spared: Sequence[str] = ()

@@ -14,7 +14,7 @@ from blackstart.options import Strict
 from chaos.faults.fields import NAME_PATTERN
 from chaos.faults.kind import Simulated
 from chaos.faults.network.rules import Filter
-from chaos.machines.linux import CLOSED_PORT, Victim
+from chaos.machines.linux import CLOSED_PORT, Route, Victim
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation
@@ -47,6 +47,8 @@ class DependencyCut(Filter[DependencyCutOptions]):
     verb = "lost a dependency"
     example: ClassVar = {"name": "storage"}
     _resolved: Sequence[str] = ()
+    _routes: Sequence[Route] = ()
+    _was_unreachable = False
 
     def peers(self) -> Sequence[str] | None:
         name = self.options.name
@@ -54,28 +56,62 @@ class DependencyCut(Filter[DependencyCutOptions]):
 
     def undo(self, victim: Victim) -> list[Step]:
         if (host := self.options.host) is not None:
-            try:
-                found = [str(ipaddress.IPv4Address(host))]
-            except ValueError:
-                found = victim.host.call("resolve", process=victim.process, network=victim.network, name=host)
-            self._resolved = [str(it) for it in map(ipaddress.IPv4Address, found) if not it.is_loopback]
-            if not self._resolved:
-                raise FaultRefused(f"it knows no IPv4 address of '{host}' outside itself")
+            self._resolved = _resolve(victim, host)
+            self._routes = [route for address in self._resolved for route in self._routes_at(victim, host, address)]
         return super().undo(victim)
 
+    def _routes_at(self, victim: Victim, host: str, address: str) -> Sequence[Route]:
+        """The ports to cut, if the address is a Service's."""
+        routes, port = victim.routes(host, address), self.options.port
+        if routes is None and port is None:
+            hint = "Give 'port', or allow this account to list the services and pods of that namespace."
+            raise FaultRefused(f"the cut could not be proved: the ports of the Service '{host}' are unknown", hint=hint)
+        if not routes:
+            return ()
+        chosen = [route for route in routes if port in (None, route.port)]
+        if not chosen:
+            ports = ", ".join(str(route.port) for route in routes)
+            raise FaultRefused(f"the Service '{host}' has no port {port}", hint=f"Its ports are {ports}.")
+        return chosen
+
+    def _endpoints(self) -> list[tuple[str, int]]:
+        """Where packets go if the network replaces a Service's address at ``connect()``, as Cilium does."""
+        return sorted({endpoint for route in self._routes for endpoint in route.endpoints})
+
     def addresses(self, victim: Victim) -> Sequence[str] | None:
-        return self._resolved or victim.peers
+        if not self._resolved:
+            return victim.peers
+        return sorted({*self._resolved, *(address for address, _ in self._endpoints())})
 
     def baseline(self, victim: Victim) -> None:
-        """Choose the dependency's address to probe, without contacting it. The fault blocks the later probe."""
-        self.witness = ((self.addresses(victim) or ())[0], self.options.port or CLOSED_PORT)
+        """Choose the address to probe. Only a Service is contacted: at other ports its address leads nowhere."""
+        if not self._routes:
+            addresses = self._resolved or victim.peers or ()
+            self.witness = (addresses[0], self.options.port or CLOSED_PORT)
+            return
+        for route in self._routes:
+            if route.is_tcp:
+                self.witness = (route.address, route.port)
+                self._was_unreachable = self.reach(victim)["result"] != "connected"
+                if not self._was_unreachable:
+                    return
 
     def rules(self) -> Mapping[str, Sequence[str]]:
-        port = "" if self.options.port is None else f"th dport {self.options.port} "
-        reset = [f"meta l4proto tcp {port}counter name hit reject with tcp reset"]
-        return {"output": [*(reset if self.options.how == "reset" else ()), f"{port}counter name hit drop"]}
+        own = f"ip daddr {{ {', '.join(self._resolved)} }} " if self._resolved else ""
+        if self.options.port is not None:
+            own += f"th dport {self.options.port} "
+        # Only these ports: an endpoint may have the address of a Kubernetes node, whose kubelet probes the target.
+        matches = [own, *(f"ip daddr {address} th dport {port} " for address, port in self._endpoints())]
+        rules = []
+        for match in matches:
+            if self.options.how == "reset":
+                rules.append(f"meta l4proto tcp {match}counter name hit reject with tcp reset")
+            rules.append(f"{match}counter name hit drop")
+        return {"output": rules}
 
     def verify(self, victim: Victim) -> Effect:
+        if self._was_unreachable:
+            return Effect("not-confirmed", f"{self.options.host} accepted no connection before the fault either")
         return self.stopped(victim, "refused" if self.options.how == "reset" else "silent")
 
     def refusal(self, *, simulated: bool) -> str | None:
@@ -88,3 +124,15 @@ class DependencyCut(Filter[DependencyCutOptions]):
         heal = sim.network.cut([node], peers)
         cut = sum(sim.network.delay(node, peer) is None for peer in peers)
         return Simulated(Effect.of(cut == len(peers), f"no path to {cut} of {len(peers)} nodes"), heal)
+
+
+def _resolve(victim: Victim, host: str) -> list[str]:
+    """The IPv4 addresses that a host name has for the target."""
+    try:
+        found = [str(ipaddress.IPv4Address(host))]
+    except ValueError:
+        found = victim.host.call("resolve", process=victim.process, network=victim.network, name=host)
+    outside = [str(address) for address in map(ipaddress.IPv4Address, found) if not address.is_loopback]
+    if not outside:
+        raise FaultRefused(f"it knows no IPv4 address of '{host}' outside itself")
+    return outside

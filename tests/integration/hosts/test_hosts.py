@@ -10,7 +10,7 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from dataclasses import astuple
+from dataclasses import astuple, replace
 from pathlib import Path
 
 import pytest
@@ -20,6 +20,7 @@ from blackstart.fault import Spec
 from chaos import cli
 from chaos.faults.network.rules import Filter
 from chaos.faults.registry import faults
+from chaos.machines.linux import Route
 from chaos.machines.registry import connect, release
 from chaos.machines.ssh.machine import CUT_RULES, SshMachine
 from chaos.machines.ssh.session import SshHost
@@ -149,6 +150,33 @@ def test_a_dependency_is_cut_by_the_name_that_the_host_knows(lab, hosts):
     heard = [hosts.host_of("a").call("reach", network=None, **one)["result"] for one in tried]
     fault.heal()
     assert heard == ["refused", "connected", "connected"]
+
+
+@pytest.mark.parametrize(("how", "cut"), [("drop", "silent"), ("reset", "refused")])
+def test_a_service_is_cut_where_connect_replaces_its_address(lab, hosts, monkeypatch, how, cut):
+    """As with Cilium, no packet to the Service's port bears its address."""
+    service, endpoint = (lab.nodes["b"].address, 80), (lab.nodes["c"].address, 7000)
+    host = hosts.host_of("a")
+    call, victim = host.call, hosts.victim
+
+    def translating(operation, **args):
+        if operation == "reach" and (args["address"], args["port"]) == service:
+            args["address"], args["port"] = endpoint
+        return call(operation, **args)
+
+    def with_service(*args, **kwargs):
+        return replace(victim(*args, **kwargs), routes=lambda *_: [Route(*service, True, [endpoint])])
+
+    def reach(address, port):
+        return host.call("reach", network=None, address=address, port=port)["result"]
+
+    monkeypatch.setattr(host, "call", translating)
+    monkeypatch.setattr(hosts, "victim", with_service)
+    fault = bring_in(hosts, "dependency-cut", {"host": service[0], "how": how})
+    during = [fault.verify().state, reach(*service), reach(endpoint[0], 2222)]
+    fault.heal()
+    assert during == ["confirmed", cut, "connected"]
+    assert reach(*service) == "connected"
 
 
 def test_names_are_asked_of_the_hosts_own_name_server(lab, hosts):

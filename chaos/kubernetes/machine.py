@@ -10,9 +10,10 @@ import signal
 import socket
 import threading
 import time
-from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from blackstart.capabilities import Clients, Kill, Power, Program
@@ -159,10 +160,7 @@ class Pods(Clients):
         return streams.forward(self.site.api, self._present(node), port, timeout_s)
 
     def check_port(self, node: str, port: int, timeout_s: float) -> None:
-        """Port forwarding confirms no connection, so one counts as accepted unless it ends within the timeout."""
-        with self.open_connection(node, port, timeout_s) as connection, suppress(TimeoutError):
-            if not connection.recv(1):
-                raise ConnectionRefusedError("Connection refused")
+        streams.check_port(self.site.api, self._present(node), port, timeout_s)
 
     def output(self, node: str, since_wall_s: float) -> bytes:
         query: Json = {"tailLines": LOG_LINES, "sinceSeconds": int(time.time() - since_wall_s) + 1}
@@ -207,6 +205,13 @@ def _deletion(pod: Pod) -> Json:
     return {"path": pod.path(), "body": {"preconditions": {"uid": pod.uid}, "gracePeriodSeconds": 1}}
 
 
+def _accepts_at_ipv6_loopback(reach: Callable[..., Json]) -> bool:
+    try:
+        return bool(reach(address="::1")["result"] == "connected")
+    except HostError:  # the kernel has no IPv6
+        return False
+
+
 class PodsWithAgents(Pods, OnAgents):
     """A container that a fault has ended comes back in a new pod, since the kubelet would delay its restart by up to
     five minutes. The kubelet does restart it if that would lose a volume, or if nobody would replace the pod."""
@@ -225,6 +230,15 @@ class PodsWithAgents(Pods, OnAgents):
             self.kill(self.running([node], grace_s))
 
         for_each(self.running(nodes), stop)
+
+    def check_port(self, node: str, port: int, timeout_s: float) -> None:
+        """The agent connects from inside the pod. Unlike port forwarding, it sees whether the handshake completes."""
+        reach = partial(self.host_of(node).call, "reach", network=self._network(node), port=port, timeout_s=timeout_s)
+        result = reach(address="127.0.0.1")["result"]
+        if result == "silent":
+            raise TimeoutError
+        if result != "connected" and not _accepts_at_ipv6_loopback(reach):
+            raise ConnectionRefusedError("Connection refused")
 
     def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
         written = self._existing(node).container(self.container(node)).get("env", ())

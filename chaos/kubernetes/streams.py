@@ -11,8 +11,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from typing import Any
 
-from chaos.kubernetes.api import Api, ApiError
+from chaos.kubernetes.api import TIMEOUT_S, Api, ApiError
 from chaos.kubernetes.pods import Pod
+from chaos.machines.linux import CLOSED_PORT
 
 STDOUT, STATUS = 1, 3
 CHUNK = 1 << 15
@@ -78,11 +79,43 @@ def pipe(api: Api, pod: Pod, argv: Sequence[str]) -> socket.socket:
 def forward(api: Api, pod: Pod, port: int, timeout_s: float) -> socket.socket:
     """Connect to a port on a pod's loopback interface. Raises OSError or :class:`ApiError`."""
     stream = api.websocket(pod.path("portforward"), ports=port)
-    for _ in ("data", "errors"):  # each channel begins with the port's number
-        _receive(stream)
+    stream.settimeout(timeout_s)
+    try:
+        for _ in ("data", "errors"):  # each channel begins with the port's number
+            _receive(stream)
+    except OSError:
+        stream.shutdown()
+        raise
+    stream.settimeout(TIMEOUT_S)
     connection = _as_socket(stream, 0)
     connection.settimeout(timeout_s)
     return connection
+
+
+def check_port(api: Api, pod: Pod, port: int, timeout_s: float) -> None:
+    """Raise OSError unless a pod accepts a connection at a port.
+
+    Port forwarding reports a refusal, but no success, and many servers wait for the client to speak. Silence therefore
+    counts only if a closed port of the same pod is refused in time, which shows that the forwarding works.
+    """
+    with forward(api, pod, port, timeout_s) as connection:
+        if _has_greeted(connection):
+            return
+        with forward(api, pod, CLOSED_PORT, timeout_s) as control:
+            control.recv(1)
+        connection.setblocking(False)
+        _has_greeted(connection)  # the refusal may have been held up until now
+
+
+def _has_greeted(connection: socket.socket) -> bool:
+    """Whether the server has sent anything. Raises ConnectionRefusedError if the connection has ended without."""
+    try:
+        greeting = connection.recv(1)
+    except (TimeoutError, BlockingIOError):
+        return False
+    if not greeting:
+        raise ConnectionRefusedError("Connection refused")
+    return True
 
 
 def execute(api: Api, pod: Pod, container: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:

@@ -227,6 +227,21 @@ def test_a_cut_holds_through_a_service_until_stop(namespace, web):
     assert answering(namespace, web["a"]) == set(web.values())
 
 
+def test_a_dependency_cut_of_a_service_blocks_its_endpoints_too(namespace, web):
+    def directly():
+        address = namespace.pods()[web["a"]]["status"]["podIP"]
+        program = WHO_ANSWERS.replace("//web/", f"//{address}/")
+        return set(namespace.kubectl("exec", web["b"], "--", "python", "-c", program).split())
+
+    name_targets(namespace, "nodes: {web: {}}")
+    call, host = namespace.blackstart.call, f"web.{namespace.name}.svc.cluster.local"
+    how = [TARGETS, "--select=az=b", f"--with={{host: {host}}}", "--for=10m", "--json"]
+    assert call("fault", "inject", "dependency-cut", *how)[0] == 0
+    assert answering(namespace, web["b"]) == directly() == set()
+    assert call("stop", "--json")[0] == 0
+    assert directly() == {web["a"]}
+
+
 def test_the_cluster_reverts_all_by_itself_when_the_controller_and_its_reaper_die(namespace, web):
     name_targets(namespace, "nodes: {web: {}}", "allow-cordon: true")
     method = [{"action": it, "at": at, "for": 300} for at, it in enumerate(("node-cordon", "crash"))]
@@ -262,9 +277,15 @@ def test_a_reboot_in_the_middle_of_a_fault_is_no_pass_and_leaves_nothing(namespa
     assert not list(namespace.folder.glob("state/**/journal/*.json"))
 
 
-def test_a_closed_port_is_not_healthy(namespace, web):
+def test_a_port_that_waits_for_its_client_is_healthy_without_agents(namespace, web):
+    name_targets(namespace, "nodes: {web: {health: {tcp: 80}}}", "agents: false")
+    assert namespace.play(playbook(namespace, {"action": "pod-evict", "for": 3}, select="az=a"), TARGETS) == (0, set())
+
+
+@pytest.mark.parametrize("agents", ["agents: false", "agents: true"])
+def test_a_closed_port_is_not_healthy(namespace, web, agents):
     """Port forwarding accepts every connection at first."""
-    name_targets(namespace, "nodes: {web: {health: {tcp: 81}}}", "agents: false")
+    name_targets(namespace, "nodes: {web: {health: {tcp: 81}}}", agents)
     code, _ = namespace.play(playbook(namespace, {"action": "pod-evict", "for": 3}, select="az=a"), TARGETS)
     assert code != 0
     assert "refused" in namespace.blackstart.said()

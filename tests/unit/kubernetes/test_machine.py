@@ -9,6 +9,7 @@ import pytest
 
 from blackstart.errors import FaultRefused, InputError
 from blackstart.fault import Spec
+from chaos.engine.probes.asking import objection
 from chaos.kubernetes import discovery, permissions, site
 from chaos.kubernetes.api import Api, ApiError
 from chaos.kubernetes.machine import PodsWithAgents, with_clients
@@ -16,8 +17,9 @@ from chaos.kubernetes.pods import ZONE, Pod, selects
 from chaos.kubernetes.settings import Kubernetes
 from chaos.machines.registry import connect
 from chaos.nemesis.nemesis import Nemesis
+from chaos.playbook.questions import Question
 from chaos.systems.external.file import TargetFile
-from chaos.systems.external.health import TargetHealth
+from chaos.systems.external.health import TargetHealth, probe_target
 from cluster.runtime.host import HostError
 from tests.helpers.blackstart import wait_until
 
@@ -207,6 +209,24 @@ def test_pods_are_not_taken_for_down_when_the_api_server_is(namespace):
     machine.site.watch().pods = Mock(side_effect=ApiError("no answer"))
     health.poll("web-1")
     assert (reasons, health.trouble["web-1"]) == (["no answer"], "")
+
+
+@pytest.mark.parametrize(
+    ("ipv4", "ipv6", "why"),
+    [
+        ("connected", "silent", ""),
+        ("refused", "connected", ""),
+        ("refused", "silent", "Connection refused"),
+        ("silent", "connected", "no answer within 1 s"),
+    ],
+)
+def test_with_agents_a_tcp_probe_needs_a_handshake(namespace, ipv4, ipv6, why):
+    def call(operation, address="", **_):
+        return {"result": ipv6 if ":" in address else ipv4} if operation == "reach" else [1, 2]
+
+    machine = namespace.with_agents()
+    machine.site.agent = lambda _: SimpleNamespace(call=call)
+    assert objection(Question(tcp=80, timeout=1), probe_target(machine, "web-1")) == why
 
 
 def test_a_pod_is_named_once(namespace):

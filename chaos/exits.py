@@ -16,6 +16,7 @@ from typing import TextIO, cast
 
 from blackstart.errors import ExitCode
 from chaos.broken_pipe import WhileHeard
+from chaos.plain_text import PlainText, unfiltered, visible
 
 NO_ROOM = (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
 """Write errors caused by the machine, not by a bug in Blackstart."""
@@ -25,7 +26,7 @@ def print_error(message: str) -> None:
     """Print an error message to stderr, so that stdout stays one JSON object or nothing."""
     colour = sys.stderr.isatty() and "NO_COLOR" not in os.environ
     head = "\x1b[1;31merror:\x1b[0m" if colour else "error:"
-    print(f"{head} {message}", file=sys.stderr, flush=True)
+    print(f"{head} {visible(message)}", file=unfiltered(sys.stderr), flush=True)
 
 
 def explain(error: BaseException) -> int:
@@ -54,10 +55,16 @@ def explain(error: BaseException) -> int:
     return int(ExitCode.PLATFORM)
 
 
+def _guarded(stream: TextIO, *, progress: bool) -> TextIO:
+    """A stream that survives its reader, and on which whatever a command prints stays text."""
+    heard = cast(TextIO, WhileHeard(stream, progress=progress))
+    return cast(TextIO, PlainText(heard))
+
+
 def exit_code_of(command: Callable[[], object]) -> int:
     """Run a command, print any error, and return the exit code."""
-    results = cast(TextIO, WhileHeard(sys.stdout, progress=False))
-    people = cast(TextIO, WhileHeard(sys.stderr, progress=True))
+    results = _guarded(sys.stdout, progress=False)
+    people = _guarded(sys.stderr, progress=True)
     with contextlib.redirect_stdout(results), contextlib.redirect_stderr(people):
         try:
             result = command()

@@ -177,7 +177,7 @@ class Display:
             last = lines[-1]
             p99 = last.get("p99_ms")
             table.add_row(
-                f"zone {az}" if az in declared else az,
+                Text(f"zone {az}" if az in declared else az),
                 Text(spark([line["ok"] for line in lines]), style="green"),
                 f"{last['ok']:>4} ok/s",
                 Text(f"{last['unknown']:>3} unanswered", style="red" if last["unknown"] else "dim"),

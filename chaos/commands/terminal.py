@@ -1,9 +1,16 @@
 """Terminal output: results on stdout, notes on stderr."""
 
 import re
+import sys
+from collections.abc import Iterable
 from typing import IO, Any, cast
 
-from rich.console import Console
+from rich.console import Console, ConsoleOptions, RenderableType
+from rich.errors import MarkupError
+from rich.segment import Segment
+from rich.text import Text
+
+from chaos.plain_text import unfiltered, visible
 
 NO_EDGE = 10_000
 """The width of non-terminal output, large enough that nothing wraps."""
@@ -20,11 +27,31 @@ def results(*, beside_json: bool = False) -> Console:
 
 
 def _console(*, stderr: bool) -> Console:
-    made = Console(stderr=stderr, highlight=False)
+    made = TextConsole(file=unfiltered(sys.stderr if stderr else sys.stdout), highlight=False, emoji=False)
     if not made.file.isatty():
         made.width = NO_EDGE
         made.file = cast("IO[str]", Unpadded(made.file))
     return made
+
+
+class TextConsole(Console):
+    """A console on which only styles and live displays control the terminal, never the text.
+
+    Foreign text inside markup still needs ``rich.markup.escape``, or it could lose its brackets and gain a colour.
+    """
+
+    def render_str(self, text: str, **options: Any) -> Text:  # type: ignore[override]
+        # Already here, so that tables measure what will be shown.
+        text = visible(text)
+        try:
+            return super().render_str(text, **options)
+        except MarkupError:
+            return super().render_str(text, **(options | {"markup": False}))
+
+    def render(self, renderable: RenderableType, options: ConsoleOptions | None = None) -> Iterable[Segment]:
+        # We print no links, and their addresses would reach the terminal unfiltered.
+        for segment in Segment.strip_links(super().render(renderable, options)):
+            yield segment if segment.control else Segment(visible(segment.text), segment.style)
 
 
 class Unpadded:

@@ -40,13 +40,14 @@ class TextConsole(Console):
     Foreign text inside markup still needs ``rich.markup.escape``, or it could lose its brackets and gain a colour.
     """
 
-    def render_str(self, text: str, **options: Any) -> Text:  # type: ignore[override]
+    def render_str(self, text: str, **options: Any) -> Text:
         # Already here, so that tables measure what will be shown.
         text = visible(text)
         try:
             return super().render_str(text, **options)
         except MarkupError:
-            return super().render_str(text, **(options | {"markup": False}))
+            options["markup"] = False
+            return super().render_str(text, **options)
 
     def render(self, renderable: RenderableType, options: ConsoleOptions | None = None) -> Iterable[Segment]:
         # We print no links, and their addresses would reach the terminal unfiltered.

@@ -233,8 +233,12 @@ class PodsWithAgents(Pods, OnAgents):
 
     def check_port(self, node: str, port: int, timeout_s: float) -> None:
         """The agent connects from inside the pod. Unlike port forwarding, it sees whether the handshake completes."""
-        reach = partial(self.host_of(node).call, "reach", network=self._network(node), port=port, timeout_s=timeout_s)
-        result = reach(address="127.0.0.1")["result"]
+        try:
+            network = self._network(node)
+            reach = partial(self.host_of(node).call, "reach", network=network, port=port, timeout_s=timeout_s)
+            result = reach(address="127.0.0.1")["result"]
+        except HostError as error:
+            raise RuntimeFailed(f"its agent cannot probe it: {error.reason}") from None
         if result == "silent":
             raise TimeoutError
         if result != "connected" and not _accepts_at_ipv6_loopback(reach):

@@ -58,7 +58,7 @@ def _pods_behind(api: Api, service: Json) -> list[Json]:
 def _route(address: str, port: Json, pods: list[Json]) -> Route:
     endpoints = []
     for pod in pods:
-        number = _port_number(pod, port.get("targetPort", port["port"]))
+        number = _port_number(pod, port.get("targetPort") or port["port"])
         for own in pod["status"].get("podIPs", ()):
             if number and ":" not in own["ip"]:
                 endpoints.append((own["ip"], number))

@@ -218,10 +218,13 @@ def test_pods_are_not_taken_for_down_when_the_api_server_is(namespace):
         ("refused", "connected", ""),
         ("refused", "silent", "Connection refused"),
         ("silent", "connected", "no answer within 1 s"),
+        (None, "connected", "its agent cannot probe it: no answer"),
     ],
 )
 def test_with_agents_a_tcp_probe_needs_a_handshake(namespace, ipv4, ipv6, why):
     def call(operation, address="", **_):
+        if operation == "reach" and ipv4 is None:
+            raise HostError(operation, "no answer")
         return {"result": ipv6 if ":" in address else ipv4} if operation == "reach" else [1, 2]
 
     machine = namespace.with_agents()

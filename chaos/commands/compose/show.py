@@ -26,8 +26,8 @@ ESTIMATED = "This is read from image names and depends_on. The audit goes by the
 
 
 def _print(out: Console, text: str, style: str = "") -> None:
-    """Print text that may come from a container, and so may have control characters."""
-    out.print(Text("".join(it if it.isprintable() or it == "\n" else " " for it in text), style), soft_wrap=True)
+    """Print text that may come from a container, and so is no markup."""
+    out.print(Text(text, style), soft_wrap=True)
 
 
 def plan(subject: Subject, layout: Layout, only: Sequence[str], timeout_s: float, *, as_json: bool) -> None:

@@ -35,7 +35,8 @@ class System(ABC):
     def health(self, node: str) -> str:
         """Why a running node cannot serve; the empty string if it can. An exception counts as unhealthy.
 
-        Called about twice a second, from one thread per node. Use timeouts: faults make nodes hang.
+        Called about twice a second, from one thread per node. Use timeouts: faults make nodes hang. While a call
+        takes longer than 10 s, the node counts as unhealthy.
         """
 
     def report(self) -> Mapping[str, Sequence[str]]:

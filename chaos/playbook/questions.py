@@ -82,6 +82,10 @@ class Question(Strict):
             raise ValueError("'status' and 'body' belong to 'http' and 'command'")
         return self
 
+    @property
+    def timeout_s(self) -> float:
+        return self.timeout or TIMEOUT_S
+
     def asks(self) -> str:
         """Describe the probe for display."""
         return f"GET {self.http}" if self.http else shlex.join(self.command) if self.command else f"port {self.tcp}"

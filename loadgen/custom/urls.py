@@ -5,20 +5,19 @@ Each request has a thread and a connection of its own, so that a route that hang
 
 from __future__ import annotations
 
-import http.client
 import itertools
 import os
 import signal
 import socket
 import ssl
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
 from pathlib import Path
-from urllib.parse import quote, urlsplit
+from urllib.parse import urlsplit
 
-from loadgen.custom.ports import destination, host_and_port
+from cluster.web.client import ExchangeFailed, exchange
+from cluster.web.network import connect_tcp
+from loadgen.custom.ports import destination
 from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Orders, Recorder, in_words, read_orders
 from reports.phrases import distinct
 from reports.rundir.clock import boot_ns, boot_s
@@ -39,26 +38,25 @@ def routes_of(urls: list[str]) -> dict[str, str]:
 
 def get(url: str, orders: Orders) -> str | None:
     """Request a URL, without following redirects. Returns the error, if any."""
-    parts, deadline = urlsplit(url), time.monotonic() + orders.timeout_s
-    path = quote(f"{parts.path or '/'}?{parts.query}".removesuffix("?"), safe="%/?&=:;,+@!$'()*[]")
+
+    def connect(host: str, port: int, timeout_s: float) -> socket.socket:
+        return connect_tcp(*destination(orders, host, port), timeout_s)
+
+    tls = None
+    if orders.ports and urlsplit(url).scheme == "https":
+        # With ports, the peer is known by its address, and its certificate is usually self-signed.
+        tls = ssl._create_unverified_context()
     try:
-        with closing(http.client.HTTPConnection(*host_and_port(url))) as connection:
-            connection.sock = socket.create_connection(destination(orders, *host_and_port(url)), orders.timeout_s)
-            if parts.scheme == "https":
-                # With ports, the peer is known by its address, and its certificate is usually self-signed.
-                context = ssl._create_unverified_context() if orders.ports else ssl.create_default_context()
-                connection.sock = context.wrap_socket(connection.sock, server_hostname=parts.hostname)
-            connection.request("GET", path, headers={"Host": parts.netloc, "Accept": "*/*", "User-Agent": "blackstart"})
-            with connection.getresponse() as response:
-                while response.read1(1 << 16):
-                    if time.monotonic() > deadline:
-                        raise TimeoutError
-                if response.length:
-                    return "the response was cut short"
-                return f"HTTP {response.status}" if response.status >= 400 else None
+        with exchange(url, timeout_s=orders.timeout_s, connect=connect, tls=tls) as response:
+            if not response.is_event_stream:
+                for _ in response.pieces():
+                    pass  # only an answer that arrives whole and in time is a success
+            return f"HTTP {response.status}" if response.status >= 400 else None
     except TimeoutError:
         return UNANSWERED
-    except (OSError, ValueError, http.client.HTTPException) as error:
+    except ExchangeFailed as error:
+        return str(error)
+    except (OSError, ValueError) as error:
         return in_words(error)
 
 

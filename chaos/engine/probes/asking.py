@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
-import http.client
 import os
-import re
 import signal
 import socket
 import subprocess
@@ -14,13 +11,16 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
-from urllib.parse import urlsplit
 
 from blackstart.errors import PlatformError
-from chaos.playbook.questions import ADDRESS, TIMEOUT_S, Question
+from chaos.engine.probes.bodies import BODY_BYTES_MAX, body_objection, output_objection
+from chaos.playbook.questions import ADDRESS, Question
 from cluster.runtime.base import RuntimeFailed
+from cluster.web.client import exchange
+from cluster.web.network import connect_tcp
 
-BODY_BYTES_MAX = 4 << 20
+GRACE_S = 1.0
+"""How long after its timeout a probe that has not returned is overdue. Until then it may still give its own reason."""
 Execute = Callable[[Sequence[str], float], tuple[int, str]]
 """``execute(argv, timeout_s)``: exit code and output."""
 
@@ -48,56 +48,67 @@ class ProbeTarget(NamedTuple):
     check_port: Callable[[int, float], None] | None = None
     """Both take a port of the node and a timeout."""
 
-    def connect(self, to: tuple[str, int], timeout_s: float, *_: object) -> socket.socket:
-        if self.open_connection and to[0] == self.address:
-            return self.open_connection(to[1], timeout_s)
-        return socket.create_connection(to, timeout_s)
+    def connect(self, host: str, port: int, timeout_s: float) -> socket.socket:
+        if self.open_connection and host == self.address:
+            return self.open_connection(port, timeout_s)
+        return connect_tcp(host, port, timeout_s)
+
+
+def no_answer(timeout_s: float) -> str:
+    """Why a probe failed that was too slow."""
+    return f"no answer within {timeout_s:g} s"
 
 
 def objection(question: Question, who: ProbeTarget) -> str:
     """Run a probe and return why it failed; empty on success. Never quotes the response, which may hold secrets."""
-    timeout_s, began = question.timeout or TIMEOUT_S, time.monotonic()
-    late = f"no answer within {timeout_s:g} s"
     if not who.address and (question.tcp or ADDRESS in question.asks()):
         return "the node is off"
+    allowed_s = question.timeout_s
+    began = time.monotonic()
     try:
-        if question.tcp and who.check_port:
-            who.check_port(question.tcp, timeout_s)
-            return ""
         if question.tcp:
-            who.connect((who.address, question.tcp), timeout_s).close()
-            return ""
-        if question.command:
-            status, body = who.execute([word.replace(ADDRESS, who.address) for word in question.command], timeout_s)
+            # Where a machine cannot see a connection succeed, it waits the whole timeout for a refusal.
+            allowed_s += GRACE_S
+            _check_port(question.tcp, who, question.timeout_s)
+            why = ""
+        elif question.command:
+            why = _command_objection(question.command, question, who)
         else:
-            status, body = _get(str(question.http).replace(ADDRESS, who.address), question, who, timeout_s)
+            why = _http_objection(question, who)
     except TimeoutError:
-        return late
+        return no_answer(question.timeout_s)
     except (OSError, RuntimeFailed, PlatformError) as error:
         return str(getattr(error, "strerror", None) or error)
-    except (http.client.HTTPException, ValueError) as error:
-        return f"no HTTP exchange ({type(error).__name__})"
-    usual = range(1) if question.command else range(200, 300)
-    if status not in (usual if question.status is None else [question.status]):
-        return f"{'exit code' if question.command else 'HTTP'} {status}"
-    if question.body is not None and not re.search(question.body, body, re.MULTILINE):
-        return f"an answer without '{question.body}'"
-    return late if time.monotonic() - began > timeout_s else ""
+    except ValueError as error:
+        return f"it cannot be asked ({type(error).__name__})"
+    if not why and time.monotonic() - began > allowed_s:
+        return no_answer(question.timeout_s)
+    return why
 
 
-def _get(url: str, question: Question, who: ProbeTarget, timeout_s: float) -> tuple[int, str]:
+def _check_port(port: int, who: ProbeTarget, timeout_s: float) -> None:
+    if who.check_port:
+        who.check_port(port, timeout_s)
+    else:
+        who.connect(who.address, port, timeout_s).close()
+
+
+def _command_objection(command: Sequence[str], question: Question, who: ProbeTarget) -> str:
+    argv = [word.replace(ADDRESS, who.address) for word in command]
+    code, output = who.execute(argv, question.timeout_s)
+    if code != (question.status or 0):
+        return f"exit code {code}"
+    return output_objection(question.body, output)
+
+
+def _http_objection(question: Question, who: ProbeTarget) -> str:
     """GET without proxies or redirects, which could reach a host that the user did not name."""
-    parts, deadline = urlsplit(url), time.monotonic() + timeout_s
+    url = str(question.http).replace(ADDRESS, who.address)
     headers = {}
     if question.authorization_file:
-        headers["Authorization"] = Path(question.authorization_file).expanduser().read_text().strip()
-    connect = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
-    with contextlib.closing(connect(parts.netloc, timeout=timeout_s)) as connection:
-        connection._create_connection = who.connect  # type: ignore[attr-defined]
-        connection.request("GET", f"{parts.path or '/'}?{parts.query}".removesuffix("?"), headers=headers)
-        response, body = connection.getresponse(), bytearray()
-        while len(body) < BODY_BYTES_MAX and (part := response.read1(1 << 16)):
-            if time.monotonic() > deadline:
-                raise TimeoutError
-            body += part
-        return response.status, body.decode(errors="replace")
+        headers["Authorization"] = Path(question.authorization_file).expanduser().read_text()
+    wanted = range(200, 300) if question.status is None else [question.status]
+    with exchange(url, timeout_s=question.timeout_s, headers=headers, connect=who.connect) as response:
+        if response.status not in wanted:
+            return f"HTTP {response.status}"
+        return body_objection(question.body, response, question.timeout_s)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 
@@ -12,7 +13,7 @@ from blackstart.errors import Unobservable
 from blackstart.machine import HealthCheck, Machine
 from blackstart.nodes import GroupView
 from blackstart.system import System
-from chaos.engine.probes.asking import ProbeTarget, objection
+from chaos.engine.probes.asking import GRACE_S, ProbeTarget, no_answer, objection
 from chaos.engine.view import View, WatchedGroup
 from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.external.file import TargetRole
@@ -20,6 +21,8 @@ from reports.rundir.events import Emit
 
 POLL_S = 0.5
 LOOK_S = 0.05
+PLUG_IN_S = 10.0
+"""A node is unhealthy while a system plug-in's ``health()`` takes longer."""
 UNASKED = "it has not answered yet"
 STALE = "it has not been seen healthy since the last fault ended"
 
@@ -175,23 +178,19 @@ class TargetHealth:
 
     def poll(self, name: str) -> None:
         """Run one node's health and leader checks once, and record the result."""
-        health, leader = (
-            self._machine.nodes[name].settings.get("health"),
-            self._leader_questions.get(self.roles[name]),
-        )
+        health = self._machine.nodes[name].settings.get("health")
         began = time.time()
         try:
             process, who = self._machine.process(name), probe_target(self._machine, name)
             why = "" if process is not None else "it is not running"
             if not why and health:
-                question = Question.model_validate(health)
-                if wrong := objection(question, who):
-                    why = f"{wrong} ({question.asks().replace(ADDRESS, who.address)})"
+                why = self._ask_health(name, process, Question.model_validate(health), who)
             elif not why and (check := self._own_check(name)):
                 why, began = check.trouble, check.began_wall_s
             if not why and self._system is not None:
-                why = _reason(self._system.health(name))
-            leads = not why and leader is not None and not objection(leader, who)
+                with self._while_overdue(name, process, PLUG_IN_S, f"{no_answer(PLUG_IN_S)} (health())"):
+                    why = _reason(self._system.health(name))
+            leads = not why and self._leads(name, process, who)
             if self._machine.process(name) != process:
                 return
         except Unobservable as error:
@@ -200,6 +199,36 @@ class TargetHealth:
         except Exception as error:
             process, why, leads = None, f"it cannot be checked: {error}", False
         self._learn(name, process, why, leads=leads, began_wall_s=began)
+
+    def _ask_health(self, name: str, process: Hashable, question: Question, who: ProbeTarget) -> str:
+        asked = question.asks().replace(ADDRESS, who.address)
+        late = f"{no_answer(question.timeout_s)} ({asked})"
+        with self._while_overdue(name, process, question.timeout_s + GRACE_S, late):
+            wrong = objection(question, who)
+        return f"{wrong} ({asked})" if wrong else ""
+
+    def _leads(self, name: str, process: Hashable, who: ProbeTarget) -> bool:
+        """Whether a node that was just found healthy passes its role's leader probe."""
+        question = self._leader_questions.get(self.roles[name])
+        if question is None:
+            return False
+        with self._while_overdue(name, process, question.timeout_s + GRACE_S, why=""):
+            return not objection(question, who)
+
+    @contextmanager
+    def _while_overdue(self, name: str, process: Hashable, limit_s: float, why: str) -> Iterator[None]:
+        """If the block outlasts ``limit_s``, record that the node does not lead, and has the trouble ``why``.
+
+        Otherwise a check that hangs would leave the node with its last result.
+        """
+        timer = threading.Timer(limit_s, self._learn, (name, process, why), {"leads": False})
+        timer.daemon = True
+        timer.start()
+        try:
+            yield
+        finally:
+            timer.cancel()
+            timer.join()  # the check's own result must be recorded last
 
     def _own_check(self, name: str) -> HealthCheck | None:
         if name in self._own_checks and self._own_checks[name] is None:  # a container cannot gain one

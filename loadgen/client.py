@@ -15,12 +15,15 @@ from collections.abc import Callable, Sequence
 import gevent
 import gevent.socket
 
-from cluster.wire.http_client import BadResponse, Response, ResponseParser
+from cluster.wire.http_client import BadResponse, Response, ResponseParser, uncompressed
 from cluster.wire.sigv4 import Signer
 from loadgen.address import Address, Diversions, Timeouts
 from loadgen.transport.route import ProxyRefused, Route
 from loadgen.transport.stream import SocketStream
-from loadgen.transport.tls import Bytes
+from loadgen.transport.tls import Bytes, seconds_left
+
+SLACK_S = 0.01
+"""A request sent within this time leaves the whole timeout to the first byte: the stream can then reuse its timer."""
 
 _diversions = Diversions(path) if (path := os.environ.get("BLACKSTART_DIVERSIONS")) else None
 
@@ -69,14 +72,17 @@ class Connection:
         """Send one request and return its answer. Raises :class:`NotSent` or :class:`MaybeSent`."""
         stream = self._ready(lap)
         timeout_s = self.timeouts.answer_s
+        deadline = time.monotonic() + timeout_s
         try:
             stream.send(self._route.addressed(request), timeout_s)
+            if deadline - time.monotonic() < timeout_s - SLACK_S:
+                timeout_s = seconds_left(deadline)
             first = stream.receive(timeout_s)
             if first:
                 lap("first_byte")
             responses = self._feed(first)
             if not responses:
-                responses = self._read_on(stream, time.monotonic() + timeout_s)
+                responses = self._read_on(stream, deadline)
         except TimeoutError:
             self.close()
             raise MaybeSent("AnswerTimeout") from None
@@ -98,10 +104,7 @@ class Connection:
     def _read_on(self, stream: Bytes, deadline: float) -> list[Response]:
         """Read the rest of a partly received HTTP response; ``deadline`` bounds all reads together."""
         while True:
-            left = deadline - time.monotonic()
-            if left <= 0:
-                raise TimeoutError
-            responses = self._feed(stream.receive(left))
+            responses = self._feed(stream.receive(seconds_left(deadline)))
             if responses:
                 return responses
 
@@ -170,11 +173,16 @@ def _looked_up(address: Address, timeout_s: float) -> Address:
 
 
 def _checked(response: Response) -> Response:
-    """Verify the CRC32 of the body; a corrupt response leaves the outcome unknown."""
+    """Verify the CRC32 of the body as it was sent, and decompress it; a corrupt response leaves the outcome unknown."""
     crc = response.headers.get("x-amz-crc32")
     if crc is not None and crc != str(zlib.crc32(response.body)):
         raise MaybeSent("ChecksumMismatch")
-    return response
+    if "content-encoding" not in response.headers:
+        return response
+    try:
+        return uncompressed(response)
+    except BadResponse:
+        raise MaybeSent("BadResponse") from None
 
 
 class LoadClient:

@@ -13,7 +13,7 @@ from typing import Any
 
 import msgspec
 
-from cluster.wire.http_client import BadResponse, Response, ResponseParser
+from cluster.wire.http_client import BadResponse, Response, ResponseParser, uncompressed
 from cluster.wire.sigv4 import Signer
 from loadgen.address import Address
 from loadgen.plan import PlannedOperation, key_name
@@ -21,6 +21,7 @@ from loadgen.profiles import profile_named
 from loadgen.schema import later_body, table_body
 from loadgen.translate import body_of
 from loadgen.transport.route import Route
+from loadgen.transport.tls import seconds_left
 
 CALL_TIMEOUT_S = 5.0
 PAUSE_S = 0.1
@@ -95,13 +96,13 @@ class _BlockingStream:
 def _exchange(route: Route, request: bytes) -> Response:
     parser, hop, deadline = ResponseParser(), route.first_hop, time.monotonic() + CALL_TIMEOUT_S
     with closing(route.secure(route.connect(_BlockingStream, hop.ips or [hop.host], deadline), deadline)) as stream:
-        stream.send(route.addressed(request), CALL_TIMEOUT_S)
-        while data := stream.receive(CALL_TIMEOUT_S):
+        stream.send(route.addressed(request), seconds_left(deadline))
+        while data := stream.receive(seconds_left(deadline)):
             if responses := parser.feed(data):
-                return responses[0]
+                return uncompressed(responses[0])
     if (last := parser.eof()) is None:
         raise ConnectionError("closed without an answer")
-    return last
+    return uncompressed(last)
 
 
 def error_of(answer: Mapping[str, Any]) -> str:

@@ -7,9 +7,12 @@ that closes early is the caller's to notice: :meth:`ResponseParser.eof` says whe
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
+
+from cluster.web.compression import ENCODINGS, decompressed
 
 HEADERS_BYTES_MAX = 64 * 1024
 _BODILESS = (204, 304)
@@ -27,6 +30,21 @@ class Response(NamedTuple):
     headers: dict[str, str]
     body: bytes
     keep_alive: bool
+
+
+def uncompressed(response: Response) -> Response:
+    """A response with the body that its ``Content-Encoding`` stands for. Raises :class:`BadResponse`."""
+    if response.headers.get("content-encoding", "").lower() not in ENCODINGS:
+        return response
+    body = bytearray()
+    try:
+        for piece in decompressed([response.body]):
+            body += piece
+            if len(body) > BODY_BYTES_MAX:
+                raise BadResponse("the body is too long")
+    except zlib.error:
+        raise BadResponse("the body cannot be decompressed") from None
+    return response._replace(body=bytes(body))
 
 
 _response: Callable[[tuple[Any, ...]], Response] = partial(tuple.__new__, Response)

@@ -9,10 +9,13 @@ from __future__ import annotations
 
 import _socket
 import errno
+import time
 from typing import Any
 
 from gevent import get_hub
 from gevent.hub import Waiter
+
+from loadgen.transport.tls import seconds_left
 
 READ, WRITE = 1, 2  # libev's event masks
 RECEIVE_BYTES = 65536
@@ -53,13 +56,16 @@ class SocketStream:
             raise OSError(code, "cannot connect")
 
     def send(self, data: bytes, timeout_s: float) -> None:
-        """Write all of ``data`` to the socket, waiting up to ``timeout_s`` each time that it blocks."""
+        """Write all of ``data`` to the socket within ``timeout_s``."""
         try:
             sent = self._socket.send(data)
         except BlockingIOError:
             sent = 0
+        if sent == len(data):
+            return
+        deadline = time.monotonic() + timeout_s
         while sent < len(data):
-            self._wait_writable(timeout_s)
+            self._wait_writable(seconds_left(deadline))
             try:
                 sent += self._socket.send(data[sent:])
             except BlockingIOError:

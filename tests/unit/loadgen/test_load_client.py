@@ -11,6 +11,7 @@ import pytest
 from loadgen.address import Address, Timeouts
 from loadgen.client import LoadClient, MaybeSent, NotSent, signers_for
 from tests.helpers.servers.load import free_port, scripted, standin
+from tests.helpers.servers.misbehaving import serving
 
 BODY = b'{"TableName":"t","Key":{"pk":{"S":"k0000001"}}}'
 QUICK = Timeouts(connect_s=0.3, answer_s=0.3)
@@ -68,6 +69,24 @@ def test_no_answer_is_given_up_in_time_and_may_have_happened() -> None:
         with pytest.raises(MaybeSent, match="AnswerTimeout"):
             client(port).call(0, "GetItem", BODY)
         assert 0.25 < time.monotonic() - began < 10
+
+
+def test_the_timeout_does_not_start_again_with_the_first_byte() -> None:
+    whole = answer(b"{}")
+    with serving(lambda: [0.2, whole[:1], 0.2, whole[1:]]) as server, pytest.raises(MaybeSent, match="AnswerTimeout"):
+        client(Address.parse(server.url).port).call(0, "GetItem", BODY)
+
+
+def test_a_request_that_is_read_slowly_is_given_up_by_the_same_bound() -> None:
+    def sip(connection: socket.socket) -> None:
+        while connection.recv(1 << 20):
+            time.sleep(0.1)
+
+    with scripted(sip) as port:
+        began = time.monotonic()
+        with pytest.raises(MaybeSent, match="AnswerTimeout"):
+            client(port, Timeouts(connect_s=5, answer_s=0.6)).call(0, "PutItem", bytes(100 << 20))
+        assert time.monotonic() - began < 8
 
 
 def test_an_answer_that_trickles_in_for_ever_is_given_up_by_the_same_bound() -> None:

@@ -5,23 +5,21 @@ Redirects are not followed: a POST would become a GET, and an alarm a success th
 
 from __future__ import annotations
 
-import http.client
 import os
 import signal
 import socket
 import ssl
 import subprocess
 import tempfile
-import threading
 import time
-import urllib.error
-import urllib.request
 from collections.abc import Mapping, Sequence
-from typing import IO, Any, Final, NamedTuple
+from contextlib import suppress
+from typing import IO, Final, NamedTuple
 
 from canaries.notify.bodies import as_alerts, as_annotation, as_environment, as_json, as_slack, encoded
 from canaries.notify.episodes import Notice
 from canaries.notify.file import Receiver
+from cluster.web.client import ExchangeFailed, HungUp, Response, exchange
 
 SAID_MAX: Final = 65536
 TRY_AGAIN: Final = (408, 425, 429)
@@ -57,109 +55,46 @@ def deliver(receiver: Receiver, notices: Sequence[Notice]) -> DeliveryResult:
         return DeliveryResult(False, f"could not be notified: {type(error).__name__}")
 
 
-class _Sockets(list[socket.socket]):
-    """The sockets opened for one HTTP request, tracked so that all of them can be shut down."""
-
-    def cut(self) -> None:
-        for it in self:
-            try:
-                socket.socket.shutdown(it, socket.SHUT_RDWR)  # an SSL socket's own would wait for its peer
-            except OSError:
-                pass
-
-    def kept(self, kind: type[http.client.HTTPConnection]) -> Any:
-        """A subclass of the connection class ``kind`` that adds its socket to this list when it connects."""
-        sockets = self
-
-        class Kept(kind):  # type: ignore[misc, valid-type]
-            def connect(self) -> None:
-                super().connect()
-                sockets.append(self.sock)
-
-        return Kept
-
-
-class _Plain(urllib.request.HTTPHandler):
-    def __init__(self, sockets: _Sockets) -> None:
-        super().__init__()
-        self._kind = sockets.kept(http.client.HTTPConnection)
-
-    def http_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
-        return self.do_open(self._kind, req)
-
-
-class _Secure(urllib.request.HTTPSHandler):
-    def __init__(self, sockets: _Sockets) -> None:
-        super().__init__()
-        self._kind = sockets.kept(http.client.HTTPSConnection)
-
-    def https_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
-        return self.do_open(self._kind, req)
-
-
-class _NoRedirect(urllib.request.HTTPRedirectHandler):
-    def redirect_request(self, *_: Any) -> None:
-        return None
-
-
 def request(url: str, body: bytes, headers: Mapping[str, str], limit_s: float, method: str = "POST") -> DeliveryResult:
     """Send an HTTP request with a JSON body. ``limit_s`` bounds the whole exchange, even a trickling response."""
-    sockets = _Sockets()
-    opener = urllib.request.build_opener(_Plain(sockets), _Secure(sockets), _NoRedirect)
-    asked = urllib.request.Request(
-        url, body, {"Content-Type": "application/json", "User-Agent": "blackstart", **headers}, method=method
-    )
-    late = threading.Event()
-
-    def cut() -> None:
-        late.set()
-        sockets.cut()
-
-    timer = threading.Timer(limit_s, cut)
-    timer.daemon = True
-    timer.start()
+    headers = {"Content-Type": "application/json", **headers}
     try:
-        try:
-            with opener.open(asked, timeout=limit_s) as response:
-                return _answered(response.status, response)
-        except urllib.error.HTTPError as error:
-            with error:
-                return _answered(error.code, error)
-    except (OSError, http.client.HTTPException) as error:
-        return DeliveryResult(
-            False, f"did not answer within {limit_s:g} s" if late.is_set() else _failure(error, limit_s)
-        )
-    finally:
-        timer.cancel()
+        with exchange(url, timeout_s=limit_s, method=method, headers=headers, body=body, use_proxy=True) as response:
+            return _answered(response)
+    except OSError as error:
+        return DeliveryResult(False, _failure(error, limit_s))
 
 
-def _answered(status: int, response: Any) -> DeliveryResult:
-    """Convert an HTTP response to a delivery result by its status, even if the body is truncated."""
-    try:
-        said = response.read(SAID_MAX).decode("utf-8", "replace")
-    except (OSError, http.client.HTTPException):
-        said = ""
-    return DeliveryResult(
-        200 <= status < 300, f"answered {status}", 300 <= status < 500 and status not in TRY_AGAIN, said
-    )
+def _answered(response: Response) -> DeliveryResult:
+    """The result that a response's status stands for, whatever becomes of its body: a retry would notify twice."""
+    said = bytearray()
+    with suppress(OSError):
+        for piece in response.pieces():
+            said += piece
+            if len(said) >= SAID_MAX or response.is_event_stream:
+                break
+    status = response.status
+    refused = 300 <= status < 500 and status not in TRY_AGAIN
+    return DeliveryResult(200 <= status < 300, f"answered {status}", refused, response.decode(said[:SAID_MAX]))
 
 
-def _failure(error: BaseException, limit_s: float) -> str:
+def _failure(error: OSError, limit_s: float) -> str:
     """Describe a connection error without revealing the receiver's address, which the error's text may contain."""
-    reason = getattr(error, "reason", error)
-    if isinstance(reason, TimeoutError):
+    if isinstance(error, TimeoutError):
         return f"did not answer within {limit_s:g} s"
-    if isinstance(reason, ssl.SSLCertVerificationError):
-        return f"has a certificate that is not trusted: {reason.verify_message}"
-    if isinstance(reason, ssl.SSLError):
-        return f"does not speak TLS as expected: {reason.reason}"
-    if isinstance(reason, socket.gaierror):
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return f"has a certificate that is not trusted: {error.verify_message}"
+    if isinstance(error, ssl.SSLError):
+        return f"does not speak TLS as expected: {error.reason}"
+    if isinstance(error, socket.gaierror):
         return "has an address that is not known"
-    if isinstance(reason, http.client.RemoteDisconnected):
+    if isinstance(error, HungUp):
         return "closed the connection without an answer"
-    if isinstance(reason, OSError) and reason.errno:
-        return f"cannot be reached: {os.strerror(reason.errno)}"
-    return f"cannot be reached: {type(reason).__name__}"
+    if isinstance(error, ExchangeFailed):
+        return f"cannot be reached: {error}"
+    if error.errno:
+        return f"cannot be reached: {os.strerror(error.errno)}"
+    return f"cannot be reached: {type(error).__name__}"
 
 
 def run(command: Sequence[str], body: bytes, told: Mapping[str, str], limit_s: float) -> DeliveryResult:

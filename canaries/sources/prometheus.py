@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import http.client
 import math
-from contextlib import closing
 from pathlib import Path
 from typing import Final
-from urllib.parse import quote, urlencode, urlsplit
+from urllib.parse import urlencode, urlsplit
 
 import msgspec
 
 from canaries.sources.counts import RESULTS, Counts, Labels, Result, Span, UnreadableSource
+from cluster.web.client import ExchangeFailed, TooLong, exchange
 
 WINDOW: Final = "$window"
 QUERY: Final = f"increase(blackstart_requests_total[{WINDOW}])"
@@ -62,11 +61,7 @@ class Prometheus:
         return [series.value[1] for series in self._ask(self._query, at_wall)]
 
     def _ask(self, query: str, at_wall: float) -> list[_Series]:
-        status, body = self._get(urlencode({"query": query, "time": f"{at_wall:.3f}"}))
-        if status not in (200, 400, 422):
-            raise UnreadableSource(f"answered HTTP {status}")
-        if len(body) >= ANSWER_BYTES_MAX:
-            raise UnreadableSource("has too many series: add them up with sum by (outcome, table, operation)")
+        body = self._get(urlencode({"query": query, "time": f"{at_wall:.3f}"}))
         try:
             answer = msgspec.json.decode(body, type=_Answer, strict=False)
         except msgspec.DecodeError:
@@ -75,19 +70,24 @@ class Prometheus:
             raise UnreadableSource(f"refuses the query: {_plain(answer.error)}")
         return answer.data.result
 
-    def _get(self, parameters: str) -> tuple[int, bytes]:
-        """Send a query to Prometheus; return status and body. Follows no redirect, which would leak the token."""
-        kind = http.client.HTTPSConnection if self._url.scheme == "https" else http.client.HTTPConnection
-        path = quote(self._url.path.rstrip("/"), safe="/%")
+    def _get(self, parameters: str) -> bytes:
+        """Send a query to Prometheus, and return the body of its result or of its refusal."""
+        url = self._url._replace(path=f"{self._url.path.rstrip('/')}/api/v1/query", query=parameters).geturl()
+        limit_s = self._limit_s or LIMIT_S
         try:
-            with closing(kind(self._url.netloc, timeout=self._limit_s or LIMIT_S)) as connection:
-                connection.request("GET", f"{path}/api/v1/query?{parameters}", headers=self._headers())
-                response = connection.getresponse()
-                return response.status, response.read(ANSWER_BYTES_MAX)
-        except (OSError, http.client.HTTPException) as error:
-            raise UnreadableSource(
-                f"cannot be reached: {getattr(error, 'strerror', '') or type(error).__name__}"
-            ) from None
+            with exchange(url, timeout_s=limit_s, headers=self._headers()) as response:
+                if response.status not in (200, 400, 422):
+                    raise UnreadableSource(f"answered HTTP {response.status}")
+                return response.read(ANSWER_BYTES_MAX)
+        except TooLong:
+            advice = "add them up with sum by (outcome, table, operation)"
+            raise UnreadableSource(f"has too many series, more than {ANSWER_BYTES_MAX >> 20} MiB: {advice}") from None
+        except TimeoutError:
+            raise UnreadableSource(f"did not answer within {limit_s:g} s") from None
+        except ExchangeFailed as error:
+            raise UnreadableSource(f"cannot be read: {error}") from None
+        except OSError as error:
+            raise UnreadableSource(f"cannot be reached: {error.strerror or type(error).__name__}") from None
 
     def _headers(self) -> dict[str, str]:
         if self._authorization is None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import http.client
 import json
 import shutil
 import socket
@@ -24,11 +23,13 @@ from cluster.node.metrics import METRICS_PORT
 from cluster.runtime import Cluster, state
 from cluster.runtime.base import tail
 from cluster.runtime.embedded import LOOPBACK, EmbeddedCluster
+from cluster.web.client import exchange
 
 NAMES: Final = {"prometheus": ["prometheus"], "alertmanager": ["prometheus-alertmanager", "alertmanager"]}
 """The executables' Debian and upstream names."""
 READY: Final = {"prometheus": "/-/ready", "alertmanager": "/-/ready", "canaries": "/metrics"}
 READY_S: Final = 120.0
+ANSWER_S: Final = 2.0
 EVERY: Final = "5s"
 KEPT: Final = "1GB"
 
@@ -141,9 +142,8 @@ def _free_addresses(count: int) -> list[str]:
 
 
 def _answers(address: str, path: str) -> bool:
-    with contextlib.closing(http.client.HTTPConnection(address, timeout=2.0)) as connection:
-        try:
-            connection.request("GET", path)
-            return connection.getresponse().status == 200
-        except (OSError, http.client.HTTPException):
-            return False
+    try:
+        with exchange(f"http://{address}{path}", timeout_s=ANSWER_S) as response:
+            return response.status == 200
+    except OSError:
+        return False

@@ -6,7 +6,6 @@ The protocol and the leases are those of :mod:`cluster.runtime.victimops.agent`.
 
 from __future__ import annotations
 
-import http.client
 import importlib.metadata
 import json
 import os
@@ -19,7 +18,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import suppress
 from functools import cache, partial
 from http import HTTPStatus
 from pathlib import Path
@@ -33,10 +32,12 @@ from cluster.runtime.victimops.inside import Process, alive, enter, pids, wait_u
 from cluster.runtime.victimops.limits import groups_of
 from cluster.runtime.victimops.programs import apart
 from cluster.runtime.victimops.services import take_file
+from cluster.web.client import exchange
 
 SOCKET = "/run/worker.sock"
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 SCALING_S, UNMOUNT_S = 5.0, 30.0
+API_S = 10.0
 IDLE_S = 45.0
 """It exits after so long without a request, once its faults are reverted."""
 
@@ -76,12 +77,14 @@ def api_request(method: str, path: str, body: Any) -> None:
     kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
     headers = {"Authorization": f"Bearer {(ACCOUNT / 'token').read_text()}", "Content-Type": kind}
     host, port = os.environ["KUBERNETES_SERVICE_HOST"], int(os.environ["KUBERNETES_SERVICE_PORT"])
-    context = ssl.create_default_context(cafile=ACCOUNT / "ca.crt")
-    with closing(http.client.HTTPSConnection(host, port, timeout=10, context=context)) as server:
-        server.request(method, path, json.dumps(body), headers)
-        response = server.getresponse()
+    if ":" in host:
+        host = f"[{host}]"
+    url = f"https://{host}:{port}{path}"
+    tls = ssl.create_default_context(cafile=ACCOUNT / "ca.crt")
+    content = json.dumps(body).encode()
+    with exchange(url, timeout_s=API_S, method=method, headers=headers, body=content, tls=tls) as response:
         if response.status >= 300 and response.status not in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT):
-            raise OpFailed(json.load(response)["message"])
+            raise OpFailed(json.loads(response.read())["message"])
 
 
 @op

@@ -17,6 +17,7 @@ from cluster.topology import ArchiveSpec
 
 AWS_HOST = re.compile(r"s3[.-](?:dualstack\.)?([a-z]{2,4}(?:-[a-z]+)+-\d)\.amazonaws\.(?:com|com\.cn|eu)")
 DEFAULT_REGION = "us-east-1"
+ANSWER_S = 10.0
 KEYS = {
     "access_key": "aws_access_key_id",
     "secret_key": "aws_secret_access_key",
@@ -81,16 +82,11 @@ def _proxy(url: str, host: str) -> str:
 
 def region_of_bucket(url: str) -> str:
     """The region that S3 names for a bucket, even when it refuses or redirects the request; empty if it names none."""
-    import http.client
-    import urllib.error
-    import urllib.request
+    from cluster.web.client import exchange
 
     try:
-        response = urllib.request.urlopen(urllib.request.Request(url, method="HEAD"), timeout=10)
-    except urllib.error.HTTPError as refusal:
-        response = refusal
-    except (OSError, http.client.HTTPException):
+        with exchange(url, timeout_s=ANSWER_S, method="HEAD", use_proxy=True) as response:
+            region = response.headers.get("x-amz-bucket-region", "")
+    except OSError:
         return ""  # the next request reports the cause
-    with response:
-        region = str(response.headers.get("x-amz-bucket-region", ""))
     return region if re.fullmatch("[a-z0-9-]+", region) else ""

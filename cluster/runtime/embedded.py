@@ -146,21 +146,19 @@ class EmbeddedCluster(Cluster):
     def ask(self, method: str, path: str, body: Any = None) -> Any:
         """Send a request to the embedded cluster's admin API. Raises :class:`ServerRefused` with the server's message,
         or :class:`RuntimeFailed` if there is no response."""
-        import http.client  # which the process that serves never needs
+        from cluster.web.client import exchange  # which the process that serves never needs
 
         if self.ways is None:
             raise RuntimeFailed(f"cluster {self.id} does not serve yet")
-        connection = http.client.HTTPConnection(LOOPBACK, self.ways.desk, timeout=ANSWER_S)
+        url = f"http://{LOOPBACK}:{self.ways.desk}{path}"
+        head = {"Authorization": f"Bearer {self.ways.token}", "Content-Type": "application/json"}
+        content = None if body is None else json.dumps(body).encode()
         try:
-            head = {"Authorization": f"Bearer {self.ways.token}", "Content-Type": "application/json"}
-            connection.request(method, path, None if body is None else json.dumps(body), head)
-            answer = connection.getresponse()
-            said = answer.read()
-            told: Any = json.loads(said) if answer.getheader("Content-Type") == "application/json" else said.decode()
-        except (OSError, ValueError, http.client.HTTPException) as error:
+            with exchange(url, timeout_s=ANSWER_S, method=method, headers=head, body=content) as answer:
+                said = answer.read()
+            told: Any = json.loads(said) if answer.headers["Content-Type"] == "application/json" else said.decode()
+        except (OSError, ValueError) as error:
             raise RuntimeFailed(f"the process of cluster {self.id} does not answer: {error}") from error
-        finally:
-            connection.close()
         if answer.status >= 400 and isinstance(told, str):
             raise ServerRefused(told, None, answer.status)
         if answer.status >= 400:

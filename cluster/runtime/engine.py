@@ -6,10 +6,8 @@ Importing ``docker`` takes up to 1.4 s, so all that is found out with a few plai
 from __future__ import annotations
 
 import hashlib
-import http.client
 import json
 import os
-import socket
 import sys
 import time
 from collections.abc import Callable, Mapping
@@ -105,22 +103,17 @@ def missing(url: str | None = None) -> str | None:
         return f"no Docker engine at {path}; apt-get install -y docker.io, or use --runtime local as root"
     except PermissionError:
         return f"{path} may not be opened; join the docker group: sudo usermod -aG docker $USER, then log in again"
-    except (OSError, ValueError, http.client.HTTPException) as error:
+    except (OSError, ValueError) as error:
         return f"the Docker engine at {path} does not answer ({error}); is it running? systemctl start docker"
 
 
 def ask(path: str, what: str) -> dict[str, Any]:
-    """GET a JSON object from the Docker engine's Unix socket. Raises OSError, HTTPException or ValueError."""
-    connection = http.client.HTTPConnection("localhost", timeout=ASK_TIMEOUT_S)
-    connection.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    connection.sock.settimeout(ASK_TIMEOUT_S)
-    try:
-        connection.sock.connect(path)
-        connection.request("GET", what)
-        answer = connection.getresponse()
+    """GET a JSON object from the Docker engine's Unix socket. Raises OSError or ValueError."""
+    from cluster.web.client import exchange
+    from cluster.web.network import unix_socket
+
+    with exchange(f"http://localhost{what}", timeout_s=ASK_TIMEOUT_S, connect=unix_socket(path)) as answer:
         body = answer.read()
-    finally:
-        connection.close()
     if answer.status != 200:
         raise ValueError(f"{answer.status} to GET {what}: {body.decode(errors='replace').strip()[:200]}")
     value = json.loads(body)

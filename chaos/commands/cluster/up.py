@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import http.client
 import json
 import time
 from contextlib import closing
@@ -168,21 +167,18 @@ def wait_serving(made: Cluster) -> None:
 
 def refused(made: Cluster, url: str) -> str | None:
     """The error of a ListTables call to ``url``, or None."""
-    host = urlsplit(url).netloc
+    from cluster.web.client import exchange
+
     headers = {
-        "host": host,
+        "host": urlsplit(url).netloc,
         "content-type": "application/x-amz-json-1.0",
         "x-amz-target": "DynamoDB_20120810.ListTables",
     }
     keys = {"access_key": made.access_key, "secret_key": made.secret_key, "region": made.region}
     signed = sign("POST", "/", headers, b"{}", now=time.time(), **keys)
-    connection = http.client.HTTPConnection(host, timeout=CALL_TIMEOUT_S)
     try:
-        connection.request("POST", "/", body=b"{}", headers=signed)
-        answer = connection.getresponse()
-        text = answer.read().decode(errors="replace")
-    except (OSError, http.client.HTTPException) as error:
+        with exchange(url, timeout_s=CALL_TIMEOUT_S, method="POST", headers=signed, body=b"{}") as answer:
+            text = answer.decode(answer.read())
+    except OSError as error:
         return f"{type(error).__name__}: {error}"
-    finally:
-        connection.close()
     return None if answer.status == 200 else f"{answer.status} {text[:200]}"

@@ -147,7 +147,11 @@ def test_a_receiver_that_hangs_holds_up_neither_the_canaries_nor_the_others(
 
 @pytest.mark.parametrize(
     ("begun", "ok", "why"),
-    [(b"HTTP", False, "did not answer within 0.4 s"), (b"HTTP/1.1 200 OK\r\nX-Slow: ", True, "answered 200")],
+    [
+        (b"HTTP", False, "did not answer within 0.4 s"),
+        (b"HTTP/1.1 200 OK\r\nX-Slow: ", False, "did not answer within 0.4 s"),
+        (b"HTTP/1.1 200 OK\r\n\r\n", True, "answered 200"),
+    ],
 )
 def test_a_receiver_that_never_ends_its_answer_is_cut_off(begun: bytes, ok: bool, why: str) -> None:
     """One byte now and then keeps every single read within its time."""

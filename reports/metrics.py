@@ -8,6 +8,7 @@ that a client that had to wait for a stuck one does not hide the wait (coordinat
 from __future__ import annotations
 
 import math
+import re
 from bisect import bisect
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -153,6 +154,7 @@ def summarise(operations: Sequence[Operation], skipped: int) -> LoadSummary:
         operations=len(operations),
         acknowledged_writes=sum(1 for o in operations if o.outcome == "ok" and o.op in CHANGES),
         failed=len(operations) - good - unknown,
+        timed_out=sum(1 for operation in operations if _timed_out(operation)),
         unknown=unknown,
         skipped=skipped,
         offered_per_second=round((len(operations) + skipped) / duration_s, 1),
@@ -161,6 +163,13 @@ def summarise(operations: Sequence[Operation], skipped: int) -> LoadSummary:
         p99_ms=_rounded(percentile(latencies, 0.99)),
         max_ms=_rounded(max(latencies, default=None)),
     )
+
+
+def _timed_out(operation: Operation) -> bool:
+    """Whether an operation failed for want of a connection in time. Each database's driver has its own words for it."""
+    if operation.outcome != "fail" or is_good(operation):
+        return False
+    return re.search("timeout|timed out", operation.error or "", re.IGNORECASE) is not None
 
 
 def _rounded(value: float | None) -> float | None:

@@ -31,6 +31,8 @@ class LoadSummary(msgspec.Struct, kw_only=True, frozen=True):
     operations: int = 0
     acknowledged_writes: int = 0
     failed: int = 0
+    timed_out: int = 0
+    """Those of ``failed`` that were not refused: their connection timed out before anything was sent."""
     unknown: int = 0
     skipped: int = 0
     offered_per_second: float | None = None

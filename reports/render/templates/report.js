@@ -15,7 +15,7 @@
   function ms(value) { return value === null ? "no answer" : value >= 1000 ? (value / 1000).toFixed(2) + " s" : value.toFixed(1) + " ms"; }
   function text(c) {
     var lines = [c.begin_s + " s", Math.round(c.good) + " good/s"];
-    if (c.failed) { lines.push(c.failed.toFixed(c.failed < 10 ? 1 : 0) + " refused/s"); }
+    if (c.failed) { lines.push(c.failed.toFixed(c.failed < 10 ? 1 : 0) + "/s refused or timed out"); }
     if (c.unknown) { lines.push(c.unknown.toFixed(c.unknown < 10 ? 1 : 0) + " " + unknown + "/s"); }
     if (c.skipped) { lines.push(c.skipped.toFixed(c.skipped < 10 ? 1 : 0) + " not sent/s"); }
     lines.push("median " + ms(c.p50), "p99 " + ms(c.p99));

@@ -51,3 +51,12 @@ def test_only_requests_that_were_due_during_a_fault_count_for_it():
     load = [operation("get", n, n * 500_000_000, None if n in (0, 2) else n * 500_000_000) for n in range(10)]
     assert metrics.availability(load, [CRASH]).during_faults == 0.75
     assert metrics.availability(load).during_faults is None
+
+
+def test_connections_that_timed_out_are_not_called_refused():
+    errors = ["ConnectRefused", "ThrottlingException", "ConnectTimeout", "LookupTimeout", "OSError: timed out"]
+    operations = [operation("put", number, 0, 5, outcome="fail", error=error) for number, error in enumerate(errors)]
+    operations.append(operation("put", 9, 0, 5, outcome="unknown", error="AnswerTimeout"))
+    verdict = Verdict(verdict="passed", load=metrics.summarise(operations, 0))
+    assert wording.failures(verdict) == "2 were refused, 3 timed out, 1 got no clear answer"
+    assert verdict.load.failed == 5

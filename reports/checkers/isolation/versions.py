@@ -9,14 +9,16 @@ proves that there is no order.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from heapq import heappop, heappush
 from itertools import pairwise
+from operator import attrgetter
 from typing import NamedTuple
 
 from reports.checkers.anomaly import Anomaly, Level, Undecided
 from reports.checkers.isolation.dependencies import Dependencies
-from reports.checkers.isolation.graph import RW, WW, SnapshotGraph, cycles
+from reports.checkers.isolation.graph import RW, WW, Cycle, SnapshotGraph, cycles
 from reports.rundir.history import NEVER_NS
 
 VISITS_MAX = 5_000_000
@@ -39,29 +41,51 @@ class Pair(NamedTuple):
 
 def unavoidable_cycles(known: Dependencies, level: Level) -> list[Anomaly]:
     """Return an example if every order of versions violates ``level``, which the graph itself must not.
-    The edges that show it are added to the graph. Raises :class:`Undecided`."""
-    snapshots = level == Level.SNAPSHOT_ISOLATION
-    # Versions without readers fit into any serial order, but under snapshot isolation their writers may not overlap.
-    keys = [
-        key for key, readers in known.unordered.items() if len(readers) > 1 and (snapshots or any(readers.values()))
-    ]
-    if level == Level.READ_COMMITTED or not keys:
+
+    The example is named after the weakest level that every order violates. The edges that show it are added to the
+    graph. Raises :class:`Undecided`.
+    """
+    if level == Level.READ_COMMITTED or not _contested_keys(known, snapshots=level == Level.SNAPSHOT_ISOLATION):
         return []
-    schedule = _Schedule(known, snapshots)
-    if schedule.order(keys):
+    schedule = _Schedule(known, snapshots=level == Level.SNAPSHOT_ISOLATION)
+    if schedule.order():
         return []
-    for key, earlier, later in schedule.forced:
-        known.graph.add(earlier, later, WW, key)
-        for reader in known.unordered[key][earlier]:
-            known.graph.add(reader, later, RW, key)
-    example = known.explain(cycles(known.graph, level)[0])
+    # Some orders are worse than they need be. The example is drawn from one that the next weaker level allows:
+    # read committed allows any schedule, and snapshot isolation one that was put in order.
+    weaker = _Schedule(known, snapshots=True)
+    with suppress(Undecided):
+        if level == Level.SERIALIZABLE and not weaker.order():
+            level, schedule = Level.SNAPSHOT_ISOLATION, weaker
+            weaker = _Schedule(known, snapshots=True)
+    found = _cycles_with(known, map(weaker.oriented, schedule.forced), level)
+    if not found:
+        found = _cycles_with(known, weaker.neighbours(), level)
+    example = known.explain(max(found, key=attrgetter("level")))
     remark = "The reads leave the order of the writes open, but every other order has a forbidden cycle too."
     return [example._replace(explanation=(*example.explanation, remark))]
 
 
+def _contested_keys(known: Dependencies, *, snapshots: bool) -> list[str]:
+    """The keys whose order of versions matters."""
+    # Versions without readers fit into any serial order, but under snapshot isolation their writers may not overlap.
+    return [
+        key for key, readers in known.unordered.items() if len(readers) > 1 and (snapshots or any(readers.values()))
+    ]
+
+
+def _cycles_with(known: Dependencies, pairs: Iterable[Pair], level: Level) -> list[Cycle]:
+    """Add the edges of these orders of versions to the graph, and find the cycles that ``level`` forbids."""
+    for key, earlier, later in pairs:
+        known.graph.add(earlier, later, WW, key)
+        for reader in known.unordered[key][earlier]:
+            known.graph.add(reader, later, RW, key)
+    return cycles(known.graph, level)
+
+
 class _Schedule:
-    def __init__(self, known: Dependencies, snapshots: bool) -> None:
+    def __init__(self, known: Dependencies, *, snapshots: bool) -> None:
         self.known = known
+        self.keys = _contested_keys(known, snapshots=snapshots)
         self.graph = SnapshotGraph(known.graph) if snapshots else known.graph
         self.width = 2 if snapshots else 1
         """The nodes of a transaction. It reads at the first and commits at the last."""
@@ -74,9 +98,9 @@ class _Schedule:
         """Transactions whose keys must be looked at again."""
         self.visits = 0
 
-    def order(self, keys: list[str]) -> bool:
+    def order(self) -> bool:
         """Separate overlapping versions until there are none; return False if that is impossible."""
-        todo, wanted = dict.fromkeys(reversed(keys)), set(keys)
+        todo, wanted = dict.fromkeys(reversed(self.keys)), set(self.keys)
         while todo:
             if not all(map(self._decide, self._overlaps(todo.popitem()[0]))):
                 return False
@@ -84,6 +108,21 @@ class _Schedule:
                 steps = self.known.steps_of(self.known.txns[self.moved.pop()])
                 todo |= {key: None for _, key, _ in steps if key in wanted}
         return True
+
+    def oriented(self, pair: Pair) -> Pair:
+        """The two writers in the order of this schedule."""
+        if self._commit_time(pair.earlier) > self._commit_time(pair.later):
+            return pair.reversed()
+        return pair
+
+    def neighbours(self) -> Iterator[Pair]:
+        """The whole order of versions in this schedule."""
+        for key in self.keys:
+            for earlier, later in pairwise(sorted(self.known.unordered[key], key=self._commit_time)):
+                yield Pair(key, earlier, later)
+
+    def _commit_time(self, writer: int) -> int:
+        return self.time[(writer + 1) * self.width - 1]
 
     def _first_schedule(self) -> list[int]:
         """Sort the nodes topologically: writers by when they are known to have committed, all else at once."""
@@ -107,9 +146,9 @@ class _Schedule:
         return time
 
     def _overlaps(self, key: str) -> Iterator[Pair]:
-        time, width, versions = self.time, self.width, self.known.unordered[key]
+        time, versions = self.time, self.known.unordered[key]
         self.visits += len(versions)
-        for earlier, later in pairwise(sorted(versions, key=lambda writer: time[(writer + 1) * width - 1])):
+        for earlier, later in pairwise(sorted(versions, key=self._commit_time)):
             for source, target in self._edges(key, earlier, later):
                 if time[source] >= time[target]:
                     yield Pair(key, earlier, later)
@@ -128,7 +167,7 @@ class _Schedule:
     def _decide(self, pair: Pair) -> bool:
         if self.visits > VISITS_MAX:
             raise Undecided("the search for the order of the writes gave up; lists, with a final read, reveal it")
-        guess = latest = len(self.guesses)
+        guess = len(self.guesses)
         self.guesses.append(min(pair, pair.reversed(), key=self._displacement))
         self.moved.add(pair.later)
         conflict = self._impose(self.guesses[guess], frozenset({guess}))
@@ -136,8 +175,6 @@ class _Schedule:
             latest = max(conflict)
             self.retracted.add(latest)
             conflict = self._impose(self.guesses[latest].reversed(), conflict - {latest})
-        if conflict is not None and latest == guess:
-            self.forced[-1] = pair  # both orders close a cycle, and this is the more natural one
         return conflict is None
 
     def _impose(self, pair: Pair, guesses: Guesses) -> Guesses | None:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
+from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 from reports.checkers.anomaly import Anomaly, Level, Undecided
@@ -38,11 +40,11 @@ MODELS = {
 
 
 def check_lists(calls: Sequence[Call], model: Model) -> list[Anomaly]:
-    return _check(ListDependencies(calls, _steps), calls, model)
+    return _check(partial(ListDependencies, calls, _steps), calls, model)
 
 
 def check_registers(calls: Sequence[Call], model: Model) -> list[Anomaly]:
-    return _check(RegisterDependencies(calls, _steps), calls, model)
+    return _check(partial(RegisterDependencies, calls, _steps), calls, model)
 
 
 def check_multi_register(calls: Sequence[Call], model: Model) -> list[Anomaly]:
@@ -52,7 +54,7 @@ def check_multi_register(calls: Sequence[Call], model: Model) -> list[Anomaly]:
     def steps(call: Call) -> list[Step]:
         return [(kind[0], key, None if value == initial else value) for kind, key, value in _steps(call)]
 
-    return _check(RegisterDependencies(calls, steps), calls, model)
+    return _check(partial(RegisterDependencies, calls, steps), calls, model)
 
 
 def _steps(call: Call) -> list[Step]:
@@ -61,8 +63,8 @@ def _steps(call: Call) -> list[Step]:
     return [(kind, sys.intern(str(key)), value) for kind, key, value in call.value if answered or kind[0] != "r"]
 
 
-def _check(known: Dependencies, calls: Sequence[Call], model: Model) -> list[Anomaly]:
-    level, orders = MODELS["strict-serializable" if model.name == LINEARIZABLE else model.name]
+def _with_orders(known: Dependencies, calls: Sequence[Call], orders: frozenset[str]) -> Dependencies:
+    """Add the edges of the order of each process, and of real time, as far as ``orders`` names them."""
     if PROCESS in orders:
         previous: dict[Hashable, int] = {}
         for number, call in enumerate(calls):
@@ -72,10 +74,37 @@ def _check(known: Dependencies, calls: Sequence[Call], model: Model) -> list[Ano
                 previous[call.process] = number
     if RT in orders:
         known.graph.add_real_time(known.spans())
+    return known
+
+
+def _named_by_weakest(
+    found: Anomaly, infer: Callable[[], Dependencies], calls: Sequence[Call], model: Isolation
+) -> Anomaly:
+    """Name a cycle that no order of versions avoids after the fewest orders with which that is so.
+
+    The cycle that is shown may lack an edge of real time although only real time rules out the other orders.
+    """
+    if not model.orders:
+        return found
+    fewer, suffix = frozenset[str](), "-process"
+    if RT in model.orders:
+        fewer, suffix = frozenset({PROCESS}), "-realtime"
+    with suppress(Undecided):
+        for weaker in unavoidable_cycles(_with_orders(infer(), calls, fewer), model.level):
+            return _named_by_weakest(weaker, infer, calls, Isolation(model.level, fewer))
+    return found._replace(kind=found.kind.removesuffix("-process").removesuffix("-realtime") + suffix)
+
+
+def _check(infer: Callable[[], Dependencies], calls: Sequence[Call], model: Model) -> list[Anomaly]:
+    level, orders = isolation = MODELS["strict-serializable" if model.name == LINEARIZABLE else model.name]
+    known = _with_orders(infer(), calls, orders)
     anomalies = [anomaly for anomaly in known.anomalies + known.lost_updates if anomaly.level <= level]
     anomalies += map(known.explain, cycles(known.graph, level, every_kind=True))
     try:
-        anomalies = anomalies or unavoidable_cycles(known, level)
+        if not anomalies:
+            anomalies = [
+                _named_by_weakest(found, infer, calls, isolation) for found in unavoidable_cycles(known, level)
+            ]
     except Undecided:
         if RT in orders:
             raise

@@ -6,9 +6,9 @@ import pytest
 
 from reports.checkers.anomaly import Level
 from reports.checkers.isolation import versions
-from reports.checkers.isolation.graph import Graph, cycles
+from reports.checkers.isolation.graph import PROCESS, RT, Graph, cycles
 from reports.checkers.workloads.model import Model
-from reports.checkers.workloads.transactional import MODELS
+from reports.checkers.workloads.transactional import MODELS, Isolation
 from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories import edn
 from reports.histories.calls import pair_events
@@ -52,6 +52,9 @@ EXAMPLES = [
     ),
     ("G-nonadjacent", "snapshot-isolation", txns("[w x 1]", "[w y 1]", "[r x 1] [r y nil]", "[r x nil] [r y 1]")),
     ("G2-item", "serializable", txns("[r x nil] [w y 1]", "[r y nil] [w x 1]")),
+    # The same after a write of both keys, so that no read says which versions are the later ones.
+    ("G2-item", "serializable", txns("[w x 1] [w y 1]", "[r x 1] [w y 2]", "[r y 1] [w x 2]")),
+    ("G-single", "snapshot-isolation", txns("[w x 1] [w y 1]", "[w x 2] [w y 2]", "[r x 1] [r y 2]")),
     ("G-single-process", "strong-session-snapshot-isolation", ["0 ok txn [[w x 1]]", "0 ok txn [[r x nil]]"]),
     ("G-single-realtime", "strong-snapshot-isolation", STALE_REGISTER),
     ("G0-realtime", "strong-snapshot-isolation", txns("[append x 1]", "[append x 2]", "[r x [2 1]]")),
@@ -66,6 +69,54 @@ def test_an_anomaly_refutes_its_model_and_the_stronger_ones_but_no_weaker_one(an
             assert judged(name, *history).result == "failed", name
         elif MODELS[weakest].implies(model):
             assert judged(name, *history).result == "ok", name
+
+
+def weakest_to_forbid(anomaly):
+    """The level and the orders that the manual's table gives for a name."""
+    name, orders = anomaly, frozenset()
+    if anomaly.endswith("-process"):
+        name, orders = anomaly.removesuffix("-process"), frozenset({PROCESS})
+    if anomaly.endswith("-realtime"):
+        name, orders = anomaly.removesuffix("-realtime"), frozenset({PROCESS, RT})
+    if name == "G2-item":
+        return Isolation(Level.SERIALIZABLE, orders)
+    if name in ("G-single", "G-nonadjacent", "lost-update", "internal"):
+        return Isolation(Level.SNAPSHOT_ISOLATION, orders)
+    return Isolation(Level.READ_COMMITTED, orders)
+
+
+def from_old_snapshots(rng, write):
+    """Transactions that read from any earlier state and write other keys, which leaves the order of versions open."""
+    states, operations = [dict.fromkeys("wxyz", "")], []
+    for value in range(rng.randint(3, 8)):
+        keys, snapshot = rng.sample("wxyz", 4), rng.choice(states[-3:])
+        read, written = keys[: rng.randint(0, 2)], keys[2 : rng.randint(3, 4)]
+        state = dict(states[-1])
+        steps = [f"[{write} {key} {value}]" for key in written]
+        if write == "append":
+            steps += [f"[r {key} [{snapshot[key]}]]" for key in read]
+            state |= {key: f"{state[key]} {value}" for key in written}
+        else:
+            steps += [f"[r {key} {snapshot[key] or 'nil'}]" for key in read]
+            state |= dict.fromkeys(written, str(value))
+        states.append(state)
+        operations.append(f"{rng.randrange(4)} ok txn [{' '.join(steps)}]")
+    return operations
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("write", ["w", "append"])
+def test_an_anomaly_that_one_model_names_refutes_every_model_that_forbids_it(write):
+    seen = set()
+    for seed in range(300):
+        history = from_old_snapshots(Random(seed), write)
+        results = {name: judged(name, *history) for name in MODELS}
+        for anomaly in {anomaly for result in results.values() for anomaly in names(result)}:
+            seen.add(anomaly)
+            for name, model in MODELS.items():
+                if model.implies(weakest_to_forbid(anomaly)):
+                    assert results[name].result == "failed", (seed, anomaly, name)
+    assert seen >= {"G-single", "G2-item", "G-single-process", "G-single-realtime"}
 
 
 def test_every_cycle_that_is_shown_is_a_simple_cycle_of_the_graph_that_the_level_forbids():

@@ -1,23 +1,24 @@
 """Durability: is every acknowledged write present at the end, or superseded by a later one?
 
-The closing sweep reads every item strongly (``final``). An item has lost a write if either of these holds:
+The closing sweep reads every item strongly (``final``). An item has **lost** a write if its acknowledged writes, with
+any of the unanswered ones, fit no order that respects real time and the predecessors they reported, and that ends in
+the value of the closing read. What other reads miss proves no loss: a replica that lags misses it too.
 
-* **No order.** Its acknowledged writes, with any of the unanswered ones, fit no order that respects real time and the
-  predecessors they reported, and that ends in the value of the closing read.
-* **Rollback.** An operation that began after a write was acknowledged saw an older state, and the write never came
-  back: every write that had begun by then and is seen from then on had taken effect before that one began. (A write has
-  taken effect once it has ended, or its value, if no other write has the same, was seen.) This finds a loss that later
-  writes have covered.
+They can cast doubt, though. A write is **missed** if a read that began after its acknowledgement saw an older state,
+and nothing shows that it was still there: neither it nor a later write that had taken effect by then is seen again. (A
+write has taken effect once it has ended, or its value, if no other write has the same, was seen.) Then the read was
+stale, or the write was lost and a later one covers the loss. The result is unknown, and linearizability fails.
 
-That asks less than linearizability: a read may be stale as long as what it missed is seen again. Where writes do not
-report their predecessors or were not answered, the number of lost writes is a lower bound.
+Where writes do not report their predecessors or were not answered, the number of lost writes is a lower bound.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from heapq import heappop, heappush
+from itertools import accumulate
 from operator import attrgetter
 from typing import NamedTuple
 
@@ -29,7 +30,7 @@ from reports.checkers.linearizability import Judge, gave_up_on, judged_items
 from reports.checkers.search import STEPS_MAX
 from reports.phrases import counted, every
 from reports.rundir import CheckResult, Finding
-from reports.rundir.history import WRITES, Operation
+from reports.rundir.history import NEVER_NS, WRITES, Operation
 
 NAME = "durability"
 
@@ -42,6 +43,8 @@ class Losses(NamedTuple):
     """One for each lost write."""
     examined: int
     doubt: str
+    missed: int = 0
+    """How many more writes may have been lost, or only missed by stale reads."""
 
 
 def check(history: History, steps_max: int = STEPS_MAX) -> CheckResult:
@@ -53,6 +56,7 @@ def find_losses(history: History, steps_max: int = STEPS_MAX) -> Losses:
     findings: list[Finding] = []
     unread: list[Item] = []
     undecided: list[Item] = []
+    missed: list[Operation] = []
     judged, judge = 0, Judge(steps_max)
     for item, operations, result in judged_items(history, steps_max):
         acknowledged = [o for o in operations if o.outcome == "ok" and o.op in WRITES]
@@ -65,34 +69,48 @@ def find_losses(history: History, steps_max: int = STEPS_MAX) -> Losses:
         judged += len(acknowledged)
         if result.linearizable:
             continue
-        found = _losses(operations, final, judge, history.start_ns)
+        writes = [_unconditional(o) for o in operations if o.op in WRITES and o.outcome != "fail"]
+        observations = [o for o in operations if o.observes and o.op != "eget"]
+        found = _losses(_with_known_ends(writes, observations, final), final, judge, history.start_ns)
         if found is None:
             undecided.append(item)
-        findings += found or ()
-    unsure = gave_up_on(undecided)
+            continue
+        findings += found
+        lost = {entry["operation"] for entry in found}
+        missed += [write for write in _missed(writes, observations) if write.name not in lost]
+    return Losses(findings, judged, _doubt(unread, missed) or gave_up_on(undecided), len(missed))
+
+
+def _doubt(unread: Sequence[Item], missed: Sequence[Operation]) -> str:
     if unread:
         items = counted(len(unread), "item has", "items have")
-        unsure = f"{items} no strong read after the last acknowledged write, {'/'.join(unread[0])} first"
-    return Losses(findings, judged, unsure)
+        return f"{items} no strong read after the last acknowledged write, {'/'.join(unread[0])} first"
+    if missed:
+        writes = counted(len(missed), "acknowledged write was", "acknowledged writes were")
+        return (
+            f"{writes} missed by a read and then overwritten, so a loss cannot be told from a stale read there, "
+            f"{describe(min(missed, key=_invoked))} first"
+        )
+    return ""
 
 
 def result_of(losses: Losses, history: History) -> CheckResult:
-    findings, judged, unsure = losses
+    findings, judged = losses.findings, losses.examined
     return conclude(
         NAME,
         history,
         judged,
         findings,
-        unsure=unsure,
+        unsure=losses.doubt,
         fine=every(judged, "acknowledged write is", "acknowledged writes are") + " present or superseded",
         bad=lambda n: f"{counted(n, 'acknowledged write was', 'acknowledged writes were')} lost: {findings[0]['what']}",
     )
 
 
-def _losses(operations: list[Operation], final: Operation, judge: Judge, start_ns: int) -> list[Finding] | None:
+def _losses(writes: list[Operation], final: Operation, judge: Judge, start_ns: int) -> list[Finding] | None:
     """Findings for the acknowledged writes that one item lost; None if the search gave up."""
-    writes = [_unconditional(o) for o in operations if o.op in WRITES and o.outcome != "fail"]
-    lost = list(_rolled_back(writes, [o for o in operations if o.observes and o.op != "eget"]))
+    # A write acts on the latest state and the closing read comes after any delay, so what they miss is gone.
+    lost = list(_missed(writes, [final, *(write for write in writes if write.observes)]))
     into = sort_operations([*writes, final])
     if not into.repeats:
         lost += _off_the_chain(into, final)
@@ -112,41 +130,80 @@ def _losses(operations: list[Operation], final: Operation, judge: Judge, start_n
     return [_explain(operation, final, start_ns) for operation in sorted(unique.values(), key=_invoked)]
 
 
+def _with_known_ends(writes: list[Operation], observations: list[Operation], final: Operation) -> list[Operation]:
+    """The writes, with an end for each unanswered one that a later write or the closing read saw.
+
+    It had taken effect when it was first seen. Even a stale read shows that much.
+    """
+    writers = Counter(write.value for write in writes)
+    if any(count > 1 for value, count in writers.items() if value is not None):
+        return writes
+    built_on = {final.observed, *(write.observed for write in writes if write.observes)} - {None}
+    first_seen = {o.observed: o.ended_ns for o in sorted(observations, key=_ended, reverse=True)}
+    ended = []
+    for write in writes:
+        if write.outcome == "unknown" and write.value in built_on and first_seen[write.value] >= write.invoked_ns:
+            ended.append(msgspec.structs.replace(write, ended_ns=first_seen[write.value]))
+        else:
+            ended.append(write)
+    return ended
+
+
 def _unconditional(write: Operation) -> Operation:
     """Strip the condition from a write that reports what it replaced: ignoring a condition is not data loss."""
     return msgspec.structs.replace(write, expect=None) if write.expect is not None and write.observes else write
 
 
-def _rolled_back(writes: Sequence[Operation], observations: list[Operation]) -> Iterator[Operation]:
-    """Yield the acknowledged writes that were lost because the item reverted to an older value."""
-    observations.sort(key=_ended)
-    last_seen = {observation.observed: observation.ended_ns for observation in observations}
-    first_seen = {observation.observed: observation.ended_ns for observation in reversed(observations)}
-    writers = Counter(write.value for write in writes)
+class _Effects:
+    """When the writes of one item had certainly taken effect, and when each value was last seen."""
 
-    def effective_by(write: Operation) -> int:
-        if write.value is None or writers[write.value] > 1:
+    def __init__(self, writes: Sequence[Operation], observations: Sequence[Operation]) -> None:
+        by_end = sorted(observations, key=_ended)
+        self.last_seen = {observation.observed: observation.ended_ns for observation in by_end}
+        self._first_seen = {observation.observed: observation.ended_ns for observation in reversed(by_end)}
+        self._writers: dict[str | None, list[Operation]] = {}
+        for write in sorted(writes, key=_invoked):
+            self._writers.setdefault(write.value, []).append(write)
+        self._latest: dict[str | None, list[int]] = {}
+        """For each of a value's writers, by when it and all that began before it had taken effect."""
+        for value in self._writers.keys() & self.last_seen.keys():
+            self._latest[value] = list(accumulate(map(self.effective_by, self._writers[value]), max))
+
+    def effective_by(self, write: Operation) -> int:
+        """The time by which a write whose value was seen had taken effect."""
+        if write.value is None or len(self._writers[write.value]) > 1:
             return write.ended_ns
-        return min(write.ended_ns, max(write.invoked_ns, first_seen[write.value]))
+        return min(write.ended_ns, max(write.invoked_ns, self._first_seen[write.value]))
 
-    to_begin = sorted((write for write in writes if write.value in last_seen), key=_invoked, reverse=True)
+    def written_by(self, observation: Operation) -> int:
+        """The time by which what an operation saw had been written."""
+        begun = bisect_right(self._writers.get(observation.observed, ()), observation.ended_ns, key=_invoked)
+        return self._latest[observation.observed][begun - 1] if begun else -NEVER_NS
+
+
+def _missed(writes: Sequence[Operation], observations: Sequence[Operation]) -> Iterator[Operation]:
+    """Yield the acknowledged writes that an observation missed, and of which nothing is seen from then on."""
+    effects = _Effects(writes, observations)
+    seen = [write for write in writes if write.value in effects.last_seen]
+    to_take_effect = sorted(seen, key=effects.effective_by, reverse=True)
     to_end = sorted((write for write in writes if write.outcome == "ok"), key=_ended, reverse=True)
     seen_again: list[tuple[int, int]] = []  # a heap of (-effective_by, when the value was last seen)
     acknowledged: list[tuple[int, int, Operation]] = []  # a heap, the latest invocation first
-    now = None
-    for observation in observations:
-        if now is not None and observation.invoked_ns <= now:
-            continue  # it spans an earlier observation, which proves at least as much
+    for observation in sorted(observations, key=_invoked):
         now = observation.invoked_ns
-        while to_begin and to_begin[-1].invoked_ns <= observation.ended_ns:
-            write = to_begin.pop()
-            heappush(seen_again, (-effective_by(write), last_seen[write.value]))
+        while to_take_effect and effects.effective_by(to_take_effect[-1]) < now:
+            write = to_take_effect.pop()
+            heappush(seen_again, (-effects.effective_by(write), effects.last_seen[write.value]))
         while seen_again and seen_again[0][1] < now:
             heappop(seen_again)
         while to_end and to_end[-1].ended_ns < now:
             write = to_end.pop()
             heappush(acknowledged, (-write.invoked_ns, len(to_end), write))
-        while acknowledged and (not seen_again or acknowledged[0][2].invoked_ns > -seen_again[0][0]):
+        # A write that began before this time may have been superseded by one that is still there.
+        present_until = effects.written_by(observation)
+        if seen_again:
+            present_until = max(present_until, -seen_again[0][0])
+        while acknowledged and acknowledged[0][2].invoked_ns > present_until:
             yield heappop(acknowledged)[2]
 
 

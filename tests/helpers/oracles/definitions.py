@@ -5,6 +5,8 @@ Exponential, and written for clarity. Nothing here comes from the checkers; an o
 
 import json
 
+from msgspec.structs import replace
+
 UNTOLD = "\x00untold"
 WRITES = ("put", "cput", "update", "delete")
 
@@ -51,7 +53,7 @@ def linearizable(history):
 
 
 def durable(history):
-    """The history ends with its closing read."""
+    """The history ends with its closing read. None if a loss and a stale read explain it equally well."""
     acknowledged = [o for o in history if o.op in WRITES and o.outcome == "ok"]
     unanswered = [o for o in history if o.op in WRITES and o.outcome == "unknown"]
     observations = [o for o in history if observes(o)]
@@ -67,14 +69,27 @@ def durable(history):
         seen = identified and any(o.observed == one.value and o.ended_ns < other.invoked_ns for o in observations)
         return one.ended_ns < other.invoked_ns or (seen and one.invoked_ns < other.invoked_ns)
 
-    def rolled_back(write, witness):
+    def missed(write, witness):
+        writes = acknowledged + unanswered
         still_seen = [o.observed for o in observations if o.ended_ns >= witness.invoked_ns]
-        survivors = [o for o in acknowledged + unanswered if o.invoked_ns <= witness.ended_ns and o.value in still_seen]
+        survivors = [o for o in writes if o.value in still_seen and took_effect_before(o, witness)]
+        survivors += [o for o in writes if o.value == witness.observed and o.invoked_ns <= witness.ended_ns]
         return write.ended_ns < witness.invoked_ns and all(took_effect_before(o, write) for o in survivors)
 
-    if any(rolled_back(write, witness) for write in acknowledged for witness in observations):
+    # However stale a read is, what it saw had been written when it ended.
+    values = [o.value for o in acknowledged + unanswered if o.value is not None]
+    built_on = [o.observed for o in [*acknowledged, history[-1]] if observes(o) and o.observed is not None]
+    certain = [*acknowledged, history[-1]]
+    for write in unanswered:
+        seen_at = [o.ended_ns for o in observations if o.observed == write.value]
+        if len(set(values)) == len(values) and write.value in built_on and min(seen_at) >= write.invoked_ns:
+            certain.append(replace(write, ended_ns=min(seen_at)))
+    in_doubt = [o for o in unanswered if all(o.id != other.id for other in certain)]
+    if not some_order(certain, in_doubt, None, ignoring_reported_conditions):
         return False
-    return some_order([*acknowledged, history[-1]], unanswered, None, ignoring_reported_conditions)
+    if any(missed(write, witness) for write in acknowledged for witness in observations):
+        return None
+    return True
 
 
 def lists(state, transaction):

@@ -13,6 +13,11 @@ from reports.rundir.history import UNTOLD
 from tests.helpers.report_synth import Mix, operation, simulate
 
 
+def is_in_doubt(history: list[Operation]) -> bool:
+    result = durability.check(History(history))
+    return result.result == "unknown" and "a loss cannot be told from a stale read" in result.why
+
+
 def lost_names(history: list[Operation]) -> set[str]:
     result = durability.check(History(history))
     assert result.result in ("ok", "failed"), result.why
@@ -164,7 +169,7 @@ def test_an_unanswered_delete_much_later_excuses_nothing() -> None:
 
 
 def test_a_stale_read_is_no_loss_where_the_value_is_read_again() -> None:
-    """An unanswered put replaced ``y`` after its last read. Without that read, ``y`` was gone before the put began."""
+    """An unanswered put replaced ``y`` after its last read. Without that read, ``y`` may have been gone by then."""
     history = [
         operation("put", 1, 0, 10, value="x"),
         operation("put", 2, 20, 30, value="y", observed="x"),
@@ -174,7 +179,7 @@ def test_a_stale_read_is_no_loss_where_the_value_is_read_again() -> None:
     ]
     again = operation("get", 4, 60, 70, observed="y")
     assert lost_names([*history[:3], again, *history[3:]]) == set()
-    assert lost_names(history) == {"w#2"}
+    assert is_in_doubt(history)
 
 
 def test_a_conditional_unanswered_write_excuses_only_what_it_expected() -> None:
@@ -196,9 +201,17 @@ def test_two_concurrent_writes_do_not_excuse_each_other() -> None:
     }
 
 
-def test_a_loss_is_found_although_a_later_write_covers_it() -> None:
-    rolled_back = [blind(1, 0, 5, "x"), blind(2, 10, 20, "y"), operation("get", 3, 30, 35, observed="x")]
-    assert lost_names([*rolled_back, blind(4, 40, 45, "z"), final(5, "z")]) == {"w#2"}
+MISSED = [blind(1, 0, 5, "x"), blind(2, 10, 20, "y"), operation("get", 3, 30, 35, observed="x")]
+
+
+@pytest.mark.parametrize("invoked", [25, 32, 40], ids=["began before the read", "overlaps it", "follows it"])
+def test_a_write_that_was_missed_and_then_overwritten_is_neither_lost_nor_present(invoked: int) -> None:
+    assert is_in_doubt([*MISSED, blind(4, invoked, 45, "z"), final(5, "z")])
+
+
+def test_it_is_lost_if_the_next_write_or_the_closing_read_misses_it_too() -> None:
+    assert lost_names([*MISSED, operation("put", 4, 40, 45, value="z", observed="x"), final(5, "z")]) == {"w#2"}
+    assert lost_names([*MISSED, final(5, "x")]) == {"w#2"}
 
 
 def test_an_unanswered_write_that_was_read_does_not_excuse_a_rollback_to_it() -> None:

@@ -1,4 +1,4 @@
-"""The history checkers against brute force: no false ``ok``, no false ``failed``, and no ``unknown`` at this size."""
+"""The history checkers against brute force: no false ``ok``, no false ``failed``, and no needless ``unknown``."""
 
 from collections import Counter
 from functools import partial
@@ -35,12 +35,17 @@ def test_the_checker_agrees_with_brute_force(name, seeds):
     for seed in seeds:
         history = draw(Random(seed))
         result = check(History(history))
-        assert result.result == ("ok" if oracle(history) else "failed"), (seed, result.why, history)
+        assert result.result == {True: "ok", False: "failed", None: "unknown"}[oracle(history)], (
+            seed,
+            result.why,
+            history,
+        )
         results[result.result] += 1
     assert min(results["ok"], results["failed"]) > len(seeds) / 5, results
 
 
 def test_the_definition_of_durability_asks_less_than_that_of_linearizability():
     found = Counter((linearizable(h), durable(h)) for h in map(register_history, map(Random, range(3_000))))
-    assert found[True, False] == 0
+    assert found[True, False] == found[True, None] == 0
+    assert found[False, None] > 10
     assert found[False, True] > 50

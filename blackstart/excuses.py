@@ -42,6 +42,17 @@ class Excuse(Enum):
 
     # Promises of a target file.
 
+    LOSS_WINDOW = (
+        "With `durability: 1s`, a fault may lose the writes of the second before it struck, and reads may have seen "
+        "them.",
+        "An older write, one that is seen again, one that follows a fault which cuts nothing off, or any other anomaly "
+        "near the fault.",
+    )
+    LAGGING_NODE = (
+        "A write that is missed through a read-only node, or one with a weaker model, is not lost.",
+        "A write that the final read lacks where writes are taken, or a read that is staler than its node promises.",
+    )
+
     # Blackstart's database.
 
     EARLIER_FAULT = (

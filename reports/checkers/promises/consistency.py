@@ -6,44 +6,47 @@ Nodes with the same promise are judged together: their reads, against the writes
 from __future__ import annotations
 
 import math
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable
 
 from msgspec.structs import replace
 
+from blackstart.excuses import Excuse
 from reports.checkers.evidence import History, conclude, seconds
+from reports.checkers.promises.allowed import AllowedLosses, Pairs
 from reports.checkers.promises.staleness import ages_s
-from reports.checkers.promises.window import with_allowed_losses
+from reports.checkers.promises.strikes import strikes_of
 from reports.checkers.workloads import sessions
 from reports.checkers.workloads.model import BOUNDED_STALENESS, EVENTUAL, Model
 from reports.checkers.workloads.queue import AT_MOST_ONCE
 from reports.checkers.workloads.registry import WORKLOADS, Workload
 from reports.checkers.workloads.strength import strongest
-from reports.checkers.workloads.verdict import judge
+from reports.checkers.workloads.verdict import NEED_EVERY_KEY, judge
 from reports.histories.calls import Call, Recording
 from reports.histories.runs import calls_of
 from reports.phrases import counted, latency, listed, shortened
-from reports.rundir import CheckResult, Operation, RunDir
+from reports.rundir import CheckResult, RunDir
 from reports.rundir.verdict import ModelResult
 
 NAME = "consistency"
 _SURVEY_BUDGET = 100_000
 """Of a search for a model that nobody promised."""
 
-Pairs = Sequence[tuple[Operation, Call]]
-
 
 def check_run(run: RunDir, history: History) -> CheckResult:
     promises = run.read_plan().promises
     if promises is None:
         return CheckResult(name=NAME, result="unknown", why="nothing is promised: give the target file 'consistency'")
-    operations = with_allowed_losses(run, history, promises)
-    pairs = list(zip(operations, calls_of(operations), strict=True))
-    models, findings = [], []
+    pairs = list(zip(history.operations, calls_of(history.operations), strict=True))
+    allowed = None
+    if promises.loss_window_s:
+        allowed = AllowedLosses(pairs, promises, strikes_of(run, history.start_ns))
+    models, findings, excused = [], [], []
     for promised in dict.fromkeys(promises.consistency.values()):
         nodes = [node for node, model in promises.consistency.items() if model == promised]
-        result = _judge(pairs, nodes, WORKLOADS[promises.workload], Model.parse(promised))
-        models.append(_survey(pairs, nodes, promises.workload, promised, result))
+        result = _judge(pairs, allowed, nodes, WORKLOADS[promises.workload], Model.parse(promised))
+        models.append(_survey(pairs, allowed, nodes, promises.workload, promised, result))
         findings += result.findings
+        excused += result.excused
     origins = {call.index: operation for operation, call in pairs}
     for example in (example for finding in findings for example in finding["operations"]):
         it = origins[example["index"]]
@@ -59,18 +62,47 @@ def check_run(run: RunDir, history: History) -> CheckResult:
         NAME, history, len(pairs), findings,
         unsure=describe("unknown"), fine=describe("ok"), bad=lambda _: describe("failed"),
     )  # fmt: skip
-    return result if history.problems else replace(result, models=models)
+    return result if history.problems else replace(result, models=models, excused=excused)
 
 
-def _judge(pairs: Pairs, nodes: list[str], workload: Workload, model: Model) -> CheckResult:
+def _judge(
+    pairs: Pairs, allowed: AllowedLosses | None, nodes: list[str], workload: Workload, model: Model
+) -> CheckResult:
+    result = _judge_as_given(pairs, nodes, workload, model)
+    if result.result != "ok" and allowed and allowed.beforehand:
+        violated, result = result, _judge_despite(allowed, nodes, workload, model)
+        if violated.result == "failed" and result.result != "failed":
+            what = f"through {shortened(nodes)}, the check of {model.name} {violated.why}, which lost writes explain"
+            result = replace(result, excused=[Excuse.LOSS_WINDOW.of(what)])
+    if result.result == "ok" and (doubt := _untested(pairs, nodes, workload, model)):
+        return replace(result, result="unknown", why=doubt)
+    return result
+
+
+def _judge_despite(allowed: AllowedLosses, nodes: list[str], workload: Workload, model: Model) -> CheckResult:
+    """Judge the history without the allowed losses, and its beginnings up to the faults with them."""
+    result = _judge_as_given(allowed.afterwards, nodes, workload, model)
+    if result.result == "failed":
+        return result
+    if model.name in NEED_EVERY_KEY and workload is not WORKLOADS["register"]:
+        return result  # these models speak of the end, and would take that of a beginning for it
+    for pairs in allowed.beforehand:
+        early = _judge_as_given(pairs, nodes, workload, model)
+        if early.result == "failed":
+            return early
+        # A beginning need not test the model, but a search that gave up may have overlooked a violation.
+        if "gave up" in early.why:
+            result = early
+    return result
+
+
+def _judge_as_given(pairs: Pairs, nodes: list[str], workload: Workload, model: Model) -> CheckResult:
     calls = _seen_through(pairs, nodes, all_finals=model.name == EVENTUAL)
     # Refused compare-and-sets need a search, which may give up on an anomaly that is plain without them.
     plain = [call for call in calls if not call.mismatch]
     result = judge(Recording(plain, timed=True), workload, model)
     if result.result == "ok" and len(plain) < len(calls):
         result = judge(Recording(calls, timed=True), workload, model)
-    if result.result == "ok" and (doubt := _untested(pairs, nodes, workload, model)):
-        return replace(result, result="unknown", why=doubt)
     return result
 
 
@@ -110,14 +142,17 @@ def _untested(pairs: Pairs, nodes: list[str], workload: Workload, model: Model) 
     return ""
 
 
-def _survey(pairs: Pairs, nodes: list[str], name: str, promised: str, result: CheckResult) -> ModelResult:
+def _survey(
+    pairs: Pairs, allowed: AllowedLosses | None, nodes: list[str], name: str, promised: str, result: CheckResult
+) -> ModelResult:
     """Add to the result for the promised model what else the history shows."""
-    workload, ages = WORKLOADS[name], ages_s(name, _seen_through(pairs, nodes))
+    workload = WORKLOADS[name]
+    ages = ages_s(name, _seen_through(allowed.afterwards if allowed else pairs, nodes))
     bounded = f"{BOUNDED_STALENESS}({math.floor(max(ages, default=0)) + 1}s)"
 
     def holds(text: str) -> bool:
         model = Model.parse(text)._replace(budget=_SURVEY_BUDGET)
-        return (result if text == promised else _judge(pairs, nodes, workload, model)).result == "ok"
+        return (result if text == promised else _judge(pairs, allowed, nodes, workload, model)).result == "ok"
 
     candidates = [bounded if model == BOUNDED_STALENESS else model for model in workload.models]
     return ModelResult(

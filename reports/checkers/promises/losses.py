@@ -24,14 +24,14 @@ def losses_of(history: History, promises: Promises) -> Losses:
     if promises.workload in COLLECTIONS:
         return _elements(history, promises)
     operations = [
-        replace(it, op="eget") if it.op in READS and not _is_current(it, promises) else it for it in history.operations
+        replace(it, op="eget") if it.op in READS and not is_current(it, promises) else it for it in history.operations
     ]
     return find_losses(History(operations, start_ns=history.start_ns))
 
 
-def _is_current(read: Operation, promises: Promises) -> bool:
+def is_current(read: Operation, promises: Promises) -> bool:
     """Whether a read must show every write. If all nodes may lag, those that take writes have the last word."""
-    if len(promises.lagging) < len(promises.consistency):
+    if not promises.lagging or len(promises.lagging) < len(promises.consistency):
         return read.endpoint not in promises.lagging
     return read.is_final and read.endpoint not in promises.read_only
 
@@ -39,7 +39,7 @@ def _is_current(read: Operation, promises: Promises) -> bool:
 def _elements(history: History, promises: Promises) -> Losses:
     pairs = zip(history.operations, calls_of(history.operations), strict=True)
     done = [(operation, call) for operation, call in pairs if call.outcome == "ok"]
-    finals = [call for operation, call in done if call.final and _is_current(operation, promises)]
+    finals = [call for operation, call in done if call.final and is_current(operation, promises)]
     at_last = {key: elements for call in finals for key, elements in read_by(call).items()}
     added = [(operation, key, element) for operation, call in done for key, element in added_by(call)]
     findings = [
@@ -58,6 +58,11 @@ def _messages(history: History) -> Losses:
             anomalies = queue.check(calls_of(operations), Model(queue.AT_LEAST_ONCE))
         except Undecided as why:
             anomalies, doubt = [], f"{key}: {why}"
-        for enqueue in (operations[it.involved[0]] for it in anomalies if it.kind == "lost"):
-            findings.append(finding(f"{enqueue.value} was enqueued, but never delivered", enqueue, history.start_ns))
+        for lost in (anomaly for anomaly in anomalies if anomaly.kind == "lost"):
+            enqueue, empty = (operations[number] for number in lost.involved)
+            if empty.is_final:
+                what = f"{enqueue.value} was enqueued, but never delivered"
+                findings.append(finding(what, enqueue, history.start_ns))
+            else:  # the message may only have been late
+                doubt = f"{key} was not drained at the end"
     return Losses(findings, sum(it.op == "enqueue" and it.outcome == "ok" for it in history.operations), doubt)

@@ -1,32 +1,28 @@
-"""Durability within a window: a fault may cost the writes of its last so many seconds.
+"""Durability within a window: a fault may cost the writes of the last so many seconds before it struck.
 
-A lost write is charged to the next fault that ends. What a fault cost reaches from the first write that it lost to the
-last write before it struck, or to the last that it lost if that is later.
+A lost write is charged to the nearest fault that can explain it. What a fault cost reaches from the first write that it
+lost to the moment at which it struck, or to the last that it lost if that is later.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections import defaultdict
+from collections.abc import Container, Sequence
 
 from msgspec.structs import replace
 
+from blackstart.excuses import Excuse, Excused
 from reports.checkers import durability
+from reports.checkers.durability import Losses
 from reports.checkers.evidence import History
+from reports.checkers.promises.allowed import trace_writes, within_window
 from reports.checkers.promises.losses import losses_of
-from reports.phrases import counted
-from reports.rundir import CheckResult, Finding, RunDir, read_events
-from reports.rundir.history import CHANGES, NEVER_NS, Operation
+from reports.checkers.promises.strikes import Strike, Write, strikes_of
+from reports.histories.runs import calls_of
+from reports.phrases import counted, shortened
+from reports.rundir import CheckResult, RunDir
+from reports.rundir.history import NEVER_NS
 from reports.rundir.records import Promises
-
-
-class Cost(NamedTuple):
-    """The writes that one fault lost. Times are seconds since the run began."""
-
-    writes: int
-    from_s: float
-    to_s: float
-    injected_s: float
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
@@ -35,53 +31,76 @@ def check_run(run: RunDir, history: History) -> CheckResult:
     if promises is None:
         return durability.check(history)
     losses = losses_of(history, promises)
-    result, costs = durability.result_of(losses, history), list(_costs(run, history, losses.findings))
-    if result.result != "failed":
-        return replace(result, lost_s=0.0 if result.result == "ok" else None)
-    if unexplained := result.found - sum(cost.writes for cost in costs):
+    result = replace(durability.result_of(losses, history), excused=_excused_as_lag(history, promises, losses))
+    if result.result == "ok":
+        return replace(result, lost_s=0.0)
+    read_at_last = any(operation.is_final and operation.outcome == "ok" for operation in history.operations)
+    if history.problems or not losses.examined or not read_at_last:
+        return result
+    return _by_window(result, losses, history, promises, strikes_of(run, history.start_ns))
+
+
+def _excused_as_lag(history: History, promises: Promises, losses: Losses) -> list[Excused]:
+    """What would count against durability if no node were allowed to lag."""
+    if not promises.lagging:
+        return []
+    strictly = losses_of(history, replace(promises, lagging=[]))
+    more = len(strictly.findings) + strictly.missed - len(losses.findings) - losses.missed
+    if more <= 0:
+        return []
+    what = f"reads through {shortened(promises.lagging)} missed {counted(more, 'acknowledged write')}"
+    return [Excuse.LAGGING_NODE.of(what)]
+
+
+def _by_window(
+    result: CheckResult, losses: Losses, history: History, promises: Promises, strikes: Sequence[Strike]
+) -> CheckResult:
+    """Measure the losses that a result reports or suspects, and excuse them if the window allows all of them."""
+    operations, window_s = history.operations, promises.loss_window_s
+    writes = trace_writes(list(zip(operations, calls_of(operations), strict=True)), promises)
+    names = {finding["operation"] for finding in losses.findings}
+    lost = [write for write in writes if operations[write.number].name in names]
+    allowed = {write.number for write in within_window(writes, strikes, window_s)}
+    beyond = losses_of(_as_unanswered(history, allowed), promises) if allowed else losses
+    if not beyond.findings:
+        # Where unanswered operations hide which write is gone, a finding may name one that is not.
+        lost = [write for write in lost if write.number in allowed]
+    costs = _charged(lost, strikes)
+    lost_s = round(max((strike.cost_ns(*own) for strike, own in costs.items()), default=0) / 1e9, 3)
+    explained = {operations[write.number].name for own in costs.values() for write in own}
+    unexplained = sum(finding["operation"] not in explained for finding in losses.findings)
+    if beyond.findings and unexplained:
         return replace(result, why=f"{result.why}; no fault explains {unexplained:,} of them")
-    lost_s, window_s = round(max(cost.to_s - cost.from_s for cost in costs), 3), promises.loss_window_s
-    summary = f"a fault cost {lost_s:g} s of writes" + (f"; the limit is {window_s:g} s" if window_s else "")
-    if not window_s or lost_s > window_s:
-        return replace(result, lost_s=lost_s, why=f"{result.why}; {summary}")
-    why = losses.doubt or f"{counted(result.found, 'acknowledged write was', 'acknowledged writes were')} lost"
-    return replace(result, result="unknown" if losses.doubt else "ok", lost_s=lost_s, why=f"{why} ({summary})")
+    if beyond.findings or lost_s > window_s:
+        return replace(result, lost_s=lost_s, why=f"{result.why}; {_cost(lost_s, window_s)}")
+    if beyond.doubt:
+        return replace(result, result="unknown", why=beyond.doubt)
+    what = f"writes of the last {window_s:g} s before a fault may have been lost"
+    if result.found:
+        were = counted(result.found, "acknowledged write was", "acknowledged writes were")
+        what = f"{were} lost ({_cost(lost_s, window_s)})"
+    return replace(result, result="ok", lost_s=lost_s, why=what, excused=[*result.excused, Excuse.LOSS_WINDOW.of(what)])
 
 
-def with_allowed_losses(run: RunDir, history: History, promises: Promises) -> Sequence[Operation]:
-    """The history with unknown outcomes inside the windows, so that an allowed loss does not refute consistency."""
-    if not promises.loss_window_s:
-        return history.operations
-    costs = _costs(run, history, losses_of(history, promises).findings)
-    windows = [(cost.to_s - promises.loss_window_s, max(cost.to_s, cost.injected_s)) for cost in costs]
-
-    def revocable(it: Operation) -> bool:
-        invoked_s, ended_s = (it.invoked_ns - history.start_ns) / 1e9, (it.ended_ns - history.start_ns) / 1e9
-        answered = (it.outcome == "ok" or it.condition_failed) and it.op != "dequeue"  # a delivery cannot be undone
-        return answered and any(from_s <= ended_s and invoked_s <= to_s for from_s, to_s in windows)
-
-    return [replace(it, outcome="unknown", ended_ns=NEVER_NS) if revocable(it) else it for it in history.operations]
+def _charged(lost: Sequence[Write], strikes: Sequence[Strike]) -> dict[Strike, list[Write]]:
+    """The lost writes that a fault can explain, by the nearest such fault."""
+    costs: defaultdict[Strike, list[Write]] = defaultdict(list)
+    for write in lost:
+        possible = [(strike.cost_ns(write), strike) for strike in strikes if strike.explains(write)]
+        if possible:
+            _, nearest = min(possible)
+            costs[nearest].append(write)
+    return costs
 
 
-def _costs(run: RunDir, history: History, lost: list[Finding]) -> Iterator[Cost]:
-    written_s = [
-        (it.ended_ns - history.start_ns) / 1e9 for it in history.operations if it.op in CHANGES and it.outcome == "ok"
-    ]
-    lost_s = sorted(it["ended_s"] or it["invoked_s"] for it in lost)
-    for began_s, injected_s, ended_s in _faults(run):
-        own = [at for at in lost_s if at <= ended_s]
-        del lost_s[: len(own)]
-        to_s = max([*own, *(at for at in written_s if at <= began_s)], default=began_s)
-        yield Cost(len(own), min(own, default=to_s), to_s, injected_s)
+def _as_unanswered(history: History, numbers: Container[int]) -> History:
+    operations = list(history.operations)
+    for number, operation in enumerate(operations):
+        if number in numbers:
+            operations[number] = replace(operation, outcome="unknown", ended_ns=NEVER_NS)
+    return History(operations, start_ns=history.start_ns)
 
 
-def _faults(run: RunDir) -> Iterator[tuple[float, float, float]]:
-    """For each fault, in the order of healing: the two times between which it struck, and when its healing began."""
-    times: dict[tuple[str, str], float] = {}
-    for event in read_events(run.events)[0]:
-        if event["event"] == "fault":
-            name, state = event["name"], event["state"]
-            times[name, state] = event["t"]
-            if state in ("healing", "healed") and (name, "injected") in times:
-                injected_s = times.pop((name, "injected"))
-                yield times.get((name, "injecting"), injected_s), injected_s, event["t"]
+def _cost(lost_s: float, window_s: float) -> str:
+    limit = f"; the limit is {window_s:g} s" if window_s else ""
+    return f"a fault cost {lost_s:g} s of writes{limit}"

@@ -10,6 +10,8 @@ from reports.checkers.workloads.transactional import MODELS as ISOLATION
 
 STRICT = (LINEARIZABLE, "strict-serializable")
 """Each implies every other model of its workload."""
+REAL_TIME = (*STRICT, "strong-snapshot-isolation")
+"""The models under which no read is stale."""
 
 
 def strongest(models: Iterable[str], holds: Callable[[str], bool]) -> list[str]:

@@ -14,7 +14,7 @@ from reports.rundir import CheckResult, Finding, Problem
 
 Example = tuple[Anomaly, list[Call]]
 _BUDGET_MIN = 4_000
-_NEED_EVERY_KEY = ("eventual", "at-least-once", "exactly-once")
+NEED_EVERY_KEY = ("eventual", "at-least-once", "exactly-once")
 """Models that promise that something happens, which a key without reads cannot show."""
 
 
@@ -38,7 +38,7 @@ def judge(recording: Recording, workload: Workload, model: Model, damage: Sequen
     for key, calls in by_key.items():
         try:
             if not any(map(workload.can_refute, calls)):
-                if model.name in _NEED_EVERY_KEY and any(call.outcome == "ok" for call in calls):
+                if model.name in NEED_EVERY_KEY and any(call.outcome == "ok" for call in calls):
                     raise Undecided("what was written is never read; end the history with a final read or a drain")
                 continue
             examined += len(calls)

@@ -34,17 +34,17 @@ def at(second, op, value, node="primary", session=1, **more):
 
 @pytest.fixture
 def judged(tmp_path):
-    """The evidence and verdict of a run with a fault from 10 s to 12 s."""
+    """The evidence and verdict of a run with a fault that strikes between 10 s and 11 s."""
 
-    def judged(text, operations):
+    def judged(text, operations, kind="crash", healed_s=13):
         run, file = RunDir.create(tmp_path, "p", 1), targets(text)
         promises, checks = promises_of(file, NODES), sorted(history_checks(file))
         run.write_plan(Plan(playbook="p", promises=promises, checks=checks, expect={"data": {"lost": 0}}))
-        fault = {"event": "fault", "name": "f", "kind": "crash", "effect": "confirmed"}
-        states = {"injecting": 10, "injected": 11, "confirmed": 11, "healing": 12, "healed": 13}
+        fault = {"event": "fault", "name": "f", "fault_kind": kind, "effect": "confirmed"}
+        states = {"injecting": 10, "injected": 11, "confirmed": 11, "healing": healed_s - 1, "healed": healed_s}
         run.events.write_text("".join(json.dumps(fault | {"state": it, "t": t}) + "\n" for it, t in states.items()))
         evidence = gather(run)
-        evidence.history = History(operations)
+        evidence.history = History(sorted(operations, key=lambda operation: operation.invoked_ns))
         return evidence, judge(evidence, ended="completed")
 
     return judged
@@ -122,7 +122,7 @@ def test_a_compare_and_set_is_refused_only_for_another_value(judged, expected, v
 
 @pytest.mark.parametrize(
     ("window", "lost_at", "expected", "lost_s"),
-    [("1s", 9, "passed", 0.8), ("all", 9, "failed", 0.8), ("1s", 3, "failed", 6.8), ("1s", 15, "failed", None)],
+    [("1s", 9, "passed", 0.999), ("all", 9, "failed", 0.999), ("1s", 3, "failed", 6.999), ("1s", 15, "failed", None)],
 )
 def test_only_writes_within_the_window_before_a_fault_may_be_lost(judged, window, lost_at, expected, lost_s):
     kept = [
@@ -138,6 +138,91 @@ def test_only_writes_within_the_window_before_a_fault_may_be_lost(judged, window
     assert (verdict.verdict, durability.lost_s, consistency.result) == (expected, lost_s, durability.result)
     assert [it.result for it in verdict.expect] == ["failed" if window == "all" else "skipped"]
     assert "1 acknowledged write was lost" in verdict.why[0]
+
+
+def register(text):
+    """Operations such as ``put a 1, get a 2``, each with its second."""
+    return [at(float(second), op, value) for op, value, second in map(str.split, text.split(", "))]
+
+
+@pytest.mark.excuse("loss-window")
+@pytest.mark.parametrize(
+    "history",
+    [
+        pytest.param("put a 1, put b 9.4, get ghost 9.5, final a 50", id="a value that nobody wrote"),
+        pytest.param("put a 1, put b 9.3, get a 9.5, final b 50", id="a stale read"),
+        pytest.param("put a 1, put b 9.3, get a 9.5, final a 50", id="a stale read of a write that is lost later"),
+        pytest.param("put a 1, put b 9.3, get a 15, get b 20, put c 25, final c 50", id="a write that comes back"),
+        pytest.param("put a 1, put b 9.3, get b 41, final a 50", id="a write that outlived the fault"),
+        pytest.param("put a 1, put b 9.3, put c 9.6, get b 15, final c 50", id="a write that was overwritten"),
+        pytest.param("put a 1, put b 8.9, final a 50", id="an older write"),
+        pytest.param("put a 1, put b 8.9, get a 15, put c 20, final c 50", id="an older write that is covered"),
+        pytest.param("put a 1, put b 11.1, final a 50", id="a write just after the fault struck"),
+        pytest.param("put a 1, put b 25, final a 50", id="a write long after the fault struck"),
+    ],
+)
+def test_the_window_does_not_excuse(judged, history):
+    _, verdict = judged("durability: 1s", register(history), "latency", healed_s=40)
+    assert (verdict.verdict, verdict.checks[0].result) == ("failed", "failed")
+
+
+@pytest.mark.parametrize(
+    "history",
+    [
+        "put a 1, put b 9.3, get b 9.5, get a 15, final a 50",
+        "put a 1, put b 9.3, get b 9.5, get a 15, put c 20, final c 50",
+        "put a 1, put b 9.3, put c 9.6, get c 9.7, get b 15, put d 20, final d 50",
+    ],
+)
+def test_a_loss_within_the_window_is_excused_and_the_results_say_so(judged, history):
+    _, verdict = judged("durability: 1s", register(history), healed_s=40)
+    assert verdict.verdict == "passed"
+    assert [[one.excuse for one in check.excused] for check in verdict.checks[:2]] == [["loss-window"]] * 2
+
+
+def test_a_window_that_was_not_needed_excuses_nothing(judged):
+    _, verdict = judged("durability: 1s", register("put a 1, put b 9.3, get b 9.5, put c 20, final c 50"))
+    assert (verdict.verdict, verdict.checks[0].excused, verdict.checks[1].excused) == ("passed", [], [])
+
+
+def test_a_window_does_not_stand_in_for_the_final_reads(judged):
+    assert judged("durability: 1s", register("put a 9.3, get a 9.5"))[1].checks[1].result == "unknown"
+
+
+@pytest.mark.parametrize(("window", "expected"), [("5s", "passed"), ("4s", "failed")])
+def test_a_primary_that_is_cut_off_loses_what_it_acknowledges_until_it_is_replaced(judged, window, expected):
+    history = register("put a 1, put b 9.8, put c 14, get c 14.1, get a 16, final a 50")
+    _, verdict = judged(f"durability: {window}", history, "partition", healed_s=40)
+    assert (verdict.verdict, verdict.checks[1].lost_s) == (expected, 4.199)
+
+
+@pytest.mark.excuse("loss-window")
+@pytest.mark.parametrize("kept", [True, False], ids=["kept", "lost"])
+def test_the_window_does_not_excuse_write_skew(judged, kept):
+    operations = []
+    for number, (read, written) in enumerate(("xy", "yx"), 1):
+        steps = json.dumps([["r", read, []], ["append", written, "v"]])
+        operations.append(at(9 + number / 4, "txn", steps, session=number, key="", observed=steps))
+        asked, seen = (json.dumps([["r", written, elements]]) for elements in (None, ["v"] if kept else []))
+        operations.append(at(50 + number, "rtxn", asked, key="", observed=seen, writer="sweep"))
+    promise = "consistency: serializable, durability: 1s, load: {client: 'c.py:C', workload: list-append}"
+    consistency, durability = judged(promise, operations)[1].checks[:2]
+    assert ([finding["anomaly"] for finding in consistency.findings], durability.result) == (["G2-item"], "ok")
+
+
+@pytest.mark.excuse("lagging-node")
+@pytest.mark.parametrize(("on_primary", "expected"), [("c", "ok"), ("b", "failed")])
+def test_lag_excuses_what_a_standby_misses_but_not_what_the_primary_lacks(judged, on_primary, expected):
+    operations = [*LAGGING[:-1], at(20, "final", on_primary), at(21, "final", "c", "standby", 2)]
+    durability = judged("roles: {standby: {read-only: true, consistency: eventual}}", operations)[1].checks[1]
+    assert durability.result == expected
+    if expected == "ok":
+        assert [one.what for one in durability.excused] == ["reads through standby missed 1 acknowledged write"]
+
+
+def test_a_message_is_not_lost_before_the_queue_is_drained(judged):
+    operations = [at(1, "enqueue", '"1"', observed=None), at(2, "dequeue", None, observed=None)]
+    assert judged("load: {client: 'c.py:C', workload: queue}", operations)[1].checks[1].result == "unknown"
 
 
 def test_a_queue_that_was_not_drained_shows_only_that_nothing_came_twice(judged):

@@ -1,5 +1,5 @@
 """The process that drives a client plug-in: ``python -m loadgen.custom.driver check CLIENT PROFILE WORKLOAD
-[SETTING...] | load | sweep LIMIT``.
+[SETTING...] | load | sweep LIMIT | sweep-again LIMIT``.
 
 Arrivals are an open model. Each node has its own arrivals and users, so that one that hangs starves no other.
 """
@@ -18,13 +18,14 @@ from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
 from pathlib import Path
 
 from loadgen.arrivals import Arrivals, LoadCurve, arrival_times
+from loadgen.custom.held_keys import HeldKeys
 from loadgen.custom.objects import OBJECTS, ObjectWorkload
 from loadgen.custom.plugin import BadClient, ClientThread, PluginAnswer, PluginCall, has, load_client
 from loadgen.custom.recorder import ORDERS_VARIABLE, Orders, Recorder, read_orders
 from loadgen.custom.share import WorkloadShare
 from loadgen.custom.workload import LISTS, PluginWorkload
 from reports.rundir.clock import boot_ns, boot_s, wait_out_error
-from reports.rundir.history import CHANGES, read_history
+from reports.rundir.history import CHANGES, SWEEP, read_history
 
 PATIENCE_S = 1.0
 TICK_S = 0.1
@@ -44,6 +45,7 @@ class PluginDriver:
         self._client = load_client(self.orders.client, _functions(self.orders.profile, name), self.orders.settings)
         self._workload = _workload_of(self.orders, conditional=has(self._client, "compare_and_set"))
         self._share = WorkloadShare(self._workload, self.orders)
+        self._held = HeldKeys(quiet_s=self.orders.timeout_s + PATIENCE_S)
         self._recorder = Recorder(self.orders, writer)
         self._lock = threading.Lock()
         self._errors: set[str] = set()
@@ -75,10 +77,11 @@ class PluginDriver:
             if due is None or self.stopping.wait(max(0.0, due - now)):
                 return connection.close()
             with self._lock:
-                call = self._share.next(skipped, read_only=read_only)
+                call = self._held.divert(self._share.next(skipped, read_only=read_only))
             answer = self._perform(connection, node, call, min(boot_ns(), round((began_s + due) * 1e9)))
             with self._lock:
                 self._workload.learn(call, answer)
+                self._held.learn(call, answer, boot_s())
 
     def sweep(self, reads: Sequence[PluginCall], limit_s: float) -> dict[str, int]:
         """Do the final reads through each node that may lag and through any one of the rest."""
@@ -152,7 +155,7 @@ def main(mode: str, *arguments: str) -> None:
         return
     orders = Path(os.environ[ORDERS_VARIABLE])
     driver = PluginDriver(orders, mode)
-    if mode == "sweep":
+    if mode.startswith(SWEEP):
         reads = [PluginCall(*it) for it in json.loads(orders.with_name(FINAL_READS).read_bytes())]
         orders.with_name(SWEPT).write_text(json.dumps(driver.sweep(reads, float(arguments[0]))))
     else:

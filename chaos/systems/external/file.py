@@ -138,7 +138,10 @@ class OwnLoad(Strict):
     workload: Literal["register", "set", "counter", "queue", "bank", "list-append"] | None = Field(
         default=None, description="what the client is asked to do; by default, register"
     )
-    settle: Duration = Field(default=10.0, description="the time that lagging nodes get before the final reads")
+    settle: Duration = Field(
+        default=10.0,
+        description="the time that lagging nodes get before the final reads, and others before a write is lost",
+    )
 
     def client_from(self, directory: Path) -> str:
         """The ``client`` setting with its file path resolved against ``directory``; empty if it is not set."""

@@ -44,9 +44,11 @@ from loadgen.custom.recorder import ORDERS_VARIABLE, TABLE, Orders
 from loadgen.custom.workload import LISTS, mix_of
 from loadgen.fleet import Credentials, Driver, on_this_host
 from loadgen.profiles import profile_named
+from reports.checkers import History
+from reports.checkers.promises.losses import TRACEABLE, losses_of
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
-from reports.rundir.history import read_history
+from reports.rundir.history import SWEEP, read_history
 from reports.rundir.records import Promises
 from reports.rundir.tail import Tail
 
@@ -57,6 +59,7 @@ STOP_S = 10.0
 LOOK_S = 0.1
 USERS_MAX = 500
 """Each user takes two threads of one process."""
+NOTHING_READ = {"keys": 0, "answered": 0}
 UNDERSTOOD = {"profile", "rate", "users", "floor", "keys"}
 
 
@@ -260,18 +263,36 @@ class CustomLoad:
         return f"no operation of the load succeeded{cause}" + f"; see {self._log(zone)}" * (has_log or not cause)
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
-        nothing = {"keys": 0, "answered": 0}
         if not self._orders.client or self.in_vain():
-            return {**nothing, "problems": []}
-        settled = time.monotonic() + (self._own.settle if self._own and self._orders.promises.lagging else 0.0)
+            return {**NOTHING_READ, "problems": []}
+        (self._directory / FINAL_READS).write_text(json.dumps(final_reads(self._orders)))
+        if self._orders.promises.lagging:
+            self._settle(check)
+            return self._read_all(SWEEP, limit_s, check)
+        swept = self._read_all(SWEEP, limit_s, check)
+        if swept["problems"] or not self._seems_to_lose():
+            return swept
+        # A store may lag although it does not say so. Then the reads were stale, and nothing is lost.
+        self._emit("note", text="acknowledged writes are missing; reading again after load.settle")
+        self._settle(check)
+        return self._read_all(f"{SWEEP}-again", limit_s, check)
+
+    def _seems_to_lose(self) -> bool:
+        """Whether the final reads lack a write, in a workload whose durability is checked."""
+        promises = self._orders.promises
+        return promises.workload in TRACEABLE and bool(losses_of(History.read(self._history), promises).findings)
+
+    def _settle(self, check: Callable[[], None]) -> None:
+        settled = time.monotonic() + (self._own.settle if self._own else 0.0)
         while time.monotonic() < settled:
             check()
             time.sleep(LOOK_S)
-        (self._directory / FINAL_READS).write_text(json.dumps(final_reads(self._orders)))
+
+    def _read_all(self, writer: str, limit_s: float, check: Callable[[], None]) -> Line:
         zone = self._orders.zones[0]
-        self._launch([*DRIVER, "sweep", str(limit_s)], [zone])
+        self._launch([*DRIVER, writer, str(limit_s)], [zone])
         problems = self._outwait(limit_s, check)
-        swept = nothing if problems else json.loads((self._directory / SWEPT).read_bytes())
+        swept = NOTHING_READ if problems else json.loads((self._directory / SWEPT).read_bytes())
         if swept["answered"] < swept["keys"]:
             problems.append(f"the client's errors are in {self._log(zone)}: {self._said(zone)}")
         return {**swept, "problems": problems}

@@ -35,6 +35,19 @@ def test_that_loss_is_measured_against_the_promised_window(project: Any, window:
     assert project.checks("power-cut.yaml", code)["durability"]["lost_s"] > 1
 
 
+def test_a_loss_is_proved_although_the_load_would_soon_overwrite_every_key(project: Any) -> None:
+    start(project)
+    assert project.checks("power-cut.yaml", 1, KEYS="4")["durability"]["result"] == "failed"
+
+
+@pytest.mark.parametrize("keys", ["4", "200"])
+def test_a_sync_every_second_keeps_a_window_and_is_linearizable_otherwise(project: Any, keys: str) -> None:
+    start(project, PERSISTENCE="--appendonly yes --appendfsync everysec")
+    with (project.folder / "targets.yaml").open("a") as targets:
+        targets.write("durability: 3s\n")  # Redis lets a slow sync take two seconds
+    assert project.checks("power-cut.yaml", 0, KEYS=keys)["consistency"]["result"] == "ok"
+
+
 @three_times
 def test_nothing_is_lost_where_every_write_is_synced(project: Any, turn: int) -> None:
     start(project, PERSISTENCE=DURABLE)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -224,3 +225,26 @@ def test_an_alarm_of_a_zone_that_no_canary_tries_is_refused(play: Any) -> None:
     Path("store.py").write_text(FORGETFUL)
     code, said = play("load: {client: store.py:Store}", more="expect: {quiet: [cfa-zone-eu-1]}")
     assert (code, "there is no zone eu-1" in said) == (2, True), said
+
+
+LATE = """
+import pathlib, time, blackstart
+
+class Store(blackstart.Client):
+    def open(self, node): pass
+    def write(self, key, value):
+        with open(key, "a") as file:
+            file.write(f"{time.time()} {value}\\n")
+    def read(self, key):
+        lines = pathlib.Path(key).read_text().splitlines() if pathlib.Path(key).exists() else []
+        return [None, *(value for at, value in map(str.split, lines) if float(at) < time.time() - 3)][-1]
+"""
+
+
+@pytest.mark.slow
+def test_a_store_that_lags_without_saying_so_is_stale_and_has_lost_nothing(play: Any) -> None:
+    Path("store.py").write_text(LATE)
+    code, said = play("load: {client: store.py:Store, settle: 3s}")
+    (verdict,) = Path("runs").glob("2*/verdict.json")
+    checks = {check["name"]: check for check in json.loads(verdict.read_text())["checks"]}
+    assert (code, checks["linearizability"]["result"], checks["durability"]["found"]) == (1, "failed", 0), said

@@ -1,5 +1,5 @@
 title: Redis loses power
-load: {profile: "${PROFILE:-mixed}", rate: 150, users: 10, keys: 200}
+load: {profile: "${PROFILE:-mixed}", rate: 150, users: 10, keys: "${KEYS:-200}"}
 targets:
   redis: {select: all}
 safety: {lease: 4s}

@@ -121,6 +121,47 @@ class Excuse(Enum):
 
     # Sweeps.
 
+    ERROR_REACHED_CALLER = (
+        "A test may fail with an error that the disturbed call returned and SDKs do not retry, or one raised from it.",
+        "Any other error, such as a `KeyError` after a stale read; a failed assertion; a hang; work done twice.",
+    )
+    CONFLICT_IN_OUTPUT = (
+        "A swept command that fails under `conflict` and prints that error is untested.",
+        "A failure that does not print it, a hang, or a failure under another fault.",
+    )
+    FLAKY_TEST = (
+        "A test that also fails now and then without a fault is untested.",
+        "A fault under which it fails six times in a row, or after which it never passes again.",
+    )
+    UNREPEATABLE_TEST = (
+        "A test that stops working for good after a fault that the SDK hid from the application is untested.",
+        "The same after a fault that the application could notice, or under which the test failed in another way.",
+    )
+    TEST_FAILED_ONCE = (
+        "A test that fails under a fault, but not when that is repeated, is untested.",
+        "Work done twice, or a repeat that goes wrong in another way.",
+    )
+    ITEMS_DIFFERED_ONCE = (
+        "Final items may differ under a fault if they do not when it is repeated.",
+        "Items that differ again, even with other values.",
+    )
+    VARYING_VALUES = (
+        "Values of final items that differ between undisturbed runs, such as ids and timestamps, are not compared.",
+        "Another item's value of the same attribute, the number of items, or a value that stays wrong after a fault.",
+    )
+    VARYING_CALLS = (
+        "A test that fails in a run in which the fault missed its call is untested.",
+        "A failure with other calls after the disturbed one.",
+    )
+    UNCHECKED_WRITES = (
+        "Writes that cannot be checked for work done twice, such as the application's own retry, are no finding.",
+        "Such writes that fail the test or leave other final items.",
+    )
+    PROCESS_ALREADY_BROKEN = (
+        "A test that fails without a fault, after a fault has left its process broken, is skipped and untested.",
+        "A test that fails before that, or a later one that fails only under a fault.",
+    )
+
     def __init__(self, covers: str, limit: str) -> None:
         self.covers = covers
         self.limit = limit

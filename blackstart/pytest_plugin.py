@@ -47,6 +47,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add("--blackstart-faults", default="default", metavar="A,B", help="default, all, or names of faults to sweep with")
     add("--blackstart-every-call", action="store_true", help="also sweep repeated calls from the same line")
     add("--blackstart-time-limit", type=float, default=inf, metavar="SECONDS", help="try no more faults after this")
+    add("--blackstart-accept", action="append", default=[], metavar="LABEL", help="accept a finding or an untested gap")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -70,11 +71,11 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
         from blackstart.sweep.pytest_runs import Reruns
 
         early_config.pluginmanager.register(Reruns(early_config, database))
-        early_config.pluginmanager.register(Summary())
+        early_config.pluginmanager.register(Summary(early_config))
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    marker = "blackstart_sweep(skip=False, accept=()): exempt a test, or accept findings like 'cut-after UpdateItem'"
+    marker = "blackstart_sweep(skip=False, accept=()): exempt a test, or accept labels like 'cut-after:UpdateItem'"
     config.addinivalue_line("markers", marker)
     if config.option.blackstart_sweep and _shared not in config.stash:
         raise pytest.UsageError("a conftest loads the plug-in too late for a sweep: add -p blackstart.pytest_plugin")

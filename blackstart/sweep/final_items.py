@@ -1,27 +1,56 @@
 """Compares the final items of runs.
 
 Generated ids and timestamps differ in every run, also in keys. So items are not matched by key: each attribute's
-values are compared across a table, and only where all undisturbed runs agree.
+values are compared across a table, and only as far as all undisturbed runs agree.
 """
 
 from __future__ import annotations
 
 import json
-from collections import defaultdict
+import re
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from typing import Any
+from dataclasses import replace
+from typing import Any, Final
 
 from blackstart.sweep.runs import Run
 
+TIME: Final = re.compile(r"\d{4}-\d\d-\d\d(T\d\d)?|\d?\d?(:\d\d){1,2}(\.\d+)?|\d{9,}(\.\d+)?")
+"""A date, a time of day, or a number as large as the seconds since 1970."""
 
-def differences(run: Run, undisturbed: Sequence[Run]) -> set[str]:
+
+def differences(run: Run, undisturbed: Sequence[Run]) -> list[str]:
     """How a run's final items differ from those of undisturbed runs."""
-    found, (usual, *others) = _facts(run), map(_facts, undisturbed)
-    return {
-        f"{what}: {', '.join(found.get(what, ['none']))} instead of {', '.join(values)}"
-        for what, values in usual.items()
-        if found.get(what) != values and all(other.get(what) == values for other in others)
-    }
+    facts = _facts(run)
+    usual, *others = map(_facts, undisturbed)
+    found = []
+    for what, values in sorted(usual.items()):
+        seen = facts.get(what, ["none"])
+        if all(other.get(what) == values for other in others):
+            if seen != values:
+                found.append(f"{what}: {', '.join(seen)} instead of {', '.join(values)}")
+            continue
+        # One item's generated value must not hide another item's wrong one.
+        constant = Counter(values)
+        for other in others:
+            constant &= Counter(other.get(what, ()))
+        if missing := constant - Counter(seen):
+            found.append(f"{what}: {', '.join(missing)} is missing")
+    return found
+
+
+def varying(undisturbed: Sequence[Run]) -> list[str]:
+    """The attributes on whose values undisturbed runs disagree."""
+    usual, *others = map(_facts, undisturbed)
+    found: set[str] = set()
+    for other in others:
+        found.update(what for what in usual | other if usual.get(what) != other.get(what))
+    return sorted(found)
+
+
+def without_times(run: Run) -> Run:
+    """A run in whose items all timestamps are the same."""
+    return replace(run, items=json.loads(TIME.sub("0", json.dumps(run.items))))
 
 
 def _facts(run: Run) -> dict[str, list[str]]:

@@ -1,4 +1,4 @@
-"""Finds the source line of each botocore call, by the id under which the server lists it."""
+"""Finds the source line and the error of each botocore call, by the id under which the server lists it."""
 
 from __future__ import annotations
 
@@ -14,6 +14,8 @@ SDKS: Final = {"blackstart", "botocore", "boto3", "aiobotocore", "aioboto3", "py
 FIXTURES: Final = {"call_fixture_func", "setUp", "tearDown", "asyncSetUp", "asyncTearDown", "doCleanups"}
 """Functions in which fixtures run while pytest is already calling the test."""
 STANDARD_LIBRARY: Final = sysconfig.get_path("stdlib")
+SLIPS: Final = (LookupError, AttributeError, TypeError, NameError)
+"""Errors that are bugs of an ``except`` block, unless it raises them ``from`` the error that it handles."""
 
 
 class Origins:
@@ -33,13 +35,11 @@ class Origins:
 
     def _origin(self) -> Origin:
         lines: list[str] = []
-        by, statement, in_library = "", 0, True
+        by, in_library = "", True
         for frame, number in walk_stack(sys._getframe()):
             file = frame.f_code.co_filename
             if frame.f_code.co_name in FIXTURES:
                 return Origin(by="fixture")
-            if file == str(self._test):
-                statement = number
             if not in_library or frame.f_globals.get("__name__", "").partition(".")[0] in SDKS:
                 continue
             _, installed, shown = file.rpartition("-packages/")
@@ -48,4 +48,37 @@ class Origins:
                 lines.insert(0, f"{shown}:{number}")
                 of_tests = file == str(self._test) or {"tests", "test", "conftest.py"} & set(Path(shown).parts)
                 by, in_library = by or ("test" if of_tests else "application"), bool(installed)
-        return Origin(tuple(lines), by, statement)
+        return Origin(tuple(lines), by)
+
+
+class Errors:
+    """A handler of botocore's events ``after-call`` and ``after-call-error``."""
+
+    def __init__(self) -> None:
+        self.by_id: dict[str, object] = {}
+        """The error response of each call that failed, or the exception if it got no response."""
+
+    def __call__(self, context: Any, parsed: Any = None, exception: Exception | None = None, **_: object) -> None:
+        call = context.get("retries", {}).get("invocation-id", "")
+        if exception is not None:
+            self.by_id[call] = exception
+        elif "Error" in parsed:
+            self.by_id[call] = parsed
+
+    def came_from(self, call: str, error: BaseException | None) -> bool:
+        """Whether an error is the one that a call returned, or was raised from it."""
+        if call not in self.by_id:
+            return False
+        returned = self.by_id[call]
+        seen = set()  # ``raise error from error`` makes a circle
+        # A failed assertion and a hang are findings, even while the call's error is being handled.
+        while isinstance(error, Exception) and not isinstance(error, AssertionError) and id(error) not in seen:
+            seen.add(id(error))
+            if error is returned or getattr(error, "response", None) is returned:
+                return True
+            if isinstance(error, ExceptionGroup):
+                return all(self.came_from(call, member) for member in error.exceptions)
+            if error.__cause__ is None and isinstance(error, SLIPS):
+                return False
+            error = error.__cause__ or error.__context__
+        return False

@@ -3,19 +3,30 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Collection, Sequence
+from dataclasses import asdict
 from typing import Any, Final
 
 import pytest
 
-from blackstart.sweep.search import Finding, Outcome
-from blackstart.sweep.wording import describe, verdict
+from blackstart.claims import Claim, Decision, Stop
+from blackstart.excuses import Excused
+from blackstart.phrases import counted
+from blackstart.sweep.outcome import Finding, Gap, Outcome
+from blackstart.sweep.results import claims_of, conclude, is_accepted, left_out
+from blackstart.sweep.wording import describe, summary
 from blackstart.testing import several
 
 NAME: Final = "blackstart_sweep"
+DESELECTED: Final = "blackstart_deselected"
+HOW_TO_ACCEPT: Final = (
+    f"To accept a label, use --blackstart-accept LABEL, or @pytest.mark.{NAME}(accept=LABEL) for one test."
+)
+CASES_SHOWN: Final = 3
 
 
 def marker_of(item: pytest.Item) -> tuple[bool, list[str]]:
-    """Whether a test is exempt, and the findings that it accepts."""
+    """Whether a test is exempt, and the labels that it accepts."""
     marker = item.get_closest_marker(NAME)
     if marker is None:
         return False, []
@@ -24,18 +35,21 @@ def marker_of(item: pytest.Item) -> tuple[bool, list[str]]:
     return bool(marker.kwargs.get("skip")), several(marker.kwargs.get("accept", ()))
 
 
-def attach(report: pytest.TestReport, outcome: Outcome, accepted: list[str]) -> None:
-    """Add a sweep's outcome to a test's report, which fails unless all findings are accepted."""
-    texts = [_text(finding) for finding in outcome.findings if not _is_accepted(finding, accepted)]
-    counts = {"tried": outcome.tried, "findings": len(texts), "accepted": len(outcome.findings) - len(texts)}
-    setattr(report, NAME, {**counts, "gap": outcome.gap})
+def attach(report: pytest.TestReport, claims: Sequence[Claim], inapplicable: int = 0) -> None:
+    """Add the claims about a test to its report, as the plain data that xdist can send."""
+    setattr(report, NAME, {"claims": [asdict(claim) for claim in claims], "inapplicable": inapplicable})
+
+
+def _claim_from(fields: dict[str, Any]) -> Claim:
+    excused = tuple(Excused(**each) for each in fields["excused"])
+    return Claim(**{**fields, "excused": excused})
+
+
+def fail_for(report: pytest.TestReport, findings: Sequence[Finding], accepted: Collection[str]) -> None:
+    """Make a test's report fail, unless all findings are accepted."""
+    texts = [_text(finding) for finding in findings if not is_accepted(finding, accepted)]
     if texts:
         report.outcome, report.longrepr = "failed", "\n\n".join(texts)
-
-
-def _is_accepted(finding: Finding, accepted: list[str]) -> bool:
-    fault, operation = finding.trial.fault, finding.trial.call.operation
-    return not {fault, operation, f"{fault} {operation}"}.isdisjoint(accepted)
 
 
 def _text(finding: Finding) -> str:
@@ -54,27 +68,69 @@ def show_progress(config: pytest.Config, text: str) -> None:
 
 
 class Summary:
-    """The plug-in that sums up a sweep."""
+    """The plug-in that sums up a sweep and sets pytest's exit code."""
 
-    def __init__(self) -> None:
-        self._tests: dict[str, dict[str, Any]] = {}
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._claims: list[Claim] = []
+        self._reported = 0
+        self._inapplicable = 0
+        self._deselected = 0
+        self._stop: Stop | None = None
+        self._decision: Decision | None = None
 
-    def _total(self, count: str) -> int:
-        return sum(test[count] for test in self._tests.values())
+    def pytest_deselected(self, items: Sequence[pytest.Item]) -> None:
+        self._deselected += len(items)
+        if hasattr(self._config, "workeroutput"):  # xdist's controller collects no tests
+            self._config.workeroutput[DESELECTED] = self._deselected
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node: Any) -> None:
+        # Each worker deselects the same tests. One that crashed has no output.
+        output = getattr(node, "workeroutput", {})
+        self._deselected = output.get(DESELECTED, self._deselected)
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if report.skipped:
+            self._claims.append(left_out("skipped-tests", report.nodeid))
+        elif report.failed:
+            self._claims += claims_of(report.nodeid, Outcome(gaps={Gap.FAILING_TEST: "it cannot be collected"}))
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if hasattr(report, NAME):
-            self._tests[report.nodeid] = getattr(report, NAME)
+            result = getattr(report, NAME)
+            self._reported += 1
+            self._claims += map(_claim_from, result["claims"])
+            self._inapplicable += result["inapplicable"]
+
+    def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
+        # pytest and xdist also stop themselves this way, with other types.
+        if excinfo.type is KeyboardInterrupt:
+            self._stop = Stop("interrupted", "Ctrl-C was pressed")
+        else:
+            self._stop = Stop("aborted", f"pytest stopped early ({excinfo.value})")
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        judged = not (hasattr(session.config, "workerinput") or session.config.option.collectonly)
-        if judged and session.exitstatus == pytest.ExitCode.OK and not self._total("tried"):
+        if hasattr(self._config, "workerinput") or self._config.option.collectonly:
+            return
+        claims = list(self._claims)
+        if self._deselected:
+            claims.append(left_out("deselected-tests", counted(self._deselected, "test")))
+        if self._reported < session.testscollected:  # after -x, or the crash of a worker
+            text = f"{counted(session.testscollected - self._reported, 'test')} did not run to the end"
+            claims.append(Claim("not-run", "untested", text, stopped=self._stop is not None))
+        self._decision = conclude(claims, self._config.option.blackstart_accept, self._stop)
+        if session.exitstatus != pytest.ExitCode.OK:
+            return
+        if self._decision.word == "failed":  # pytest does not count a finding in a test that is marked xfail
+            session.exitstatus = pytest.ExitCode.TESTS_FAILED
+        elif self._decision.word != "passed":
             session.exitstatus = pytest.ExitCode.NO_TESTS_COLLECTED
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
+        if self._decision is None:
+            return
+        limit = None if self._config.option.verbose > 0 else CASES_SHOWN
         terminalreporter.section("blackstart sweep")
-        gaps = [f"Not fully swept: {name}: {test['gap']}" for name, test in self._tests.items() if test["gap"]]
-        accepted = [f"Accepted by markers: {count}."] if (count := self._total("accepted")) else []
-        advice = [f"To exempt a test, mark it with @pytest.mark.{NAME}(skip=True)."] if gaps else []
-        for line in (*advice, *gaps, *accepted, verdict(self._total("tried"), self._total("findings"), not gaps)):
+        for line in summary(self._decision, self._inapplicable, HOW_TO_ACCEPT, limit):
             terminalreporter.line(line)

@@ -19,8 +19,6 @@ class Origin(NamedTuple):
     """The application's line, then those of the libraries between it and the SDK."""
     by: str = ""
     """``application``, ``test`` or ``fixture``."""
-    statement: int = 0
-    """The line of the test that was being executed."""
 
 
 class Call(NamedTuple):
@@ -28,6 +26,13 @@ class Call(NamedTuple):
     operation: str
     request: str
     origin: Origin = Origin()
+    failed: bool = False
+    """The SDK is known to have raised an error."""
+
+    @property
+    def site(self) -> tuple[str, ...]:
+        """What calls of one operation from one line have in common."""
+        return self.operation, *self.origin.lines
 
 
 class Trial(NamedTuple):
@@ -36,6 +41,16 @@ class Trial(NamedTuple):
     fault: str
     call: Call
     nth: int
+
+    def __str__(self) -> str:
+        return f"{self.fault} at {self.call.operation} number {self.nth}"
+
+    def call_in(self, run: Run) -> Call | None:
+        """The call of a run that the fault selects."""
+        calls = [call for call in run.calls if call.operation == self.call.operation]
+        if len(calls) < self.nth:
+            return None
+        return calls[self.nth - 1]
 
     @property
     def rule(self) -> dict[str, Any]:
@@ -51,10 +66,14 @@ class Run:
     """Each written item's ``table``, and its state ``before`` and ``after`` the run."""
     problems: list[str] = field(default_factory=list)
     """What :meth:`Database.check` finds."""
+    doubt: str = ""
+    """What it could not check."""
     hit: bool = False
     failure: str = ""
     error_reported: bool = False
-    """The failure is an error that the disturbed call passed on to its caller."""
+    """The failure is the error that the disturbed call returned, or was raised from it."""
+    error_printed: bool = False
+    """A command failed and its output names that error, which is all that we can know of another process."""
 
 
 def timeout_for(usual_s: float) -> float:
@@ -75,4 +94,5 @@ def recording(database: Database, trial: Trial | None, run: Run) -> Iterator[Non
         seen = database.ask("GET", "calls")
         run.calls, run.items = [Call(**call) for call in seen["calls"]], seen["items"]
         if run.hit:
-            run.problems = database.ask("POST", "check")["problems"]
+            checked = database.ask("POST", "check")
+            run.problems, run.doubt = checked["problems"], checked["doubt"]

@@ -1,50 +1,21 @@
-"""Chooses the faults for one test, and decides which results are findings."""
+"""Chooses the faults for one test, and has each of them judged."""
 
 from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from collections.abc import Callable, Iterator
+from typing import Final
 
 from blackstart.errors import InputError
-from blackstart.sweep.final_items import differences
+from blackstart.excuses import Excuse
+from blackstart.sweep.faults import CHANGES, FAULTS, ITEMS, RETRIED
+from blackstart.sweep.judge import Judge, Rerun
+from blackstart.sweep.outcome import Gap, Outcome
 from blackstart.sweep.runs import Call, Run, Trial
-from blackstart.testing import WRITES
+from blackstart.testing import BlackstartError
 
-READS: Final = ("GetItem", "BatchGetItem", "Query", "Scan")
-TRANSACTIONS: Final = ("TransactGetItems", "TransactWriteItems", "ExecuteTransaction")
-CHANGES: Final = (*WRITES, "ExecuteStatement", "BatchExecuteStatement", "ExecuteTransaction")
-ITEMS: Final = {*READS, *CHANGES, *TRANSACTIONS}
-ALL: Final = {*ITEMS, "CreateTable", "DescribeTable", "UpdateTable", "DeleteTable", "GetShardIterator", "GetRecords"}
-FAULTS: Final = {
-    "cut-after": ALL,
-    "error-before": ALL,
-    "throttled": ALL - set(TRANSACTIONS),  # those are cancelled, which SDKs do not retry
-    "unprocessed": {"BatchGetItem", "BatchWriteItem"},
-    "conflict": {"PutItem", "UpdateItem", "DeleteItem", *TRANSACTIONS},
-    "stale": set(READS),
-}
-RETRIED: Final = ("cut-after", "error-before", "throttled")
-OUT_OF_TIME: Final = "the time limit was reached"
-VARYING: Final = "its calls differ from run to run"
-FLAKY: Final = "it fails when it is run again without a fault"
-
-
-class Finding(NamedTuple):
-    trial: Trial
-    run: Run
-    symptoms: list[str]
-
-
-@dataclass
-class Outcome:
-    tried: int = 0
-    """Faults that hit their call."""
-    findings: list[Finding] = field(default_factory=list)
-    gap: str = ""
-    """Why not everything was tried or judged."""
+GROUPS: Final = {"default": RETRIED, "all": tuple(FAULTS)}
 
 
 def now() -> float:
@@ -56,42 +27,67 @@ class Sweep:
     """The settings of a sweep. Its time limit counts from its creation."""
 
     def __init__(self, faults: str, limit_s: float, every_call: bool = False) -> None:
-        groups = {"default": RETRIED, "all": tuple(FAULTS)}
-        names = [name for word in map(str.strip, faults.split(",")) for name in groups.get(word, (word,))]
+        names = [name for word in map(str.strip, faults.split(",")) for name in GROUPS.get(word, (word,))]
         if unknown := [name for name in names if name not in FAULTS]:
             raise InputError(
-                f"a sweep has no fault {unknown[0]!r}", hint=f"Choose from {', '.join([*groups, *FAULTS])}."
+                f"a sweep has no fault {unknown[0]!r}", hint=f"Choose from {', '.join([*GROUPS, *FAULTS])}."
             )
         self._faults = dict.fromkeys(names)
         self._deadline = now() + limit_s
         self._every_call = every_call
 
-    def search(self, first: Run, rerun: Callable[[Trial | None], Run], progress: Callable[[str], None]) -> Outcome:
+    def search(self, first: Run, rerun: Rerun, progress: Callable[[str], None]) -> Outcome:
         """Sweep a test whose ``first`` run passed. ``rerun`` runs it from the same state, with a fault or without."""
+        outcome = Outcome()
         if not any(self._trials(first)):
-            return Outcome()
+            return outcome
         if now() > self._deadline:
-            return Outcome(gap=OUT_OF_TIME)
+            outcome.leave(Gap.TIME_LIMIT)
+            return outcome
+        try:
+            if usual := self._usual_runs(first, rerun, outcome):
+                self._try_all(usual, rerun, progress, outcome)
+        except BlackstartError as error:
+            outcome.leave(Gap.DATABASE_ERROR, str(error))
+        return outcome
+
+    def _usual_runs(self, first: Run, rerun: Rerun, outcome: Outcome) -> list[Run]:
+        """Two undisturbed runs that pass and make the same calls, or none if the test gives no such runs."""
         usual = [first, rerun(None)]
         if _sites(first) != _sites(usual[1]):  # the first run may have filled a cache
             usual = [usual[1], rerun(None)]
-        if any(run.failure for run in usual):
-            return Outcome(gap=FLAKY)
+        for run in usual:
+            if run.failure:
+                outcome.excused.append(Excuse.FLAKY_TEST.of(f"before any fault, {run.failure}"))
+                outcome.leave(Gap.FLAKY_TEST)
+                return []
         if _sites(usual[0]) != _sites(usual[1]):
-            return Outcome(gap=VARYING)
-        trials, done = list(self._trials(usual[0])), set()
-        missed = {_site(it.call) for it in self._trials(first)} - set(_sites(usual[0]))
-        outcome = Outcome(gap="some calls are made only in its first run" if missed else "")
+            outcome.leave(Gap.VARYING_CALLS)
+            return []
+        wanted = {trial.call.site for trial in self._trials(first)}
+        if not wanted <= _sites(usual[0]).keys():
+            outcome.leave(Gap.FIRST_RUN_ONLY)
+        return usual
+
+    def _try_all(self, usual: list[Run], rerun: Rerun, progress: Callable[[str], None], outcome: Outcome) -> None:
+        judge = Judge(usual, rerun, outcome)
+        trials = list(self._trials(usual[0]))
+        done = set()
         for number, trial in enumerate(trials, 1):
-            if (trial.fault, _site(trial.call)) in done:
+            if (trial.fault, trial.call.site) in done:
+                outcome.same_line += 1
                 continue
+            if judge.obstacle is not None:
+                outcome.leave(judge.obstacle)
+                break
             if now() > self._deadline:
-                outcome.gap = OUT_OF_TIME
+                outcome.leave(Gap.TIME_LIMIT)
                 break
             progress(f"{number}/{len(trials)} {trial.fault} {trial.call.operation}")
-            if _try(trial, usual, rerun, outcome) and trial.call.origin.lines and not self._every_call:
-                done.add((trial.fault, _site(trial.call)))
-        return outcome
+            applied = judge.attempt(trial)
+            if applied and trial.call.origin.lines and not self._every_call:
+                done.add((trial.fault, trial.call.site))
+        judge.finish()
 
     def _trials(self, run: Run) -> Iterator[Trial]:
         counts: Counter[str] = Counter()
@@ -102,42 +98,6 @@ class Sweep:
                 yield from (Trial(fault, call, counts[call.operation]) for fault in faults)
 
 
-def _try(trial: Trial, usual: list[Run], rerun: Callable[[Trial | None], Run], outcome: Outcome) -> bool:
-    """Add a trial's result to ``outcome``. False if its fault did not apply, as to a failed condition."""
-    run = rerun(trial)
-    calls = [call for call in run.calls if call.operation == trial.call.operation]
-    if len(calls) < trial.nth or _site(calls[trial.nth - 1]) != _site(trial.call):
-        outcome.gap = VARYING
-        return False
-    if not run.hit:
-        return False
-    outcome.tried += 1
-    if _symptoms(trial, run, run, usual):
-        again = rerun(trial)
-        control = rerun(None)  # last, so that timestamps that moved on meanwhile no longer agree
-        if control.failure:
-            outcome.gap = FLAKY
-            return True
-        usual.append(control)
-        if again.hit and (symptoms := _symptoms(trial, run, again, usual)):
-            outcome.findings.append(Finding(trial._replace(call=calls[trial.nth - 1]), run, symptoms))
-        elif run.failure or run.problems:
-            outcome.gap = f"a failure with {trial.fault} did not repeat"
-    return True
-
-
-def _symptoms(trial: Trial, run: Run, again: Run, usual: Sequence[Run]) -> list[str]:
-    """What went wrong in both runs."""
-    found = run.problems if again.problems else []
-    if run.error_reported and trial.fault not in RETRIED:
-        return found
-    if run.failure or again.failure:
-        return [run.failure, *found] if run.failure and again.failure else found
-    return found or [
-        f"final items differ in {it}" for it in sorted(differences(run, usual) & differences(again, usual))
-    ]
-
-
 def _is_eligible(call: Call) -> bool:
     if call.origin.by == "test":
         return call.operation in CHANGES and '"statement": "select' not in call.request.lower()
@@ -145,9 +105,5 @@ def _is_eligible(call: Call) -> bool:
     return call.origin.by == "application" or (not call.origin.by and call.operation in ITEMS)
 
 
-def _site(call: Call) -> tuple[str, ...]:
-    return call.operation, *call.origin.lines
-
-
 def _sites(run: Run) -> Counter[tuple[str, ...]]:
-    return Counter(_site(call) for call in run.calls if _is_eligible(call))
+    return Counter(call.site for call in run.calls if _is_eligible(call))

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import json
+from collections import defaultdict
+from collections.abc import Iterator
 from textwrap import indent, shorten
 from typing import Final
 
-from blackstart.sweep.search import Finding
+from blackstart.claims import Decision, excused_by
+from blackstart.sweep.outcome import Finding
+from blackstart.sweep.results import faults_tried, label_of
 
 FAULTS: Final = {
     "cut-after": "its answer was lost after the work was done",
@@ -18,6 +22,7 @@ FAULTS: Final = {
 }
 SHOWN: Final = 5
 WIDTH: Final = 700
+SUMMARY_WIDTH: Final = 240
 
 
 def describe(finding: Finding, repeat: str) -> str:
@@ -29,12 +34,49 @@ def describe(finding: Finding, repeat: str) -> str:
             lines.append(f"{item['table']}, {when}: {json.dumps(item[when]) if item[when] else '(no item)'}")
     if items[SHOWN:]:
         lines.append(f"and {len(items) - SHOWN} more items")
+    lines.append(f"label: {label_of(finding)}")
     details = "\n".join([*(shorten(line, WIDTH) for line in lines), repeat])
     return f"{call.operation} number {nth}: {FAULTS[fault]} ({fault})\n{indent(details, '  ')}"
 
 
-def verdict(tried: int, findings: int, complete: bool) -> str:
-    if not tried:
-        why = " No passing test made a call that these faults apply to: do your clients set an endpoint of their own?"
-        return f"Nothing could be tried, so this proves nothing.{why if complete else ''}"
-    return f"Faults tried: {tried}. Findings: {findings}.{'' if complete else ' The sweep is incomplete.'}"
+def summary(decision: Decision, inapplicable: int, how_to_accept: str, limit: int | None = None) -> Iterator[str]:
+    """The lines that end a sweep: what was not tested or was excused, the counts, and the verdict.
+
+    At most ``limit`` cases are listed under each heading.
+    """
+    for heading, cases in _reservations(decision).items():
+        yield f"{heading}:"
+        shown = cases[:limit]
+        for case in shown:
+            yield f"  {shorten(case, SUMMARY_WIDTH)}"
+        if len(shown) < len(cases):
+            yield f"  and {len(cases) - len(shown)} more, which -v lists"
+    if any(claim.blocks and not claim.stopped for claim in decision.claims):
+        yield how_to_accept
+    findings = [claim for claim in decision.claims if claim.state == "refuted"]
+    accepted = sum(claim.accepted for claim in findings)
+    if accepted:
+        yield f"Accepted findings: {accepted}."
+    if inapplicable:
+        yield f"Faults that cannot happen to their call: {inapplicable}."
+    if tried := faults_tried(decision.claims):
+        yield f"Faults tried: {tried}. Findings: {len(findings) - accepted}."
+    else:
+        yield "Nothing could be tried, so this proves nothing."
+        if all(claim.excluded for claim in decision.claims):
+            yield "No swept test made a call that these faults apply to: do your clients set an endpoint of their own?"
+    yield decision.sentence
+
+
+def _reservations(decision: Decision) -> dict[str, list[str]]:
+    cases = defaultdict(list)
+    for excused in excused_by(decision.claims):
+        cases[f"Excused as {excused.excuse}"].append(excused.what)
+    for claim in decision.claims:
+        if claim.excluded:
+            cases[f"Left out as {claim.id}"].append(claim.text)
+        elif claim.state == "untested" and claim.accepted:
+            cases[f"Accepted as {claim.label}"].append(claim.text)
+        elif claim.state == "untested":
+            cases[f"Not fully swept [{claim.label}]"].append(claim.text)
+    return cases

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import tempfile
 from contextlib import suppress
+from functools import partial
 from math import inf
 from pathlib import Path
 from typing import Annotated
@@ -16,11 +17,13 @@ import typer
 
 import chaos
 from blackstart.aws_environment import STRANGERS
-from blackstart.errors import Deviation, ExitCode, InputError
+from blackstart.errors import InputError
 from blackstart.seed_files import packed_option
+from blackstart.sweep.outcome import Gap, Outcome
+from blackstart.sweep.results import claims_of, conclude, is_accepted
 from blackstart.sweep.runs import Run, Trial, recording, timeout_for
 from blackstart.sweep.search import Sweep, now
-from blackstart.sweep.wording import describe, verdict
+from blackstart.sweep.wording import describe, summary
 from blackstart.testing import BlackstartError, Database, Server
 from chaos.commands.serve import SeedOption
 from chaos.commands.serving import PORT_MAX
@@ -28,6 +31,8 @@ from chaos.commands.serving import PORT_MAX
 app = typer.Typer(add_completion=False)
 
 OUTPUT_SHOWN = 600
+CONFLICT = "TransactionConflict"
+"""Part of the error of a conflict, also where it cancels a transaction."""
 
 
 @app.command()
@@ -37,6 +42,9 @@ def sweep(
     time_limit: Annotated[float | None, typer.Option(metavar="SECONDS", help="Try no more faults after this.")] = None,
     port: Annotated[int, typer.Option(min=0, max=PORT_MAX, help="For tests with a fixed endpoint.")] = 0,
     seed: SeedOption = None,
+    accept: Annotated[
+        list[str] | None, typer.Option(metavar="LABEL", help="Accept a finding or an untested gap.")
+    ] = None,
 ) -> None:
     """Rerun a test command once for each of its DynamoDB calls and each way in which that call can fail."""
     settings = Sweep(faults, inf if time_limit is None else time_limit)
@@ -53,23 +61,28 @@ def sweep(
         def play(trial: Trial | None, timeout_s: float | None) -> Run:
             database.restore(start)
             with recording(database, trial, run := Run()):
-                run.failure = _execute(command, database, timeout_s)
-            # An exit code cannot tell an error from a failed assertion, and only a conflict is sent as an error.
-            run.error_reported = bool(run.failure and trial and trial.fault == "conflict")
+                _execute(command, database, timeout_s, run)
             return run
 
         first = play(None, None)
         if first.failure:
-            raise Deviation(f"nothing could be tried: without any fault, {first.failure}", hint="Make it pass first.")
-        timeout_s = timeout_for(now() - began)
-        outcome = settings.search(first, lambda trial: play(trial, timeout_s), lambda text: typer.echo(text, err=True))
+            typer.echo(f"Without any fault, {first.failure}\nMake it pass first.", err=True)
+            outcome = Outcome(gaps={Gap.FAILING_TEST: ""})
+        else:
+            rerun = partial(play, timeout_s=timeout_for(now() - began))
+            outcome = settings.search(first, rerun, partial(typer.echo, err=True))
+    raise typer.Exit(_report(outcome, accept or []))
+
+
+def _report(outcome: Outcome, accepted: list[str]) -> int:
+    """Print the findings and the verdict, and return the exit code."""
     for finding in outcome.findings:
-        print(describe(finding, f"To repeat it: POST /api-faults {json.dumps(finding.trial.rule)}"))
-    if outcome.gap:
-        print(f"Not fully swept: {outcome.gap}")
-    print(verdict(outcome.tried, len(outcome.findings), not outcome.gap))
-    if outcome.findings or not outcome.tried:
-        raise typer.Exit(ExitCode.FAILED if outcome.findings else ExitCode.INCONCLUSIVE)
+        if not is_accepted(finding, accepted):
+            print(describe(finding, f"To repeat it: POST /api-faults {json.dumps(finding.trial.rule)}"))
+    decision = conclude(claims_of("the command", outcome, accepted))
+    for line in summary(decision, outcome.inapplicable, "To accept a label, use --accept LABEL."):
+        print(line)
+    return decision.exit_code
 
 
 def _users_environment() -> dict[str, str]:
@@ -79,8 +92,8 @@ def _users_environment() -> dict[str, str]:
     return {**kept, "PYTHONPATH": rest} if Path(first) == Path(chaos.__file__).parents[1] else kept
 
 
-def _execute(command: list[str], database: Database, timeout_s: float | None) -> str:
-    """Run the command against the database; return how it failed, or an empty string."""
+def _execute(command: list[str], database: Database, timeout_s: float | None, run: Run) -> None:
+    """Run the command against the database, and record in ``run`` how it failed."""
     env = _users_environment() | database.environment
     with tempfile.TemporaryFile("w+", errors="replace") as output:
         try:
@@ -92,10 +105,14 @@ def _execute(command: list[str], database: Database, timeout_s: float | None) ->
         try:
             code = process.wait(timeout_s)
         except subprocess.TimeoutExpired:
-            return f"the command was still running after {timeout_s:.0f} s"
+            run.failure = f"the command was still running after {timeout_s:.0f} s"
+            return
         finally:
             with suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)  # children that stay would disturb the next run
             process.wait()
-        output.seek(0)
-        return f"the command exited with {code}: {output.read()[-OUTPUT_SHOWN:].strip()}" if code else ""
+        if code:
+            output.seek(0)
+            printed = output.read()
+            run.failure = f"the command exited with {code}: {printed[-OUTPUT_SHOWN:].strip()}"
+            run.error_printed = CONFLICT in printed

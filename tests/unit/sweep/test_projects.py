@@ -30,16 +30,23 @@ def run(*arguments, code):
     return done.stdout + done.stderr
 
 
+@pytest.mark.excuse("error-reached-caller")
 def test_each_kind_of_finding_reaches_junit_through_xdist():
     said = run(*SWEEP, "swept.py", "--blackstart-faults=all", "-n1", "--junitxml=out.xml", code=1)
     found = {case.get("name"): it.text for case in ElementTree.parse("out.xml").iter("testcase") for it in case}
-    assert set(found) == {"test_twice", "test_duplicate", "test_dropped", "test_stale"}, said
+    flaws = {"twice", "duplicate", "dropped", "stale", "stale_key", "unprocessed_key"}
+    assert set(found) == {f"test_{flaw}" for flaw in flaws}, said
     for part in ("at shop.py:10", "ADD n :n", "did its work twice", '{"N": "10"}', "nth=1, attempts=1):"):
         assert part in found["test_twice"]
     assert "items added: 2 instead of 1" in found["test_duplicate"]
     assert "(unprocessed)" in found["test_dropped"]
     assert "(stale)" in found["test_stale"]
-    assert "test_varying: its calls differ from run to run\nAccepted by markers: 1." in said
+    assert "KeyError: 'Item'" in found["test_stale_key"]
+    assert "KeyError: 'b'" in found["test_unprocessed_key"]
+    assert "[untested:varying-calls]:\n  the calls of swept.py::test_varying differ from run to run\n" in said
+    assert "Excused as error-reached-caller:\n  swept.py::test_twice: with conflict at UpdateItem number 1" in said
+    assert "Accepted findings: 1." in said
+    assert "left out: repeated-calls and exempt-tests" in said
 
 
 @pytest.mark.parametrize(
@@ -47,11 +54,67 @@ def test_each_kind_of_finding_reaches_junit_through_xdist():
     [
         ([], 0, "Faults tried: 3. Findings: 0.\n"),
         (["--blackstart-every-call"], 0, "Faults tried: 6. Findings: 0.\n"),
-        (["--blackstart-time-limit=0"], 5, "the time limit was reached\nNothing could be tried"),
+        (["--blackstart-time-limit=0"], 5, "was fully swept [untested:time-limit]"),
+        (["--blackstart-time-limit=0", "--blackstart-accept=untested:time-limit"], 5, "nothing was checked"),
     ],
 )
 def test_what_is_tried(flags, code, expected):
     assert expected in run(*SWEEP, "swept.py", "-k", "sound", *flags, code=code)
+
+
+@pytest.mark.parametrize(
+    ("flags", "code", "expected"),
+    [
+        (["-k", "sound or varying"], 5, "The application was not fully tested: the calls of swept.py::test_varying"),
+        (
+            ["-k", "sound or varying", "-n1"],
+            5,
+            "[untested:varying-calls]; left out: repeated-calls and deselected-tests",
+        ),
+        (
+            ["-k", "sound or varying", "--blackstart-accept=untested:varying-calls"],
+            0,
+            "accepted: untested:varying-calls",
+        ),
+        (["-k", "twice", "--blackstart-accept=cut-after:UpdateItem"], 0, "nothing went wrong but what is accepted"),
+        (["-x"], 1, "not tested: untested:not-run"),
+    ],
+)
+def test_an_incomplete_sweep_passes_only_if_its_gaps_are_accepted(flags, code, expected):
+    assert expected in run(*SWEEP, "swept.py", "--blackstart-faults=cut-after", *flags, code=code)
+
+
+@pytest.mark.parametrize(
+    ("test", "code", "expected"),
+    [
+        ("skipped", 0, "left out: skipped-tests"),
+        ("own_faults", 5, "[untested:own-faults]"),
+        ("marked", 0, "accepted: untested:own-faults"),
+        ("failing", 1, "[untested:failing-test]"),
+        ("exits", 5, "The run was aborted: pytest stopped early (enough)"),
+        ("expected_to_fail", 1, "The application failed"),
+    ],
+)
+def test_what_shrinks_a_sweep_is_named(test, code, expected):
+    tests = ["gaps.py::test_swept", f"gaps.py::test_{test}"]
+    assert expected in run(*SWEEP, *tests, "--blackstart-faults=cut-after", code=code)
+
+
+@pytest.mark.excuse("process-already-broken")
+@pytest.mark.parametrize("flags", [[], ["-n1"]])
+def test_a_fault_that_breaks_the_process_is_a_finding_and_later_tests_are_not_blamed(flags):
+    said = run(*SWEEP, "breaker.py", "--blackstart-faults=cut-after", "--junitxml=out.xml", *flags, code=1)
+    results = {}
+    for case in ElementTree.parse("out.xml").iter("testcase"):
+        results[case.get("name")] = [result.tag for result in case]
+    assert results == {
+        "test_fails_anyway": ["failure"],
+        "test_opens_the_breaker": ["failure"],
+        "test_meets_the_open_breaker": ["skipped"],
+        "test_has_a_flaw_of_its_own": ["failure"],
+    }, said
+    assert "cut-after at PutItem left the process broken and UpdateItem went wrong with cut-after" in said
+    assert "Excused as process-already-broken:\n  breaker.py::test_meets_the_open_breaker" in said
 
 
 def test_a_rerun_that_hangs_is_a_finding_and_outlasts_pytest_timeout():
@@ -81,10 +144,43 @@ def test_a_moto_suite_is_swept():
 
 
 def test_any_command_is_swept():
-    program = "import boto3, shop; shop.charge(boto3.resource('dynamodb').Table('dev-orders'))"
-    said = run("blackstart", "sweep", *SEEDS, "--faults", "cut-after", "--", sys.executable, "-c", program, code=1)
+    said = sweep_program("shop.charge(table)", "--faults", "cut-after", code=1)
     assert "did its work twice" in said
     assert "Nothing could be tried" in run("blackstart", "sweep", "--", "true", code=3)
+
+
+def sweep_program(program, *flags, code):
+    start = "import boto3, contextlib, os, shop\ntable = boto3.resource('dynamodb').Table('dev-orders')\n"
+    return run("blackstart", "sweep", *SEEDS, *flags, "--", sys.executable, "-c", start + program, code=code)
+
+
+def test_a_command_that_prints_a_conflict_is_untested_until_that_is_accepted():
+    assert "[untested:conflict-in-output]" in sweep_program("shop.log(table)", "--faults=conflict", code=3)
+    said = sweep_program("shop.log(table)", "--faults=conflict", "--accept=untested:conflict-in-output", code=0)
+    assert "Excused as conflict-in-output:" in said
+
+
+@pytest.mark.excuse("conflict-in-output")
+def test_a_command_that_swallows_a_conflict_and_then_fails_is_a_finding():
+    program = """
+with contextlib.suppress(Exception):
+    table.put_item(Item={"pk": "a"})
+table.get_item(Key={"pk": "a"}, ConsistentRead=True)["Item"]
+"""
+    assert "KeyError: 'Item'" in sweep_program(program, "--faults=conflict", code=1)
+
+
+def test_a_command_that_a_fault_leaves_broken_is_a_finding():
+    program = """
+os.mkdir("lock")
+table.put_item(Item={"pk": "a"}, ConditionExpression="attribute_not_exists(pk)")
+os.rmdir("lock")
+"""
+    assert "cut-after at PutItem left the process broken" in sweep_program(program, code=1)
+
+
+def test_a_command_that_fails_without_a_fault_is_not_tested():
+    assert "[untested:failing-test]" in run("blackstart", "sweep", "--", "false", code=3)
 
 
 def test_serve_seeds_only_tables_that_it_has_not_kept():

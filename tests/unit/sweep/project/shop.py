@@ -25,5 +25,16 @@ def count(table):
     return table.scan()["Count"]
 
 
+def load(table, key):
+    return table.get_item(Key={"pk": key})["Item"]
+
+
+def load_all(table, keys):
+    wanted = {table.name: {"Keys": [{"pk": key} for key in keys], "ConsistentRead": True}}
+    items = table.meta.client.batch_get_item(RequestItems=wanted)["Responses"][table.name]
+    by_key = {item["pk"]: item for item in items}
+    return [by_key[key] for key in keys]
+
+
 def log(table):
     table.put_item(Item={"pk": str(uuid.uuid4()), "at": int(time.time())})

@@ -33,6 +33,16 @@ def test_stale(table):
     assert shop.count(table) == 2
 
 
+def test_stale_key(table):
+    table.put_item(Item={"pk": "b"})
+    shop.load(table, "b")
+
+
+def test_unprocessed_key(table):
+    table.put_item(Item={"pk": "b"})
+    shop.load_all(table, ["seeded", "b"])
+
+
 def test_sound(table):
     shop.log(table)
     shop.log(table)

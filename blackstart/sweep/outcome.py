@@ -1,0 +1,56 @@
+"""What the sweep of one test found, and what it left untested."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import NamedTuple
+
+from blackstart.excuses import Excused
+from blackstart.sweep.runs import Run, Trial
+
+
+class Finding(NamedTuple):
+    trial: Trial
+    run: Run
+    symptoms: list[str]
+    lasting: bool = False
+    """The fault left the process broken."""
+
+
+class Gap(Enum):
+    """A reason why a test was not fully swept. Its value is a clause about the test."""
+
+    TIME_LIMIT = "the time limit was reached before {test} was fully swept"
+    FAILING_TEST = "{test} does not pass without a fault"
+    FLAKY_TEST = "{test} can fail when it is run again without a fault"
+    UNREPEATABLE_TEST = "{test} stopped working after some runs, and no fault explains that"
+    FAILED_ONCE = "{test} failed under a fault, but not when that was repeated"
+    CONFLICT_IN_OUTPUT = "{test} failed under a conflict, perhaps only because that error reached the caller"
+    VARYING_CALLS = "the calls of {test} differ from run to run"
+    FIRST_RUN_ONLY = "{test} makes some calls only in its first run"
+    OWN_FAULTS = "{test} injects faults of its own"
+    BROKEN_PROCESS = "a fault left the process broken before {test} was fully swept"
+    DATABASE_ERROR = "the database could not be prepared for a rerun of {test}"
+
+    @property
+    def id(self) -> str:
+        return self.name.lower().replace("_", "-")
+
+
+@dataclass
+class Outcome:
+    tried: int = 0
+    """Faults that hit their call."""
+    inapplicable: int = 0
+    """Faults that cannot happen to their call, as ``stale`` to a consistent read."""
+    same_line: int = 0
+    """Faults that were not tried, because they had been at an earlier call from the same line."""
+    findings: list[Finding] = field(default_factory=list)
+    gaps: dict[Gap, str] = field(default_factory=dict)
+    """Each with a detail, which may be empty."""
+    excused: list[Excused] = field(default_factory=list)
+
+    def leave(self, gap: Gap, detail: str = "") -> None:
+        """Note that something was left untested."""
+        self.gaps.setdefault(gap, detail)

@@ -138,12 +138,12 @@ class Excuse(Enum):
         "The same after a fault that the application could notice, or under which the test failed in another way.",
     )
     TEST_FAILED_ONCE = (
-        "A test that fails under a fault, but not when that is repeated, is untested.",
+        "A test that fails under a fault, but not each time that it is repeated, is untested.",
         "Work done twice, or a repeat that goes wrong in another way.",
     )
     ITEMS_DIFFERED_ONCE = (
-        "Final items may differ under a fault if they do not when it is repeated.",
-        "Items that differ again, even with other values.",
+        "Final items may differ under a fault if they are as usual when it is repeated.",
+        "Items that differ in each repeat, even with other values.",
     )
     VARYING_VALUES = (
         "Values of final items that differ between undisturbed runs, such as ids and timestamps, are not compared.",

@@ -23,7 +23,8 @@ Rerun = Callable[[Trial | None], Run]
 
 SIGHTINGS: Final = 2
 """In how many runs in a row a fault must do harm."""
-SIGHTINGS_IF_FLAKY: Final = 6
+SIGHTINGS_IN_DOUBT: Final = 6
+"""The same if the test is flaky, or if the application could not notice the fault."""
 CONTROLS: Final = 5
 """How many controls in a row must go wrong for the damage to count as lasting."""
 PAUSE_S: Final = 0.3
@@ -37,7 +38,7 @@ class Judge:
         self._usual = list(usual)
         self._rerun = rerun
         self._outcome = outcome
-        self._sightings = SIGHTINGS
+        self._is_flaky = False
         self._suspects: list[tuple[Trial, Run]] = []
         """The disturbed runs after which the test has not been seen to work, latest first."""
         self.obstacle: Gap | None = None
@@ -90,10 +91,15 @@ class Judge:
             if not all(each.hit and self._symptoms(trial, each) for each in runs):
                 self._excuse_unrepeated(trial, runs)
                 return
-            if len(runs) >= self._sightings:
+            if len(runs) >= self._sightings_needed(trial, run):
                 self._outcome.findings.append(Finding(trial, run, self._symptoms(trial, run)))
                 return
             runs.append(self._rerun(trial))
+
+    def _sightings_needed(self, trial: Trial, run: Run) -> int:
+        if self._is_flaky or not _could_be_noticed(trial, run):
+            return SIGHTINGS_IN_DOUBT
+        return SIGHTINGS
 
     def _symptoms(self, trial: Trial, run: Run) -> list[str]:
         """What went wrong in a disturbed run."""
@@ -128,7 +134,7 @@ class Judge:
                 self._outcome.excused.append(Excuse.ITEMS_DIFFERED_ONCE.of(f"with {trial}, {symptoms[0]}"))
 
     def _flaky(self, run: Run) -> None:
-        self._sightings = SIGHTINGS_IF_FLAKY
+        self._is_flaky = True
         self._outcome.excused.append(Excuse.FLAKY_TEST.of(f"without a fault, {run.failure}"))
         self._outcome.leave(Gap.FLAKY_TEST)
 

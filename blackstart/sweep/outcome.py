@@ -25,7 +25,7 @@ class Gap(Enum):
     FAILING_TEST = "{test} does not pass without a fault"
     FLAKY_TEST = "{test} can fail when it is run again without a fault"
     UNREPEATABLE_TEST = "{test} stopped working after some runs, and no fault explains that"
-    FAILED_ONCE = "{test} failed under a fault, but not when that was repeated"
+    FAILED_ONCE = "{test} failed under a fault, but not each time that it was repeated"
     CONFLICT_IN_OUTPUT = "{test} failed under a conflict, perhaps only because that error reached the caller"
     VARYING_CALLS = "the calls of {test} differ from run to run"
     FIRST_RUN_ONLY = "{test} makes some calls only in its first run"

@@ -123,9 +123,12 @@ import time
 from swept import table
 
 def test_it(table):
-    time.sleep(600 * table.put_item(Item={"pk": "a"})["ResponseMetadata"]["RetryAttempts"])
+    try:
+        table.put_item(Item={"pk": "a"})
+    except Exception:
+        time.sleep(600)
 """)
-    assert "still running after" in run(*SWEEP, "--blackstart-faults=cut-after", "--timeout=19", code=1)
+    assert "still running after" in run(*SWEEP, "--blackstart-faults=conflict", "--timeout=19", code=1)
 
 
 def test_a_moto_suite_passes_unchanged_also_with_a_boolean_setting_and_pdb():

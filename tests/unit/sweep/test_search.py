@@ -14,7 +14,8 @@ from blackstart.sweep.search import Sweep
 from blackstart.testing import BlackstartError
 from cluster.core.api_faults import ApiFault
 
-PUT = Call("1", "PutItem", "{}", Origin(("shop.py:1",), "application"))
+PUT = Call("1", "PutItem", "{}", Origin(("shop.py:1",), "application"), failed=True)
+"""A call whose error the application sees, so that it can notice a fault."""
 GET = Call("2", "GetItem", "{}", Origin(by="test"))
 
 
@@ -28,10 +29,14 @@ OK = leaving(1)
 WRONG = leaving(2)
 FAILS = replace(OK, failure="assert 3 < 3")
 TWICE = replace(OK, problems=["PutItem did its work twice"])
-HANDLES_ERROR = replace(OK, calls=[PUT._replace(failed=True)])
-RAISES_ERROR = replace(HANDLES_ERROR, failure="ClientError", error_reported=True)
+RAISES_ERROR = replace(OK, failure="ClientError", error_reported=True)
 REFUSES = Run(failure="the breaker is open")
 """It fails before it makes its call."""
+
+
+def hidden(run):
+    """The same run, in which the SDK's retry hid the fault."""
+    return replace(run, calls=[PUT._replace(failed=False)])
 
 
 def swept(*script, faults="cut-after", accepted=()):
@@ -62,6 +67,8 @@ FINDING = "cut-after:PutItem"
         ([OK, OK, OK, OK], [], []),
         ([OK, OK, FAILS, OK, FAILS, OK], [FINDING], []),
         ([OK, OK, WRONG, OK, WRONG, OK], [FINDING], []),
+        ([OK, OK, *[hidden(FAILS), OK] * 6], [FINDING], []),
+        ([OK, OK, *[hidden(FAILS), OK] * 5, OK, OK], ["untested:failed-once"], ["test-failed-once"]),
         ([OK, OK, WRONG, OK, OK, OK], [], ["items-differed-once"]),
         ([leaving(1), leaving(2), leaving(3), leaving(4)], [], ["varying-values"]),
         ([leaving(1700000001)] * 2 + [leaving(1700000002)] * 2, [], ["varying-values"]),
@@ -73,8 +80,8 @@ FINDING = "cut-after:PutItem"
         ([OK, OK, FAILS, OK, OK, OK], ["untested:failed-once"], ["test-failed-once"]),
         ([OK, OK, REFUSES, OK], ["untested:varying-calls"], ["varying-calls"]),
         ([OK, OK, *[REFUSES] * 6], ["untested:unrepeatable-test"], ["unrepeatable-test"]),
-        ([OK, OK, OK, *[REFUSES] * 5], ["untested:unrepeatable-test"], ["unrepeatable-test"]),
-        ([OK, OK, FAILS, *[replace(OK, failure="assert 4 < 3")] * 5], ["untested:unrepeatable-test"], None),
+        ([OK, OK, hidden(OK), *[REFUSES] * 5], ["untested:unrepeatable-test"], ["unrepeatable-test"]),
+        ([OK, OK, hidden(FAILS), *[replace(OK, failure="assert 4 < 3")] * 5], ["untested:unrepeatable-test"], None),
     ],
 )
 def test_a_finding_repeats_between_undisturbed_runs_that_agree(script, labels, excuses):
@@ -85,14 +92,14 @@ def test_a_finding_repeats_between_undisturbed_runs_that_agree(script, labels, e
 
 
 @pytest.mark.excuse("unrepeatable-test")
-@pytest.mark.parametrize("disturbed", [RAISES_ERROR, HANDLES_ERROR, FAILS, TWICE])
+@pytest.mark.parametrize("disturbed", [RAISES_ERROR, OK, hidden(FAILS), hidden(TWICE)])
 def test_a_fault_that_the_application_noticed_is_blamed_for_a_broken_process(disturbed):
     decision = swept(OK, OK, disturbed, *[REFUSES] * 5)
     assert decision.sentence == "The application failed: under 1 fault, cut-after at PutItem left the process broken."
 
 
 def test_damage_that_shows_only_in_the_next_trial_is_blamed_on_the_earlier_fault():
-    decision = swept(OK, OK, HANDLES_ERROR, *[FAILS] * 6, faults="default")
+    decision = swept(OK, OK, OK, hidden(FAILS), *[FAILS] * 5, faults="default")
     assert blocking(decision) == [FINDING, "untested:broken-process"]
 
 
@@ -118,7 +125,7 @@ def test_items_that_are_wrong_in_a_new_way_each_time_are_a_finding():
     [
         [leaving(*values) for values in ("ax", "bx", "cy", "dx", "ey", "fx")],
         [leaving(*values) for values in ("a", "b", "cd", "e", "fg", "h")],
-        [OK, OK, replace(WRONG, calls=HANDLES_ERROR.calls), *[WRONG] * 5],
+        [OK, OK, *[WRONG] * 6],
     ],
     ids=["another item", "one more item", "stays wrong"],
 )

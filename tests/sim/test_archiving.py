@@ -15,6 +15,8 @@ from cluster.node.archive.reference import Reference
 from cluster.node.config import Limits, ScrubConfig
 from cluster.node.replicas.codec import ReplicaSpec
 from cluster.sim.deploy import ARCHIVE, peers
+from cluster.sim.objects import SimObjects
+from cluster.world import ObjectFailed
 from tests.helpers.database import SimDatabase
 
 RATE = 12.0
@@ -135,6 +137,61 @@ def test_the_cluster_goes_on_without_the_archive_and_catches_up() -> None:
         assert max(away) > 10
         assert min(away) > 16 - ARCHIVE.span_ms / 1000
         assert all(check.result == "ok" for check in db.finish())
+
+
+def fail_for(group: str, operation: str, after_s: float, patch: pytest.MonkeyPatch) -> None:
+    """Have one operation of the store fail for the objects of one group."""
+    working = getattr(SimObjects, operation)
+
+    async def failing(store: SimObjects, name: str, *data: bytes) -> Any:
+        if f"/{group}" not in name:
+            return await working(store, name, *data)
+        await store._world.sleep(after_s)
+        raise ObjectFailed(f"{operation} is denied")
+
+    patch.setattr(SimObjects, operation, failing)
+
+
+def failing_groups(db: SimDatabase) -> set[str]:
+    statuses = [db.sim.call(name, "status") for name in db.sim.running() if name.startswith("storage")]
+    assert all(bool(status["archive_trouble"]) == bool(status["archive_failing"]) for status in statuses)
+    return {group for status in statuses for group in status["archive_failing"]}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("operation", "after_s"), [("get", 0), ("put", 0), ("list", 0), ("get", 8), ("put", 8)])
+def test_a_store_that_fails_for_one_group_holds_up_no_other(
+    operation: str, after_s: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    db = archived(5, partitions=4)
+    with db.sim:
+        bad, *others = sorted(leader.spec.group for leader in db.leaders())
+        fail_for(bad, operation, after_s, monkeypatch)
+        restarted = members_of(db, bad)  # a node lists a group's objects when it starts
+        db.power_off(restarted)
+        db.power_on(restarted)
+        run_some(db, 35)  # each replica of the group holds up its node once, until its first timeout
+        db.sim.run_for(14)
+        ends = {leader.spec.group: leader.applied for leader in db.leaders()}
+        assert [manifests(db, group)[-1].last for group in others] == [ends[group] for group in others]
+        last_uploads = {event["group"]: event["lag_s"] for event in events(db, "archived")}
+        assert max(last_uploads[group] for group in others) < ARCHIVE.span_ms / 1000 + 2.5
+        assert failing_groups(db) == {bad}
+        monkeypatch.undo()
+        until(db, lambda: not failing_groups(db), 15)
+        agree(db)
+
+
+@pytest.mark.long
+def test_an_image_that_the_store_keeps_refusing_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    db = archived(1, partitions=1)
+    with db.sim:
+        run_some(db, 3)
+        (leader,) = db.leaders()
+        fail_for(leader.spec.group, "put", 0, monkeypatch)
+        for replica in db.by_group()[leader.spec.group]:
+            replica.group.trim(replica.applied - 1)
+        until(db, lambda: failing_groups(db) == {leader.spec.group}, 20)
 
 
 @pytest.mark.slow

@@ -45,6 +45,7 @@ FIGURES = (
     "drained",
     "awaits_recovery",
     "archive_trouble",
+    "archive_failing",
     "disk_trouble",
     "disk_free_bytes",
     "disk_bytes",
@@ -179,14 +180,20 @@ def show_status(
 
 
 def warn_of_archive(out: Console, statuses: Iterable[Mapping[str, Any]]) -> None:
-    """Print which nodes cannot archive their log, and why."""
-    if errors := {it["name"]: it["archive_trouble"] for it in statuses if it.get("archive_trouble")}:
-        out.print(
-            f"{shortened(list(errors))} cannot write to the archive: {next(iter(errors.values()))}\n"
-            "Until it works again, new writes cannot be backed up or recovered. If it is full, delete backups. "
-            "The topology's disks.archive sets its size for a new cluster.",
-            style="yellow", markup=False, highlight=False, soft_wrap=True,
-        )  # fmt: skip
+    """Print which nodes cannot archive their log, why, and of which partitions."""
+    troubled = [status for status in statuses if status.get("archive_trouble")]
+    if not troubled:
+        return
+    nodes = [status["name"] for status in troubled]
+    lines = [f"{shortened(nodes)} cannot write to the archive: {troubled[0]['archive_trouble']}"]
+    groups = {group for status in troubled for group in status.get("archive_failing") or ()}
+    if groups:  # earlier releases do not name them
+        lines.append(f"It fails for {shortened(sorted(groups))}.")
+    lines.append(
+        "Until it works again, new writes cannot be backed up or recovered. If it is full, delete backups. "
+        "The topology's disks.archive sets its size for a new cluster."
+    )
+    out.print("\n".join(lines), style="yellow", markup=False, highlight=False, soft_wrap=True)
 
 
 def width_of(out: Console, table: Table) -> int:

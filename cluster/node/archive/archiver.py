@@ -8,6 +8,9 @@ While the store is away, log goes to the node's :mod:`.spool`. Once that is full
 to a stated limit (``hold_bytes`` of the node, shared by the replicas that need it). All of it is archived when the
 store returns. Beyond the limit it is let go of, and the archive has a hole (:mod:`cluster.node.archive.holes`).
 
+The store may also fail for some groups only. A group whose request failed is retried by a task of its own, so that the
+others need not wait for its timeouts.
+
 Nothing here is on the way of a write: the agent looks at the log once a second, in memory.
 """
 
@@ -15,7 +18,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from cluster.core import archive
 from cluster.core.archive import Damaged, Manifest
@@ -48,13 +51,29 @@ LOOK_S = 1.0
 AWAY_RETRY_S = 2.0
 """Between attempts while the store does not answer."""
 TROUBLE_AFTER_S = 10.0
-"""How long requests must fail before the store counts as out of order."""
+"""How long a group's requests must fail before that is reported."""
 PATIENCE_S = 6.0
 PATIENCE_STEP_S = 3.0
 """How long followers leave a whole segment to the leader; the next follower waits longer by the step."""
 DISAGREE_RETRY_S = 30.0
 ENTRIES_PER_LOOK = 4096
 SEGMENTS_PER_STEP = 4
+
+
+def archive_status(archiver: Archiver | None) -> dict[str, Any]:
+    """The fields of a node's status that describe its archiving."""
+    if archiver is None:
+        return {"archived": None, "archive_trouble": "", "archive_failing": []}
+    errors = archiver.lasting_errors()
+    trouble = next(iter(errors.values()), "")
+    return {"archived": archiver.status(), "archive_trouble": trouble, "archive_failing": list(errors)}
+
+
+class _Failure(NamedTuple):
+    """Since when the store has failed a group's requests, and its last error."""
+
+    since: float
+    error: str
 
 
 class Archiver:
@@ -70,8 +89,8 @@ class Archiver:
         self._span_ms = config.span_ms
         self._lanes: dict[str, ArchiveLane] = {}
         self._pending = host.activity.subscribe()
-        self._away_since: float | None = None
-        self._last_error = ""
+        self._failing: dict[str, _Failure] = {}
+        """The groups that :meth:`_retry` works on, in the order of their next attempts."""
         self._wake = asyncio.Event()
         self.spool = Spool(host.world, config.spool_share)
         self._spooling: dict[str, None] = {}
@@ -83,7 +102,7 @@ class Archiver:
         host.trees.trim = self.trim
         host.archived = self._archived
         host.archive_soon = self._wake.set
-        host.archive_trouble = self._trouble
+        host.archive_errors = self.lasting_errors
         host.rpc.register(calls.ARCHIVED, self._on_archived, str)
         host.rpc.register_async(calls.ARCHIVE_MEND, self._on_mend, tuple[str, int])
 
@@ -151,43 +170,65 @@ class Archiver:
             await self._wake.wait()
             timer.cancel()
             self._wake.clear()
-            await self.spool.clear(
-                lambda one: one.group in self._host.replicas and one.last > self._archived(one.group)
-            )
+            await self._clear_spool()
             groups = self._pending.take()
-            try:
-                for name in groups:
-                    if self._has_work(name):
-                        await self._step(self._lane(self._host.replicas[name]))
-                self._answers()
-            except ObjectFailed as error:
-                self._silent(error)
-                await self._world.sleep(AWAY_RETRY_S)
+            for name in groups:
+                if name not in self._failing:
+                    await self._take_turn(name)
             for name in groups:
                 if self._has_work(name):
                     self._pending.add(name)
                 elif name not in self._host.replicas:
                     self._lanes.pop(name, None)
 
+    async def _clear_spool(self) -> None:
+        await self.spool.clear(lambda one: one.group in self._host.replicas and one.last > self._archived(one.group))
+
     def _has_work(self, group: str) -> bool:
         replica, lane = self._host.replicas.get(group), self._lanes.get(group)
         return replica is not None and (lane is None or not lane.at_rest(replica))
 
-    def _answers(self) -> None:
-        if self._away_since is not None:
-            away_s = self._world.now() - self._away_since
-            self._away_since = None
-            self._world.event("archive-back", seconds=round(away_s, 3))
+    async def _attempt(self, group: str) -> ObjectFailed | None:
+        """Take a group's next step, if it has one. Return the store's error if that fails."""
+        if not self._has_work(group):
+            return None
+        lane = self._lane(self._host.replicas[group])
+        try:
+            await self._step(lane)
+        except ObjectFailed as error:
+            lane.looked_at = 0.0  # or the next step might skip the request that failed, and pass for a success
+            return error
+        return None
 
-    def _trouble(self) -> str:
-        lasting = self._away_since is not None and self._world.now() - self._away_since >= TROUBLE_AFTER_S
-        return self._last_error if lasting else ""
-
-    def _silent(self, error: ObjectFailed) -> None:
-        self._last_error = str(error)
-        if self._away_since is None:
-            self._away_since = self._world.now()
+    async def _take_turn(self, group: str) -> None:
+        """Take a group's next step, and leave the group to :meth:`_retry` if the store fails."""
+        error = await self._attempt(group)
+        if error is None:
+            return
+        if not self._failing:
             self._world.event("archive-away", why=str(error))
+            self._world.spawn(self._retry(), "archiver-retry")
+        self._failing[group] = _Failure(self._world.now(), str(error))
+        await self._clear_spool()  # a round of timeouts is long, and the disk may run short meanwhile
+
+    async def _retry(self) -> None:
+        """Try the failing groups in turn until none is left. Only a failure delays the next attempt."""
+        began = self._world.now()
+        await self._world.sleep(AWAY_RETRY_S)
+        while self._failing:
+            group = next(iter(self._failing))
+            next_attempt = self._world.now() + AWAY_RETRY_S
+            error = await self._attempt(group)
+            failure = self._failing.pop(group)
+            if error is not None:
+                self._failing[group] = failure._replace(error=str(error))
+                await self._world.sleep(max(0.0, next_attempt - self._world.now()))
+        self._world.event("archive-back", seconds=round(self._world.now() - began, 3))
+
+    def lasting_errors(self) -> dict[str, str]:
+        """The store's last error for each group whose requests have failed for :data:`TROUBLE_AFTER_S`."""
+        latest = self._world.now() - TROUBLE_AFTER_S
+        return {group: failure.error for group, failure in sorted(self._failing.items()) if failure.since <= latest}
 
     def _lane(self, replica: Replica) -> ArchiveLane:
         lane = self._lanes.get(replica.spec.group)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from cluster.core.paxos import causes
-from cluster.node.archive.archiver import Archiver
+from cluster.node.archive.archiver import Archiver, archive_status
 from cluster.node.config import NodeConfig
 from cluster.node.control.autoadmin import AutoAdmin
 from cluster.node.replicas.groups import GroupServices
@@ -40,7 +40,6 @@ class ControlPlaneNode:
             "disk": host.disk,
             "format": host.format,
             "replicas": self.services.status(),
-            "archived": self.archiver.status() if self.archiver is not None else None,
-            "archive_trouble": host.archive_trouble(),
+            **archive_status(self.archiver),
             **self.admin.status(),
         }

@@ -82,8 +82,8 @@ class ReplicaHost:
         """Up to where a group's log is archived, as far as is known here; None where there is no archive."""
         self.archive_soon: Callable[[], None] = lambda: None
         """Has the archiver look at the logs now: somebody waits for it."""
-        self.archive_trouble: Callable[[], str] = lambda: ""
-        """The last error while the archive is out of order, or else empty."""
+        self.archive_errors: Callable[[], dict[str, str]] = dict
+        """The archive's last error for each group that it has been failing for a while."""
         self.on_missing_log: Callable[[Replica], None] = lambda replica: None
         """Called, again and again, with a candidate that lacks log which only the archive still has."""
         self.on_birth: Callable[[Replica, int, Payload], None] = lambda replica, slot, body: None

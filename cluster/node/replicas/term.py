@@ -55,7 +55,7 @@ class ArchiveProgress(Protocol):
 
     archived: Callable[[str], int | None]
     archive_soon: Callable[[], None]
-    archive_trouble: Callable[[], str]
+    archive_errors: Callable[[], dict[str, str]]
 
 
 class Term:
@@ -105,7 +105,9 @@ class Term:
         unarchived = 0 if archived is None else self._replica.retention.bytes_after(archived)
         if unarchived > SEGMENT_BYTES:
             self._archive.archive_soon()
-        return (unarchived < UNARCHIVED_BYTES_MAX or bool(self._archive.archive_trouble())) and self.keeps_up()
+        if unarchived >= UNARCHIVED_BYTES_MAX and self.spec.group not in self._archive.archive_errors():
+            return False
+        return self.keeps_up()
 
     def as_long_as(self, condition: Callable[[], bool]) -> Term:
         """A view of this term that also ends when ``condition`` becomes false."""

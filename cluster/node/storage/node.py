@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from cluster.core.commands import Command
 from cluster.core.paxos import causes
 from cluster.node import calls
-from cluster.node.archive.archiver import Archiver
+from cluster.node.archive.archiver import Archiver, archive_status
 from cluster.node.config import NodeConfig
 from cluster.node.replicas.answers import pass_on, replying
 from cluster.node.replicas.groups import GroupServices
@@ -106,8 +106,7 @@ class StorageNode:
             "log_replicas": self.host.log_replicas.status(),
             "scrub": self.scrubber.status(),
             "verified": self.verification.status(),
-            "archived": self.archiver.status() if self.archiver is not None else None,
-            "archive_trouble": self.host.archive_trouble(),
+            **archive_status(self.archiver),
         }
 
     def _command(self, sender: str, params: tuple[str, Command], responder: Responder) -> None:

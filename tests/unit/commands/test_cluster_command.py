@@ -90,12 +90,13 @@ def test_status_names_a_failing_archive_and_a_table_that_is_being_restored() -> 
     row = {
         "name": "storage-a1", "role": "storage", "az": "a", "rack": "a1", "address": "198.18.0.9", "answers": True,
         "uptime_s": 1.0, "rss_bytes": 1, "replicas": [{"group": "g"}], "leads": 0, "archive_trouble": "no [more] space",
+        "archive_failing": ["g"],
     }  # fmt: skip
     table = {"name": "music", "status": "RESTORING", "partitions": [{"group": "g", "start": b"", "end": b""}]}
     out = io.StringIO()
     made: Any = SimpleNamespace(kind="local", endpoints={})
     show_status(Console(file=out, width=120), made, [row], partition_rows({"tables": [table]}))
-    assert "storage-a1 cannot write to the archive: no [more] space" in out.getvalue()
+    assert "storage-a1 cannot write to the archive: no [more] space\nIt fails for g." in out.getvalue()
     assert "its table is being restored" in out.getvalue()
 
 

@@ -137,6 +137,12 @@ def of_generation(name: str, generation: int) -> str:
     return stem if generation == 1 else f"g{generation}-{stem}"
 
 
+def generation_of(name: str) -> int:
+    """The generation of the cluster that a group's name marks: the inverse of :func:`of_generation`."""
+    marked = re.match(r"g(\d+)-", name)
+    return int(marked[1]) if marked else 1
+
+
 def object_name(place: ChainOwner, first: int, suffix: str) -> str:
     """The path of an archive object, such as ``cluster/table/group/00000000000000000042.log``."""
     return f"{place.prefix}/{first:0{SLOT_DIGITS}}.{suffix}"

@@ -37,6 +37,18 @@ class Lost(NamedTuple):
     before_ms: int
 
 
+class Expected(NamedTuple):
+    """What a cluster's archive should hold, according to its controller and its surviving nodes."""
+
+    generation: int
+    """The newest one that may have taken writes."""
+    positions: Mapping[str, int]
+    """How far each chain is known to have been archived, by its group's name."""
+
+
+NO_EXPECTATION = Expected(1, {})
+
+
 class Ancestor(NamedTuple):
     """The parent in a split, whose archived log comes before its child's. The other fields are a
     :class:`RestoreSource`'s."""
@@ -103,6 +115,16 @@ class Remains(NamedTuple):
     def has_image(self) -> bool:
         """Whether the restore begins with a full copy of the group's rows, including those inherited in a split."""
         return bool(self.steps) and self.steps[0].kind == IMAGE
+
+    def reaching(self, slot: int) -> Remains:
+        """These remains of a log that is known to reach ``slot``: with a gap at the end if they fall short of it."""
+        if self.last >= slot or any(gap.first > self.last for gap in self.gaps):
+            return self
+        return self._replace(gaps=(*self.gaps, Gap(self.last + 1, slot, "it is not in the archive")))
+
+    def taken(self, *, past_gaps: bool) -> Remains:
+        """The part of the archived log that a restore applies."""
+        return self if past_gaps else self.before_gaps()
 
     def before_gaps(self) -> Remains:
         """The part of the archived log before the first gap, which restores to a consistent state."""

@@ -6,13 +6,17 @@ what is missing or damaged is known, by name, while there is still a choice.
 
 A partition that came of a split is read behind its ancestors. Where a log ends with a split that the archived catalog
 does not know of yet, the catalog is brought up to date with it.
+
+A missing object in the middle of a chain shows in the next one. The end of a chain, or a whole generation, has nothing
+after it, and needs other evidence: an object without its manifest, the position of a split or of an earlier restore,
+log that the catalog does not know, and what is :class:`Expected`. Without any, it looks as if it was never archived.
 """
 
 from __future__ import annotations
 
 import asyncio
 from binascii import a2b_base64
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple, Protocol
 
@@ -20,11 +24,13 @@ import msgspec
 
 from cluster.core import archive
 from cluster.core.archive import IMAGE, ChainOwner, Damaged, Manifest, ManifestChain, ManifestPart
+from cluster.core.backups.records import LEFT_LOG
+from cluster.core.backups.retention import is_of_a_chain, is_of_table
 from cluster.core.cut_short import Attempt, CutShort, GroupEnd, Torn
 from cluster.core.items import image_body
 from cluster.core.partition import entry_kinds
 from cluster.core.paxos.messages import DATA
-from cluster.core.remains import Ancestor, Gap, Lost, Remains, RestoreSource, remains_of
+from cluster.core.remains import NO_EXPECTATION, Ancestor, Expected, Gap, Lost, Remains, RestoreSource, remains_of
 from cluster.core.routing import RESTORING
 from cluster.core.side import is_side
 from cluster.core.splits.lineage import SPLIT, Split, ancestry, place_of
@@ -36,6 +42,7 @@ from cluster.node.control.splits.work import caught_up
 from cluster.node.replicas import payload
 from cluster.node.storage.restore import is_done, rows_of
 from cluster.wire.json import decode
+from cluster.world import ObjectFailed
 
 AT_ONCE = 8
 """Objects fetched side by side."""
@@ -108,7 +115,7 @@ class Inventory(NamedTuple):
 
     cluster: str
     generation: int
-    """The newest one of which there is a catalog."""
+    """The newest one of which a catalog can be read."""
     catalog_rows: list[Row]
     catalog: Remains
     found: list[FoundGroup]
@@ -116,12 +123,14 @@ class Inventory(NamedTuple):
     torn: list[Torn]
     unknown: list[str]
     """Tables of which something is archived that is newer than the catalog."""
+    passed_over: Sequence[tuple[str, str, Lost]] = ()
+    """Chains that are newer than what comes back, and of which nothing is used; in the form of :meth:`lost`."""
 
     def lost(self, *, past_gaps: bool = True) -> list[tuple[str, str, Lost]]:
         """Writes that were archived and do not come back: table (empty for the catalog itself), group, positions."""
         own = [("", SYSTEM_GROUP, lost) for lost in self.catalog.lost(past_gaps=past_gaps)]
         lost = [(one.table, *lost) for one in self.found for lost in one.lost(past_gaps=past_gaps)]
-        return own + list(dict.fromkeys(lost))  # children share their ancestors
+        return [*own, *self.passed_over, *dict.fromkeys(lost)]  # children share their ancestors
 
     def sources(self, *, past_gaps: bool) -> dict[str, RestoreSource]:
         """What each group of the catalog is to be restored from."""
@@ -134,77 +143,134 @@ class Inventory(NamedTuple):
 
 
 async def take_inventory(
-    store: ArchiveBrowser, cluster: str, *, past_gaps: bool = False, tell: Tell = lambda what, done, total: None
+    store: ArchiveBrowser,
+    cluster: str,
+    *,
+    expected: Expected = NO_EXPECTATION,
+    past_gaps: bool = False,
+    tell: Tell = lambda what, done, total: None,
 ) -> Inventory:
     """Read all that is archived of a cluster. Raises :class:`NothingArchived`, and what the store raises.
 
     ``past_gaps``: a catalog with gaps is read to its end, rather than up to the first.
     """
-    return await _Reading(store, cluster, past_gaps, tell).run()
+    return await _Reading(store, cluster, expected, past_gaps, tell).run()
 
 
 class _Reading:
-    def __init__(self, store: ArchiveBrowser, cluster: str, past_gaps: bool, tell: Tell) -> None:
+    def __init__(self, store: ArchiveBrowser, cluster: str, expected: Expected, past_gaps: bool, tell: Tell) -> None:
         self._store = store
         self._cluster = cluster
+        self._expected = expected
         self._past_gaps = past_gaps
         self._tell = tell
         self._names: dict[str, list[str]] = {}
         """Manifests by the path of their chain."""
-        self._parents: dict[ChainOwner, Remains] = {}
+        self._positions: dict[str, set[int]] = {}
+        """The positions of all objects, with or without a manifest, by the path of their chain."""
+        self._listed: dict[ChainOwner, tuple[list[Manifest], dict[int, str]]] = {}
+        self._verified: dict[ChainOwner, Remains] = {}
+        self._passed_over: list[tuple[str, str, Lost]] = []
         self._bytes_read = 0
         self._manifests_done = self._manifests_total = 0
 
     async def run(self) -> Inventory:
-        for name in await self._store.list(archive.safe(self._cluster)):
-            if name.endswith(".manifest"):
-                self._names.setdefault(name.rpartition("/")[0], []).append(name)
+        await self._list()
         generation, rows, remains = await self._catalog()
         rows = await self._with_later_splits(rows)
         catalog = Catalog(rows)
         places = {group: place async for group, place in self._places(catalog)}
-        chains = {group: await self._manifests(place) for group, place in places.items()}
-        ends = [max((m.ended_ms for m in manifests), default=0) for manifests, _ in chains.values()]
+        chains = {group: (await self._manifests(place))[0] for group, place in places.items()}
+        ends = [max((m.ended_ms for m in manifests), default=0) for manifests in chains.values()]
         since = min((end for end in ends if end), default=0) * 1000 - IN_FLIGHT_US
         cut = CutShort(since)
-        self._manifests_total, read = sum(len(manifests) for manifests, _ in chains.values()), []
+        self._manifests_total, read = sum(map(len, chains.values())), []
         for group, place in places.items():
-            manifests, lost = chains[group]
-            lost |= await self._broken(place, manifests)
-            left = remains_of(place, manifests, lost)
-            if not manifests and not lost and catalog.tables[place.table].status not in (CREATING, FILLING):
-                left = Remains((), (Gap(1, 0, "nothing of it is archived"),))
-            one = FoundGroup(place.table, group, place, left, (), await self._ancestors(catalog, place, left))
+            one = await self._group(catalog, group, place)
             end = cut.group(place)
             for (log, _), taken in zip(one.logs, one.taken(past_gaps=self._past_gaps), strict=True):
                 late = [step for step in taken.steps if not step.ended_ms or step.ended_ms * 1000 >= since]
                 await self._follow(log, late, end, cut)
             read.append((one, end))
-            self._manifests_done += len(manifests)
-        found = [one._replace(carried=cut.to_finish(end)) for one, end in read]
-        unknown = await self._unknown(catalog, remains)
-        return Inventory(self._cluster, generation, rows, remains, found, cut.torn(), unknown)
+            self._manifests_done += len(chains[group])
+        found = [one._replace(carried=tuple(sorted({*one.carried, *cut.to_finish(end)}))) for one, end in read]
+        unknown = await self._unknown(catalog, remains.taken(past_gaps=self._past_gaps).ended_ms)
+        return Inventory(self._cluster, generation, rows, remains, found, cut.torn(), unknown, self._passed_over)
+
+    async def _list(self) -> None:
+        for name in filter(is_of_a_chain, await self._store.list(archive.safe(self._cluster))):
+            path = name.rpartition("/")[0]
+            self._positions.setdefault(path, set()).add(archive.first_of(name))
+            if name.endswith(".manifest"):
+                self._names.setdefault(path, []).append(name)
+
+    def _pass_over(self, table: str, group: str, why: str) -> None:
+        self._passed_over.append((table, group, Lost(1, 0, why, 0, 0)))
 
     # --- the catalog ---
 
     async def _catalog(self) -> tuple[int, list[Row], Remains]:
-        """Read the newest archived catalog, skipping generations that were started but never archived one."""
-        own = f"{archive.safe(self._cluster)}/{archive.safe('')}/"
-        generations = sorted((_generation(path) for path in self._names if path.startswith(own)), reverse=True)
-        for generation in generations:
+        """Read the newest catalog that can be read, and note each newer generation that may have taken writes."""
+        served = {self._expected.generation}
+        begun = {1}
+        for path in self._positions:
+            *_, table, group = path.split("/")
+            if table == archive.safe(""):
+                begun.add(archive.generation_of(group))  # the control plane archives while it awaits its catalog, too
+            else:
+                served.add(archive.generation_of(group))
+        problems: dict[str, str] = {}
+        for generation in sorted(begun | served, reverse=True):
             place = ChainOwner(self._cluster, "", archive.of_generation(SYSTEM_GROUP, generation), b"", b"")
-            manifests, lost = await self._manifests(place)
-            lost |= await self._broken(place, manifests)
-            left = remains_of(place, manifests, lost)
-            steps = (left if self._past_gaps else left.before_gaps()).steps
-            copy = Reference(place)
-            for wanted in copy.wanted(ManifestChain(None, steps, archive.ORIGIN, (), ())):
-                copy.take(wanted, await self._store.get(wanted.name))
-            rows = list(copy.rows)
+            left = await self._remains(place)
+            rows = await self._rows(place, left.taken(past_gaps=self._past_gaps))
             if rows and Catalog(rows).generation == generation:
+                for group, problem in problems.items():
+                    self._pass_over("", group, f"{problem}, so an older one comes back, of generation {generation}")
                 return generation, rows, left
-        there = "nothing at all" if not self._names else "partitions, but no catalog that says which tables they are"
-        raise NothingArchived(f"the archive has no catalog of cluster {self._cluster}; it has {there}")
+            if left.gaps:
+                problems[place.group] = left.gaps[0].why
+            elif generation in served:
+                problems[place.group] = "it is not in the archive"
+        raise NothingArchived(f"the archive has no catalog of cluster {self._cluster}; {self._instead(problems)}")
+
+    def _instead(self, problems: Mapping[str, str]) -> str:
+        """Describe an archive without a readable catalog."""
+        if not self._positions:
+            return "it has nothing at all"
+        causes = "; ".join(f"{group}: {problem}" for group, problem in problems.items())
+        return f"it has partitions, but no catalog that says which tables they are ({causes})"
+
+    async def _rows(self, place: ChainOwner, taken: Remains) -> list[Row]:
+        """Rebuild a group's rows from objects that have been verified."""
+        copy = Reference(place)
+        for wanted in copy.wanted(ManifestChain(None, taken.steps, archive.ORIGIN, (), ())):
+            copy.take(wanted, await self._store.get(wanted.name))
+        if copy.problems:
+            raise ObjectFailed(f"an object changed while it was read: {copy.problems[0]}")
+        return list(copy.rows)
+
+    async def _unknown(self, catalog: Catalog, ended_ms: int) -> list[str]:
+        """Note the groups that began after the catalog's end. Return those of their tables that it does not know."""
+        # A restored group keeps the stem of its name, so this covers the chains of all generations.
+        known = {archive.of_generation(group, 1) for group in (SYSTEM_GROUP, *catalog.groups, *catalog.splits)}
+        deleted = [job.table_id for job in catalog.jobs.values() if job.kind == LEFT_LOG]
+        tables: dict[str, None] = {}
+        for path, names in sorted(self._names.items()):
+            *_, table, group = path.split("/")
+            is_index = "~" in table
+            if is_index or archive.of_generation(group, 1) in known:
+                continue
+            if any(is_of_table(names[0], table_id) for table_id in deleted):
+                continue
+            manifests, _ = read_manifests([fetched async for fetched in self._fetch([min(names)])])
+            for manifest in manifests:
+                if manifest.begun_ms > ended_ms:
+                    self._pass_over(manifest.table, group, "it was made after the last archived catalog")
+                    tables[manifest.table] = None
+        return [table for table in tables if table not in catalog.tables]
+
+    # --- groups ---
 
     async def _places(self, catalog: Catalog) -> AsyncIterator[tuple[str, ChainOwner]]:
         """Where the groups of the catalog's tables are archived."""
@@ -212,37 +278,34 @@ class _Reading:
             for name in table.groups if catalog.is_restored(table) else ():
                 group = catalog.groups[name]
                 place = ChainOwner(self._cluster, table.name, name, group.start, group.end)
-                source = group.source
-                if source is not None and (table.status == RESTORING or not await self._has_all(place)):
-                    place = place._replace(group=source.group)
+                if group.source is not None and not await self._replaces_source(place, table.status):
+                    place = place._replace(group=group.source.group)
                 yield name, place
 
-    async def _has_all(self, place: ChainOwner) -> bool:
-        """Whether to read a restored group from its own archive, not its source's: true once that holds all restored
-        data. Also true if its own has gaps, since later writes may follow them and the loss must be reported."""
-        manifests, lost = await self._manifests(place)
-        left = remains_of(place, manifests, lost)
-        if left.gaps:
-            return True
-        async for manifest, part, data in self._contents(place, left.steps):
-            try:
-                if data is None or is_done(rows_of(manifest, part, data)):
+    async def _replaces_source(self, place: ChainOwner, status: str) -> bool:
+        """Whether to read a restored group from its own chain and not from its source's: whether that has the end of
+        the restore. The table's status does not decide, since the catalog may end before the table served."""
+        left = await self._remains(place)
+        if left.gaps and self._past_gaps and status != RESTORING:
+            return True  # the end of the restore may lie in a gap, and later writes are wanted
+        async for manifest, part, data in self._contents(place, left.before_gaps().steps):
+            with suppress(Damaged):
+                if is_done(rows_of(manifest, part, data or b"")):
                     return True
-            except Damaged:
-                return True
+        if left.gaps:
+            self._pass_over(place.table, place.group, f"{left.gaps[0].why}, so it comes back as it was last restored")
         return False
 
-    async def _unknown(self, catalog: Catalog, own: Remains) -> list[str]:
-        """Return the tables that are missing from the archived catalog and have archived log newer than it."""
-        known = {f"{archive.safe(self._cluster)}/{archive.safe(name)}" for name in ("", *catalog.tables)}
-        found: dict[str, None] = {}
-        for path in sorted(self._names):
-            table = path.rpartition("/")[0]
-            if table not in known and "~" not in table:
-                manifests, _ = read_manifests([(n, await self._store.get(n)) for n in sorted(self._names[path])[:1]])
-                if any(manifest.begun_ms > own.ended_ms for manifest in manifests):
-                    found[manifests[0].table] = None
-        return list(found)
+    async def _group(self, catalog: Catalog, group: str, place: ChainOwner) -> FoundGroup:
+        """What is left of a group of the catalog in the chain at ``place``."""
+        left, source = await self._remains(place), catalog.groups[group].source
+        if not left.steps and not left.gaps and catalog.tables[place.table].status not in (CREATING, FILLING):
+            left = Remains((), (Gap(1, 0, "nothing of it is archived"),))
+        carried: tuple[Attempt, ...] = ()
+        if source is not None and place.group == source.group:
+            # The groups that did finish that restore no longer show which transactions it completed.
+            left, carried = left.reaching(source.upto), source.carried
+        return FoundGroup(place.table, group, place, left, carried, await self._ancestors(catalog, place, left))
 
     # --- splits ---
 
@@ -274,28 +337,30 @@ class _Reading:
         for split in reversed(ancestry(catalog.lineage(catalog.tables[place.table]), place.group)):
             if left.has_image:
                 break
-            left = await self._parent(place_of(place, split.parent), split.slot)
+            left = (await self._remains(place_of(place, split.parent))).reaching(split.slot)
             found.append((split, left))
         return tuple(reversed(found))
 
-    async def _parent(self, place: ChainOwner, slot: int) -> Remains:
-        """Return the surviving archived log of a parent group that was split at ``slot``."""
-        if place not in self._parents:
+    # --- chains ---
+
+    async def _remains(self, place: ChainOwner) -> Remains:
+        """Verify all objects of a chain, once, and return what is usable."""
+        if place not in self._verified:
             manifests, lost = await self._manifests(place)
             left = remains_of(place, manifests, lost | await self._broken(place, manifests))
-            if left.last < slot and all(gap.first <= left.last for gap in left.gaps):
-                left = left._replace(gaps=(*left.gaps, Gap(left.last + 1, slot, "it is not in the archive")))
-            self._parents[place] = left
-        return self._parents[place]
-
-    # --- chains ---
+            self._verified[place] = left.reaching(self._expected.positions.get(place.group, 0))
+        return self._verified[place]
 
     async def _manifests(self, place: ChainOwner) -> tuple[list[Manifest], dict[int, str]]:
         """Return a group's readable archive manifests, and the errors of the others by first log position."""
-        names = sorted(self._names.get(place.prefix, []))
-        fetched = [(name, data) async for name, data in self._fetch(names)]
-        manifests, damaged = read_manifests(fetched)
-        return manifests, {archive.first_of(name): "its manifest is damaged" for name in damaged}
+        if place not in self._listed:
+            names = sorted(self._names.get(place.prefix, []))
+            manifests, damaged = read_manifests([fetched async for fetched in self._fetch(names)])
+            orphans = self._positions.get(place.prefix, set()) - {archive.first_of(name) for name in names}
+            lost = dict.fromkeys(orphans, "its manifest is missing")
+            lost |= {archive.first_of(name): "its manifest is damaged" for name in damaged}
+            self._listed[place] = manifests, lost
+        return self._listed[place]
 
     async def _broken(self, place: ChainOwner, manifests: Sequence[Manifest]) -> dict[int, str]:
         """Verify archived segments and snapshots; return the errors found, by first log position."""
@@ -340,11 +405,6 @@ class _Reading:
             read = f"reading the archive ({self._bytes_read / 1e6:,.0f} MB so far)"
             read += ", segment" if self._manifests_total > 1 else ""
             self._tell(read, self._manifests_done, self._manifests_total)
-
-
-def _generation(path: str) -> int:
-    name = path.rpartition("/")[2]
-    return int(name[1:].partition("-")[0]) if name != SYSTEM_GROUP else 1
 
 
 def _follow_segment(manifest: Manifest, data: bytes, group: GroupEnd, ledger: CutShort | None) -> None:

@@ -1,8 +1,8 @@
 """``blackstart cluster recover``: restore a cluster from its archive after the loss of its disks.
 
 Inspection comes first: stopped nodes are started, since their disks may be intact, and every archived object is read.
-Then the disks are replaced, the archived catalog is loaded, and the control plane does the rest
-(:mod:`cluster.node.control.restoration`).
+If :mod:`chaos.systems.dynamo.recovery` agrees, the disks are replaced, the archived catalog is loaded, and the control
+plane does the rest (:mod:`cluster.node.control.restoration`).
 """
 
 from __future__ import annotations
@@ -10,11 +10,8 @@ from __future__ import annotations
 import asyncio
 import json
 import time
-from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
-from datetime import UTC, datetime
-from types import MappingProxyType
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 from rich.console import Console
@@ -29,192 +26,41 @@ from chaos.commands.cluster.status import warn_of_archive
 from chaos.commands.cluster.up import wait_serving
 from chaos.commands.progress import working
 from chaos.commands.terminal import results
+from chaos.systems.dynamo.recovery import (
+    CONTROL,
+    GAPS,
+    REFUSE,
+    SKIP,
+    STORAGE,
+    Answers,
+    Survivors,
+    catalog_end,
+    check,
+    doubts,
+    ends,
+    expected,
+    in_words,
+    judge,
+    lost_writes,
+)
 from cluster import runtime
-from cluster.core.archive import of_generation
-from cluster.core.remains import Lost
-from cluster.core.shape import is_index_table
+from cluster.core.remains import Expected
 from cluster.runtime.control import Control, ControlError, RemoteError
 from cluster.runtime.host import HostError
+from cluster.runtime.state import ClusterState, write_private
 from cluster.world import ObjectFailed
 
 if TYPE_CHECKING:
     from cluster.node.inventory import Inventory
 
-CONTROL, STORAGE = "autoadmin", "storage"
-REFUSE, STOP, SKIP = "refuse", "stop", "skip"
-GAPS = (REFUSE, STOP, SKIP)
-"""What to do about positions that are missing in the archive."""
-
-MAJORITY = 2
-"""Of three voters, the most that a group has at rest."""
 ASK_TIMEOUT_S = 5.0
 STALLED_S = 60.0
 """A restore without progress for this long has failed."""
 POLL_S = 0.5
+UNSERVED = "unserved.json"
+"""A file in the cluster's state directory: the generations that were begun, but never given a catalog."""
 
 Tell = Callable[[str, int, int], None]
-Answers = Mapping[str, Mapping[str, Any]]
-
-
-class Survivors(NamedTuple):
-    """The replication groups that survived a disaster and those that were lost, by table."""
-
-    control: bool
-    """Whether the control plane has a majority."""
-    living: dict[str, list[str]]
-    lost: dict[str, list[str]]
-    silent: Mapping[str, str] = MappingProxyType({})
-    """The roles of running but unresponsive nodes, whose data may be intact."""
-    unarchived: Sequence[tuple[str, str, Lost]] = ()
-    """See :func:`failed_uploads`."""
-
-    @property
-    def roles(self) -> tuple[str, ...]:
-        """The node roles whose disks the recovery replaces: only the control plane if no partition is lost."""
-        return (STORAGE, CONTROL) if self.lost else (CONTROL,)
-
-    @property
-    def may_go_on(self) -> bool:
-        """Whether the control plane and some partitions are alive, so that an earlier recovery may be under way."""
-        return self.control and bool(self.living)
-
-    def given_up(self) -> Survivors:
-        """Return a copy in which the control plane and all replication groups count as lost."""
-        tables = {**self.living, **self.lost}
-        lost = {t: [*self.living.get(t, []), *self.lost.get(t, [])] for t in tables}
-        return Survivors(False, {}, lost, unarchived=self.unarchived)
-
-
-def judge(answers: Answers, known: Mapping[str, str], silent: Mapping[str, str]) -> Survivors:
-    """Classify groups as surviving or lost from node statuses. ``known`` maps the catalog's groups to tables.
-
-    A group survives if a majority of its voters respond, with or without a leader. The archive may have it under its
-    name from an earlier generation, or not yet at all.
-    """
-    tables = {of_generation(group, 1): (table, group) for group, table in known.items()}
-    voters, with_majority = Counter[str](), set[str]()
-    for answer in answers.values():
-        for replica in answer.get("replicas", []):
-            group = CONTROL if answer["role"] == CONTROL else of_generation(replica["group"], 1)
-            if answer["name"] not in replica["voters"] or (group != CONTROL and is_index_table(replica["table"])):
-                continue
-            voters[group] += 1
-            if voters[group] >= min(MAJORITY, len(replica["voters"])):
-                with_majority.add(group)
-                if group != CONTROL:
-                    tables[group] = replica["table"], replica["group"]
-    living: dict[str, list[str]] = {}
-    lost: dict[str, list[str]] = {}
-    for group, (table, name) in sorted(tables.items()):
-        (living if group in with_majority else lost).setdefault(table, []).append(name)
-    awaits = any(answer.get("awaits_recovery") for answer in answers.values())
-    return Survivors(CONTROL in with_majority and not awaits, living, lost, silent, failed_uploads(answers))
-
-
-def failed_uploads(answers: Answers) -> list[tuple[str, str, Lost]]:
-    """The committed log that nodes hold but fail to archive, by table (empty for the catalog) and group. Unlike the few
-    seconds by which a working archive lags, it can be of any age, and the archive itself shows no gap."""
-    ends: dict[tuple[str, str], int] = {}
-    archived = Counter[str]()
-    for answer in answers.values():
-        archived |= Counter(answer.get("archived"))
-        for replica in answer["replicas"] if answer.get("archive_trouble") else ():
-            key = "" if answer["role"] == CONTROL else replica["table"], replica["group"]
-            ends[key] = max(ends.get(key, 0), replica["commit"])
-    return [
-        (table, group, Lost(archived[group] + 1, end, "the nodes fail to archive it", 0, 0))
-        for (table, group), end in sorted(ends.items())
-        if end > archived[group] and not is_index_table(table)
-    ]
-
-
-def check(cluster: str, standing: Survivors, found: Inventory, *, gaps: str) -> None:
-    """Raise :class:`InputError` if recovery could discard live data or meets gaps. Changes nothing."""
-    living = sum(len(groups) for groups in standing.living.values())
-    if standing.control and not standing.lost:
-        raise InputError(
-            f"cluster {cluster} is not lost: its control plane has a majority, and so have all {living} partitions",
-            hint="Nothing was changed. --despite-living goes back to what is archived, and loses what came later.",
-        )
-    silent = [name for name, role in standing.silent.items() if role in standing.roles]
-    if silent:
-        raise InputError(
-            f"nodes of cluster {cluster} run, but do not answer: {', '.join(silent)}",
-            hint="Nothing was changed. Their data may be intact: revert the faults that block them, or wait until "
-            "they are less busy. --despite-living goes back to what is archived.",
-        )
-    if standing.lost and living:
-        lines = [f"{table}: {', '.join(groups)}" for table, groups in standing.living.items()]
-        raise InputError(
-            "\n  ".join([f"{living} partitions of cluster {cluster} still have a majority:", *lines]),
-            hint="Nothing was changed. All partitions are rebuilt together. --despite-living does it, and of these, "
-            "too, only what is archived comes back.",
-        )
-    holes = lost_writes(found, standing, past_gaps=True)
-    if holes and gaps == REFUSE:
-        retry = (
-            "The nodes still hold the writes that they fail to archive. To keep them, repair the archive, wait until "
-            f"`blackstart cluster status {cluster}` succeeds, and try again. "
-        )
-        raise InputError(
-            "\n  ".join(["the archive has holes:", *map(in_words, holes)]),
-            hint=f"Nothing was changed. {retry if standing.unarchived else ''}The writes in a hole are lost if you go "
-            "on: --gaps stop brings back each partition as it was before its first hole. "
-            "--gaps skip also applies later writes: items last written in a hole are then old or missing.",
-        )
-
-
-def moment(wall_ms: int) -> str | None:
-    """A log timestamp in ISO format; None if it is unset."""
-    return datetime.fromtimestamp(wall_ms / 1000, UTC).isoformat(timespec="seconds") if wall_ms else None
-
-
-def ends(found: Inventory, *, past_gaps: bool) -> list[dict[str, Any]]:
-    """List the log position and time up to which each partition can be recovered from the archive."""
-    rows = []
-    for one in found.found:
-        taken = one.taken(past_gaps=past_gaps)
-        rows.append({"table": one.table, "group": one.group, "position": taken[-1].last,
-                     "upto": moment(max(remains.ended_ms for remains in taken))})  # fmt: skip
-    return rows
-
-
-def lost_writes(found: Inventory, standing: Survivors, *, past_gaps: bool) -> list[dict[str, Any]]:
-    """The log positions and time ranges lost to gaps in the archive. The affected items are unknown. An empty table
-    name means the catalog."""
-    archived = {one.table for one in found.found}
-    too_new = Lost(1, 0, "the archive does not know its table yet; a live table is archived within seconds", 0, 0)
-    unknown = [
-        (table, group, too_new) for table, groups in standing.lost.items() if table not in archived for group in groups
-    ]
-    return [
-        {"table": table, "group": group, "first": lost.first, "last": lost.last or None,
-         "after": moment(lost.after_ms), "before": moment(lost.before_ms), "why": lost.why}
-        for table, group, lost in (*found.lost(past_gaps=past_gaps), *unknown, *standing.unarchived)
-        if standing.lost or not table
-    ]  # fmt: skip
-
-
-def in_words(lost: Mapping[str, Any]) -> str:
-    """Describe one range of lost writes: its table, group, log positions, times and cause."""
-    upto = f"to {lost['last']}" if lost["last"] else "on"
-    when = " and ".join(f"{side} {lost[side]}" for side in ("after", "before") if lost[side])
-    positions = f"{lost['table'] or 'the catalog'} {lost['group']} from position {lost['first']} {upto}"
-    return f"{positions}{', written ' if when else ''}{when}: {lost['why']}"
-
-
-def doubts(found: Inventory) -> list[str]:
-    """Warnings about possible inconsistencies after recovery."""
-    said = [
-        f"transaction {torn.id} was carried out, but the archive ends before it wrote "
-        + " and ".join(f"{len(part.keys)} items of {part.table}" for part in torn.missing)
-        for torn in found.torn
-    ]
-    said += [
-        f"table {table} was made after the last archived catalog: its log is in the archive, but it does not come back"
-        for table in found.unknown
-    ]
-    return said
 
 
 def show(out: Console, found: Inventory, standing: Survivors, lost: list[str], *, past_gaps: bool) -> None:
@@ -223,6 +69,8 @@ def show(out: Console, found: Inventory, standing: Survivors, lost: list[str], *
         out.print(f"cannot be started, their disks are presumed lost: {', '.join(lost)}", soft_wrap=True)
     for writes in lost_writes(found, standing, past_gaps=past_gaps):
         out.print(f"[yellow]lost: {escape(in_words(writes))}[/]", soft_wrap=True, highlight=False)
+    catalog = catalog_end(found, past_gaps=past_gaps)
+    out.print(f"The catalog of generation {found.generation} comes back up to {catalog['upto']}.", highlight=False)
     if not standing.lost:
         out.print("All partitions live. The control plane comes back from the archive and finds them again.")
         return
@@ -232,7 +80,10 @@ def show(out: Console, found: Inventory, standing: Survivors, lost: list[str], *
     for row in ends(found, past_gaps=past_gaps):
         table.add_row(escape(row["table"]), row["group"], row["upto"] or "[yellow]nothing archived[/]")
     out.print(table)
-    out.print("Each time is that of the last archived log entry, so an idle partition may be complete with an old one.")
+    out.print(
+        "Each time is that of the last archived log entry. Later writes are lost, and the archive cannot tell whether "
+        "there were any: an idle partition may be complete with an old time."
+    )
     for doubt in doubts(found):
         out.print(f"[yellow]{escape(doubt)}[/]", soft_wrap=True)
 
@@ -273,7 +124,19 @@ def statuses(made: runtime.Cluster, control: Control) -> tuple[Answers, dict[str
     return found, silent
 
 
-def look(made: runtime.Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
+def unserved(state: ClusterState) -> list[int]:
+    """The generations that cannot have taken a write, since their recovery ended before the catalog was handed over."""
+    path = state.directory / UNSERVED
+    return list(json.loads(path.read_bytes())) if path.exists() else []
+
+
+def last_served(state: ClusterState) -> int:
+    """The newest generation that may have taken writes."""
+    begun = range(1, max(state.generations.values(), default=1) + 1)
+    return max(set(begun) - set(unserved(state)))
+
+
+def look(made: runtime.Cluster, known: Expected, *, past_gaps: bool, tell: Tell) -> Inventory:
     """List what can be recovered from the archive. Raises :class:`InputError` (no catalog), :class:`PlatformError`."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.node.inventory import NothingArchived, take_inventory
@@ -285,9 +148,12 @@ def look(made: runtime.Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
             f"cluster {made.id} has no archive that can be read", hint="There is nothing to recover it from."
         )
     try:
-        return asyncio.run(take_inventory(reader, made.id, past_gaps=past_gaps, tell=tell))
+        return asyncio.run(take_inventory(reader, made.id, expected=known, past_gaps=past_gaps, tell=tell))
     except NothingArchived as error:
-        hint = "Nothing can be recovered of a cluster whose release did not archive the control plane's log."
+        hint = (
+            "Nothing was changed. If the catalog is damaged, --gaps skip reads what follows the damage. Nothing can be "
+            "recovered of a cluster whose release did not archive the control plane's log."
+        )
         raise InputError(str(error), hint=hint) from error
     except ObjectFailed as error:
         raise PlatformError(f"the archive cannot be read: {error}", hint="Nothing was changed.") from error
@@ -303,10 +169,14 @@ def carry_out(made: runtime.Cluster, standing: Survivors, found: Inventory, *, p
     generation = max(found.generation, *made.state.generations.values(), 1) + 1
     sources = found.sources(past_gaps=past_gaps) if standing.lost else None
     admins = admins_of(made)
+    earlier = [number for number in unserved(made.state) if number != generation]
     try:
+        # So that the next command does not take the empty archive of an interrupted recovery for a gap.
+        write_private(made.state.directory / UNSERVED, json.dumps([*earlier, generation]).encode())
         made.begin_anew(standing.roles, generation, format=Catalog(found.catalog_rows).format, progress=tell)
         with Control(made.peers, made.key, made.id) as control:
             tell("handing over the catalog", 0, 1)
+            write_private(made.state.directory / UNSERVED, json.dumps(earlier).encode())
             ask(control, admins, "recover", (found.catalog_rows, sources))
             follow(control, admins, tell)
     except KeyboardInterrupt as interrupt:
@@ -405,7 +275,10 @@ def recover(
             status.update(what + (f" {done}/{total}" if total > 1 else ""))
 
         lost = [] if dry_run else start_all(made, tell)
-        found = look(made, past_gaps=past, tell=tell)
+        with Control(made.peers, made.key, made.id) as control:
+            # Asked first, or what nodes upload while the archive is read would seem to be missing.
+            known = expected(statuses(made, control)[0], last_served(made.state))
+        found = look(made, known, past_gaps=past, tell=tell)
         with Control(made.peers, made.key, made.id) as control:
             answers, silent = statuses(made, control)
             warn_of_archive(out, answers.values())
@@ -430,6 +303,7 @@ def recover(
     if as_json:
         told = {
             "renewed": [] if dry_run or goes_on else standing.roles,
+            "catalog": catalog_end(found, past_gaps=past),
             "partitions": ends(found, past_gaps=past) if standing.lost else [],
             "lost": [] if goes_on else lost_writes(found, standing, past_gaps=past),
             "doubts": doubts(found) if standing.lost else [],

@@ -39,6 +39,7 @@ class ControlPlaneNode:
             "incarnation": host.superblock.incarnation,
             "disk": host.disk,
             "format": host.format,
+            "generation": host.config.generation,
             "replicas": self.services.status(),
             **archive_status(self.archiver),
             **self.admin.status(),

@@ -110,7 +110,7 @@ class GroupServices:
                  "voters": [m.node for m in config.voters if not m.log_only],
                  "log_replicas": [m.node for m in config.voters if m.log_only],
                  "learners": [m.node for m in config.learners if not m.log_only],
-                 "joint": config.joint, "table": replica.spec.table,
+                 "joint": config.joint, "config": config, "table": replica.spec.table,
                  "acked": self._acked(group), "first": group.first_slot,
                  "copied_bytes": replica.copied_bytes,
                  "damaged": replica.damaged, **_split_status(replica), **_successor_status(replica, now)}

@@ -215,9 +215,9 @@ class LogReplicas:
             yield replica.stream, codec.encode_statement(replica.spec, replica.group.hard_state())
 
     def status(self) -> list[dict[str, Any]]:
-        """The log positions of each log replica on this node, for the controller."""
+        """The log positions and membership of each log replica on this node, for the controller."""
         return [
             {"group": r.spec.group, "replica": r.spec.replica, "commit": r.group.commit, "first": r.group.first_slot,
-             "last": r.group.last_slot}
+             "last": r.group.last_slot, "config": r.group.config}
             for r in self._here.values()
         ]  # fmt: skip

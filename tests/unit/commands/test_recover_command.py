@@ -7,15 +7,18 @@ from io import StringIO
 from types import SimpleNamespace
 from typing import Any
 
+import msgspec
 import pytest
 from rich.console import Console
 
-from blackstart.errors import InputError, PlatformError
+from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.commands.cluster import recover
-from chaos.commands.cluster.recover import CONTROL, STORAGE
+from chaos.systems.dynamo import recovery
+from chaos.systems.dynamo.recovery import CONTROL, STORAGE
 from cluster.core.archive import ORIGIN, ChainOwner, seal
 from cluster.core.cut_short import Torn
 from cluster.core.paxos.ballot import Ballot
+from cluster.core.paxos.configuration import Configuration, Member, log_replica_id
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.remains import Gap, Remains
 from cluster.core.transactions import TablePart
@@ -54,17 +57,17 @@ def inventory(*gaps: Gap) -> Inventory:
     return Inventory("bs000001", 1, [], Remains((manifest,), ()), found, [], [])
 
 
-def refusal(said: dict[str, dict[str, Any]], found: Inventory | None = None, gaps: str = recover.REFUSE) -> str:
+def refusal(said: dict[str, dict[str, Any]], found: Inventory | None = None, gaps: str = recovery.REFUSE) -> str:
     with pytest.raises(InputError) as refused:
-        recover.check("bs000001", recover.judge(said, GROUPS, {}), found or inventory(), gaps=gaps)
+        recovery.check("bs000001", recovery.judge(said, GROUPS, {}), found or inventory(), gaps=gaps)
     return str(refused.value)
 
 
 def test_a_cluster_that_lives_is_left_alone() -> None:
     said = answers(*everywhere("g-1"), *everywhere("g-2"))
     assert "bs000001 is not lost: its control plane has a majority, and so have all 2 partitions" in refusal(said)
-    given_up = recover.judge(said, GROUPS, {}).given_up()
-    recover.check("bs000001", given_up, inventory(), gaps=recover.REFUSE)
+    given_up = recovery.judge(said, GROUPS, {}).given_up()
+    recovery.check("bs000001", given_up, inventory(), gaps=recovery.REFUSE)
     assert given_up.roles == (STORAGE, CONTROL)
 
 
@@ -74,17 +77,103 @@ def test_a_control_plane_of_one_node_is_its_own_majority() -> None:
     assert "bs000001 is not lost" in refusal(said)
 
 
+A, B, C, D, E = (Member(number, f"node-{number}", f"zone-{number % 3}", "") for number in range(1, 6))
+LOG_1, LOG_2 = (Member(log_replica_id(C.replica, number), f"log-{number}", "zone-1", "") for number in (1, 2))
+SUCCESSOR_OF_B = B._replace(replica=6)
+
+
+def members_answer(config: Configuration, *responding: Member) -> dict[str, dict[str, Any]]:
+    """What the nodes of some members of group ``g-1`` say."""
+    said = {}
+    for member in responding:
+        status = {"group": "g-1", "replica": member.replica, "config": msgspec.to_builtins(config)}
+        if member.log_only:
+            said[member.node] = {"name": member.node, "role": STORAGE, "replicas": [], "log_replicas": [status]}
+        else:
+            said[member.node] = {"name": member.node, "role": STORAGE, "replicas": [status | {"table": "music"}]}
+    return said
+
+
+def lives(said: dict[str, dict[str, Any]]) -> bool:
+    standing = recovery.judge(said, {"g-1": "music"}, {})
+    assert standing.living | standing.lost == {"music": ["g-1"]}
+    return not standing.lost
+
+
+@pytest.mark.parametrize(
+    ("config", "responding", "alive"),
+    [
+        (Configuration((A, B, LOG_1), learners=(C,)), (A, LOG_1), True),
+        (Configuration((A, B, LOG_1), learners=(C,)), (A, C), False),
+        (Configuration((A, B, LOG_1, LOG_2), learners=(C,)), (A, B), False),
+        (Configuration((A, B, LOG_1, LOG_2), learners=(C,)), (A, LOG_1, LOG_2), True),
+        (Configuration((A, LOG_1, LOG_2), learners=(C,)), (LOG_1, LOG_2), False),
+        (Configuration((A, LOG_1, LOG_2), learners=(C,)), (C, LOG_1, LOG_2), True),
+        (Configuration((A, B, C, D, E)), (A, B), False),
+        (Configuration((A, B, C, D, E)), (A, B, E), True),
+        (Configuration((A, B, C), incoming=(A, B, D)), (A, C), False),
+        (Configuration((A, B, C), incoming=(A, B, D)), (A, D), False),
+        (Configuration((A, B, C), incoming=(A, B, D)), (A, C, D), True),
+        (Configuration((A, B, C), learners=(SUCCESSOR_OF_B,)), (A, SUCCESSOR_OF_B), False),
+    ],
+)
+def test_a_group_lives_if_its_members_that_respond_are_a_quorum(
+    config: Configuration, responding: tuple[Member, ...], alive: bool
+) -> None:
+    assert lives(members_answer(config, *responding)) is alive
+
+
+def test_a_group_lives_by_the_configuration_before_a_change_that_only_one_member_has() -> None:
+    before, joint = Configuration((A, B, C)), Configuration((A, B, C), incoming=(A, B, D), number=1)
+    assert lives(members_answer(joint, A) | members_answer(before, C))
+
+
+def test_log_replicas_of_an_earlier_release_count_as_voters() -> None:
+    storage = {"group": "g-1", "table": "music", "voters": ["a", "b"], "log_replicas": ["c"]}
+    said = {"a": {"name": "a", "role": STORAGE, "replicas": [storage]}}
+    assert not lives(said)
+    assert lives(said | {"c": {"name": "c", "role": STORAGE, "replicas": [], "log_replicas": [{"group": "g-1"}]}})
+
+
+def test_only_the_groups_that_nodes_fail_to_archive_have_a_gap() -> None:
+    replicas = [{"group": group, "table": "music", "commit": 9} for group in GROUPS]
+    status = {"archive_trouble": "denied", "archive_failing": ["g-2"], "archived": {"g-1": 7, "g-2": 4}}
+    said = {"a": {"name": "a", "role": STORAGE, "replicas": replicas, **status}}
+    assert [(group, lost.first) for _, group, lost in recovery.failed_uploads(said)] == [("g-2", 5)]
+
+
+@pytest.mark.parametrize(("interrupted_in", "served"), [("begin_anew", 2), ("ask", 3)])
+def test_a_generation_may_have_served_once_it_is_offered_a_catalog(interrupted_in, served, tmp_path, monkeypatch):
+    state = SimpleNamespace(directory=tmp_path, generations={CONTROL: 2})
+
+    def step(name: str) -> None:
+        if name == interrupted_in:
+            raise KeyboardInterrupt
+
+    def begin_anew(roles, generation, **_):
+        state.generations = dict.fromkeys(roles, generation)
+        step("begin_anew")
+
+    made = SimpleNamespace(id="bs000001", state=state, nodes={}, peers={}, key=b"", begin_anew=begin_anew)
+    monkeypatch.setattr(recover, "Control", lambda *_: nullcontext())
+    monkeypatch.setattr(recover, "ask", lambda *_: step("ask"))
+    assert recover.last_served(state) == 2
+    with pytest.raises(Interrupted):
+        recover.carry_out(made, recovery.judge({}, GROUPS, {}), inventory(), past_gaps=False, tell=lambda *_: None)
+    assert (state.generations[CONTROL], recover.last_served(state)) == (3, served)
+
+
 @pytest.mark.parametrize(("trouble", "archived", "lost"), [("full", 4, [(5, 9)]), ("full", 9, []), ("", 4, [])])
 def test_log_that_nodes_fail_to_archive_is_a_gap(trouble: str, archived: int, lost: list[tuple[int, int]]) -> None:
     said = answers(*everywhere("g-1"), *everywhere("g-2"))
     for name, known in zip(NODES, (-1, archived, 2), strict=True):
         said[name] |= {"archive_trouble": trouble, "archived": {"g-1": known, "g-2": 9}}
         said[name]["replicas"] = [{**replica, "commit": 9} for replica in said[name]["replicas"]]
-    given_up = recover.judge(said, GROUPS, {}).given_up()
-    assert [(it["first"], it["last"]) for it in recover.lost_writes(inventory(), given_up, past_gaps=False)] == lost
+    given_up = recovery.judge(said, GROUPS, {}).given_up()
+    assert [(it["first"], it["last"]) for it in recovery.lost_writes(inventory(), given_up, past_gaps=False)] == lost
     refused = pytest.raises(InputError, match="music g-1 from position 5 to 9: the nodes fail to archive it")
     with refused if lost else nullcontext() as raised:
-        recover.check("bs000001", given_up, inventory(), gaps=recover.REFUSE)
+        recovery.check("bs000001", given_up, inventory(), gaps=recovery.REFUSE)
     if lost:
         assert "To keep them, repair the archive" in raised.value.hint
 
@@ -93,15 +182,15 @@ def test_partitions_live_that_the_archive_knows_by_an_earlier_name_or_not_yet() 
     """A cluster that was recovered seconds ago: its catalog is not in the archive yet."""
     recovered = answers(*everywhere("g2-g-1"), *everywhere("g2-g-2"))
     assert "is not lost: its control plane has a majority, and so have all 2 partitions" in refusal(recovered)
-    assert recover.judge(recovered, GROUPS, {}).may_go_on
+    assert recovery.judge(recovered, GROUPS, {}).may_go_on
     assert "later: g-3" in refusal(answers(*everywhere("g-3")))
 
 
 def test_a_table_that_is_too_new_for_the_archive_is_not_given_up_in_silence() -> None:
-    given_up = recover.judge(answers(*everywhere("g-1"), *everywhere("g-3")), GROUPS, {}).given_up()
+    given_up = recovery.judge(answers(*everywhere("g-1"), *everywhere("g-3")), GROUPS, {}).given_up()
     with pytest.raises(InputError, match="later g-3 from position 1 on: the archive does not know its table"):
-        recover.check("bs000001", given_up, inventory(), gaps=recover.REFUSE)
-    recover.check("bs000001", given_up, inventory(), gaps=recover.STOP)
+        recovery.check("bs000001", given_up, inventory(), gaps=recovery.REFUSE)
+    recovery.check("bs000001", given_up, inventory(), gaps=recovery.STOP)
 
 
 def test_a_disk_that_is_gone_keeps_no_other_node_from_being_started() -> None:
@@ -146,12 +235,12 @@ def test_a_recovery_is_under_way_while_a_table_is_restored(status: str, under_wa
 
 def test_what_a_node_holds_that_does_not_answer_is_not_taken_for_lost() -> None:
     silent = {"storage-a1": STORAGE, "storage-b1": STORAGE}
-    standing = recover.judge(answers(), GROUPS, silent)
+    standing = recovery.judge(answers(), GROUPS, silent)
     with pytest.raises(InputError, match="run, but do not answer: storage-a1, storage-b1"):
-        recover.check("bs000001", standing, inventory(), gaps=recover.REFUSE)
-    recover.check("bs000001", standing.given_up(), inventory(), gaps=recover.REFUSE)
+        recovery.check("bs000001", standing, inventory(), gaps=recovery.REFUSE)
+    recovery.check("bs000001", standing.given_up(), inventory(), gaps=recovery.REFUSE)
     living = answers(*everywhere("g-1"), *everywhere("g-2"), control=1)
-    recover.check("bs000001", recover.judge(living, GROUPS, silent), inventory(), gaps=recover.REFUSE)
+    recovery.check("bs000001", recovery.judge(living, GROUPS, silent), inventory(), gaps=recovery.REFUSE)
 
 
 def test_partitions_that_live_are_named_where_others_are_lost() -> None:
@@ -161,29 +250,36 @@ def test_partitions_that_live_are_named_where_others_are_lost() -> None:
 
 @pytest.mark.parametrize("lost", [{"control": 1}, {"control": 3, "awaits_recovery": True}])
 def test_storage_that_lives_is_kept_where_only_the_control_plane_is_lost(lost: dict[str, Any]) -> None:
-    standing = recover.judge(answers(*everywhere("g-1"), *everywhere("g-2"), **lost), GROUPS, {})
+    standing = recovery.judge(answers(*everywhere("g-1"), *everywhere("g-2"), **lost), GROUPS, {})
     assert (standing.control, standing.lost, standing.roles) == (False, {}, (CONTROL,))
-    recover.check("bs000001", standing, inventory(Gap(2, 3, "it is not in the archive")), gaps=recover.REFUSE)
+    recovery.check("bs000001", standing, inventory(Gap(2, 3, "it is not in the archive")), gaps=recovery.REFUSE)
 
 
 def test_holes_are_named_and_refused_unless_the_user_says_what_to_do() -> None:
     found = inventory(Gap(2, 3, "it is not in the archive"))
     hole = "music g-1 from position 2 to 3, written after 1970-01-01T00:01:01+00:00: it is not in the archive"
     assert hole in refusal(answers(), found)
-    standing = recover.judge(answers(), GROUPS, {})
-    for gaps in (recover.STOP, recover.SKIP):
-        recover.check("bs000001", standing, found, gaps=gaps)
+    standing = recovery.judge(answers(), GROUPS, {})
+    for gaps in (recovery.STOP, recovery.SKIP):
+        recovery.check("bs000001", standing, found, gaps=gaps)
         out = Console(file=StringIO(), width=60)
-        recover.show(out, found, standing, [], past_gaps=gaps == recover.SKIP)
+        recover.show(out, found, standing, [], past_gaps=gaps == recovery.SKIP)
         assert f"lost: {hole}\n" in out.file.getvalue()  # type: ignore[attr-defined]
 
 
+def test_it_says_up_to_when_the_catalog_comes_back_also_where_all_partitions_live() -> None:
+    standing = recovery.judge(answers(*everywhere("g-1"), *everywhere("g-2"), control=1), GROUPS, {})
+    out = Console(file=StringIO(), width=120)
+    recover.show(out, inventory(), standing, [], past_gaps=False)
+    assert "The catalog of generation 1 comes back up to 1970-01-01T00:01:01+00:00." in out.file.getvalue()
+
+
 def test_it_says_up_to_which_second_and_what_may_not_fit_together() -> None:
-    assert recover.ends(inventory(), past_gaps=False) == [
+    assert recovery.ends(inventory(), past_gaps=False) == [
         {"table": "music", "group": "g-1", "position": 1, "upto": "1970-01-01T00:01:01+00:00"}
     ]
     torn = Torn("r1", 7, (TablePart("music", (b"a", b"b")),))
-    said = recover.doubts(inventory()._replace(torn=[torn], unknown=["later"]))
+    said = recovery.doubts(inventory()._replace(torn=[torn], unknown=["later"]))
     assert said[0] == "transaction r1 was carried out, but the archive ends before it wrote 2 items of music"
     assert "table later was made after the last archived catalog" in said[1]
 

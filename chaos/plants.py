@@ -61,7 +61,8 @@ def find_plant(name: str, directory: Path = DIRECTORY) -> Plant:
 
 
 class Planted(NamedTuple):
-    """A loaded seeded bug. Its module has ``install(node)``, and ``install_client(dispatch)`` if it affects routers."""
+    """A loaded seeded bug. Its module has ``install(node)``, ``install_client(dispatch)`` if it affects routers, and
+    ``misread(inventory)`` if it affects what a recovery finds in the archive."""
 
     name: str
     module: ModuleType

@@ -1,17 +1,25 @@
-"""The end of some scenarios: all disks are lost, and the cluster is recovered from its archive as the earlier faults
-left it. Nodes lose power while they restore."""
+"""The end of some scenarios: all disks are lost, once or repeatedly, and the cluster is recovered from its archive as
+the earlier faults left it. Nodes lose power while they restore, and one archived object may be damaged or missing.
+
+The decision is the command's own. The invariant: each item comes back in its latest state, unless the command refused
+first and named a gap that covers it.
+"""
 
 from __future__ import annotations
 
 from random import Random
 from typing import Final
 
+from blackstart.errors import InputError
 from chaos.explore import recovering
 from chaos.explore.cluster import ExploredCluster
 from chaos.explore.database import TABLE
-from chaos.explore.recovering import CONTROL, STORAGE
-from chaos.explore.settled import rows_of
-from cluster.core.archive import LOG, object_name
+from chaos.explore.recovering import Inspection
+from chaos.explore.settled import rows_of, unfinished
+from chaos.systems.dynamo import recovery
+from chaos.systems.dynamo.recovery import CONTROL, REFUSE, STOP, STORAGE
+from cluster.core.archive import LOG, generation_of, object_name
+from cluster.core.backups.retention import is_of_a_chain
 from cluster.core.side import is_side
 from cluster.node.inventory import Inventory, NothingArchived
 from cluster.node.rpc import RpcError
@@ -21,42 +29,126 @@ ARCHIVED_S: Final = 6.0
 """By then idle groups are archived to their end."""
 RESTORED_S: Final = 60.0
 WRITING_S: Final = 2.0
+ANSWERED_S: Final = 3.0
+"""By then no request of a load that has stopped is under way."""
+CATALOGS: Final = "/-/"
+"""The folder of the catalog's chains, within an archived object's name."""
 
 
 def unrecovered(cluster: ExploredCluster) -> str:
     """Destroy an idle cluster's disks and recover it from its archive. Return the problem found; empty if none."""
+    scenario = cluster.scenario
+    rng = Random(f"{scenario.seed}/explore/disaster")
     try:
-        return _played(cluster, Random(f"{cluster.scenario.seed}/explore/disaster"))
-    except NothingArchived as error:
-        return str(error)
+        for number in range(1, scenario.earlier_disasters + 1):
+            if problem := _disaster(cluster, rng):
+                return f"disaster {number}: {problem}"
+            _use(cluster)
+        return _disaster(cluster, rng, damage=scenario.archive_damage, late_hole=scenario.disaster == "hole")
     except ConditionNotMet:
         return f"the recovery did not end: {recovering.progress(cluster)}"[:1500]
 
 
-def _played(cluster: ExploredCluster, rng: Random) -> str:
+def _use(cluster: ExploredCluster) -> None:
+    """Write to a recovered cluster, so that the state before the disaster is not the latest, and let it settle."""
+
+    def settled() -> bool:
+        try:
+            return not unfinished(cluster)
+        except RpcError:
+            return False
+
+    cluster.set_load()
+    cluster.sim.run_for(WRITING_S)
+    cluster.set_load(0)
+    cluster.sim.run_for(ANSWERED_S)
+    recovering.until(cluster, settled, RESTORED_S)
+
+
+def _disaster(cluster: ExploredCluster, rng: Random, *, damage: str = "", late_hole: bool = False) -> str:
+    """Play one disaster and its recovery. Return the problem found; empty if none."""
     held = _items(cluster)
     cluster.sim.run_for(ARCHIVED_S)
     recovering.lose(cluster, STORAGE, CONTROL)
-    found = recovering.inventory(cluster)
-    if lost := found.lost():
-        return f"an undamaged archive lacks {lost[0]}"
-    holed = cluster.scenario.disaster == "hole" and _lose_segment(cluster, found, rng)
+    damaged = ""
+    if damage:
+        damaged = _any_object(cluster)
+        recovering.damage(cluster, damaged, damage)
+    try:
+        seen = _inspect(cluster)
+    except NothingArchived as error:
+        return "" if CATALOGS in damaged else str(error)  # the command refuses, too
+    gaps = []
+    if refusal := _refusal(seen, REFUSE):
+        if not damage:
+            return f"the recovery from an undamaged archive is refused: {refusal}"
+        if _refusal(seen, STOP):
+            return f"the recovery is refused although its gaps are accepted: {refusal}"
+        gaps = recovery.lost_writes(seen.found, seen.standing, past_gaps=False)
+    older_catalog = any(not gap["table"] for gap in gaps)
+    if older_catalog and all(one.table != TABLE for one in seen.found.found):
+        return ""  # it ends before the table was made
+    holed = late_hole and _lose_segment(cluster, seen.found, rng)
+    _recover(cluster, seen, rng)
+    recovering.until(cluster, lambda: _serves(cluster) or (holed and _complains(cluster)), RESTORED_S)
+    if holed:
+        return "the table serves, but its missing segment was not reported" if _serves(cluster) else ""
+    wrong = _wrong(held, _items(cluster), seen.found, {gap["group"] for gap in gaps})
+    if wrong and not older_catalog:  # whose gap covers every table
+        return f"{len(wrong)} items are not what they were, and no gap was reported for them, {wrong[0]!r} first"
+    return "" if gaps else _diverged(cluster)
+
+
+def _any_object(cluster: ExploredCluster) -> str:
+    """Draw an archived object. A chain's ends, and the newest catalog, are few among all, so they are preferred."""
+    rng = Random(f"{cluster.scenario.seed}/explore/archive-damage")
+    chains: dict[str, list[str]] = {}
+    for name in sorted(cluster.sim.run(recovering.ArchiveDisk(cluster).list(cluster.configs[0].cluster))):
+        if is_of_a_chain(name):
+            chains.setdefault(name.rpartition("/")[0], []).append(name)
+    newest = [path for path in chains if generation_of(path.rpartition("/")[2]) == recovering.generation_of(cluster)]
+    catalog = [path for path in newest if CATALOGS in path]
+    names = chains[rng.choice(rng.choice([catalog, newest, newest, list(chains)]))]
+    return rng.choice(rng.choice([names[:2], names[-2:], names]))
+
+
+def _inspect(cluster: ExploredCluster) -> Inspection:
+    """Look at the cluster as the command does, with a seeded bug's ``misread(inventory)`` if it has one."""
+    seen = recovering.inspect(cluster)
+    if cluster.planted is not None and hasattr(cluster.planted.module, "misread"):
+        return seen._replace(found=cluster.planted.module.misread(seen.found))
+    return seen
+
+
+def _refusal(seen: Inspection, gaps: str) -> str:
+    """Why the command refuses with this value of ``--gaps``; empty if it goes on."""
+    try:
+        recovery.check(seen.found.cluster, seen.standing, seen.found, gaps=gaps)
+    except InputError as error:
+        return str(error)
+    return ""
+
+
+def _recover(cluster: ExploredCluster, seen: Inspection, rng: Random) -> None:
+    """Begin the next generation, and cut the power of some nodes while they restore."""
     cluster.watch.begin_generation()
-    recovering.begin(cluster, found, STORAGE, CONTROL)
+    recovering.begin(cluster, seen.found, *seen.standing.roles, generation=recovering.generation_of(cluster) + 1)
     for _ in range(rng.randrange(3)):
         name = rng.choice(recovering.of_role(cluster, STORAGE, CONTROL))
         cluster.sim.run_for(rng.uniform(0.0, 1.5))
         cluster.sim.crash(name)
         cluster.sim.run_for(rng.uniform(0.0, 1.5))
         cluster.sim.restart(name)
-    recovering.until(cluster, lambda: _serves(cluster) or (holed and _complains(cluster)), RESTORED_S)
-    if holed:
-        return "the table serves, but its missing segment was not reported" if _serves(cluster) else ""
-    back = _items(cluster)
-    wrong = sorted(key for key in held | back if held.get(key) != back.get(key))
-    if wrong:
-        return f"{len(wrong)} items are not what they were, {wrong[0]!r} first"
-    return _diverged(cluster)
+
+
+def _wrong(held: dict[bytes, bytes], back: dict[bytes, bytes], found: Inventory, named: set[str]) -> list[bytes]:
+    """The keys of the items that differ, outside the partitions with a gap in one of the ``named`` chains."""
+    wrong = {key for key in held | back if held.get(key) != back.get(key)}
+    for one in found.found:
+        chains = {one.group, *(place.group for place, _ in one.logs)}
+        if one.table == TABLE and chains & named:
+            wrong = {key for key in wrong if not one.place.holds(key)}
+    return sorted(wrong)
 
 
 def _diverged(cluster: ExploredCluster) -> str:

@@ -146,7 +146,17 @@ def _archive(scenario: Scenario, rng: Random) -> Scenario:
     """Add an archive to a scenario, faults that isolate, slow or stop it, and possibly a final loss of all disks."""
     names = [name for name, role, _, _ in scenario.nodes() if role == "storage"]
     widened = _with_actions(scenario, rng, lambda: _on_archive(rng, names))
-    return msgspec.structs.replace(widened, archive=True, disaster=rng.choice(["", "", "disks", "disks", "hole"]))
+    widened = msgspec.structs.replace(widened, archive=True, disaster=rng.choice(["", "", "disks", "disks", "hole"]))
+    return _worse_disaster(widened) if widened.disaster else widened
+
+
+def _worse_disaster(scenario: Scenario) -> Scenario:
+    """Let other disasters precede a scenario's last, and damage the archive unless it loses a segment anyway."""
+    rng = Random(f"{scenario.seed}/explore/disasters")  # of its own, so that the seed's other choices do not shift
+    scenario = msgspec.structs.replace(scenario, earlier_disasters=rng.choice([0, 1, 1, 2]))
+    if scenario.disaster == "hole":
+        return scenario
+    return msgspec.structs.replace(scenario, archive_damage=rng.choice(["", "flip", "truncate", "remove", "remove"]))
 
 
 def _on_archive(rng: Random, storage: list[str]) -> Action:

@@ -71,7 +71,7 @@ PROPERTIES: Final[dict[str, str]] = {
     AGREE: "all replicas of a group have the same digest at the same position",
     TABLES: "tables that were acknowledged are there, and those whose deletion was are not",
     EXPIRY: "items that have expired go, and only those",
-    RESTORED: "a table that is recovered from the archive has all its items, or says what is missing",
+    RESTORED: "a table that is recovered from the archive has its latest items, or the gap was reported first",
     "durability": "every acknowledged write is there, or was rightly superseded",
     "linearizability": "writes and strong reads of a key have an order in which each sees the one before",
     "eventual_reads": "an eventual read sees something that was written",

@@ -1,10 +1,12 @@
-"""Recovering simulated databases, step by step as ``blackstart cluster recover`` does it."""
+"""Recovering simulated databases, with the steps and the decision of ``blackstart cluster recover``."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
+from chaos.systems.dynamo import recovery
+from chaos.systems.dynamo.recovery import CONTROL, STORAGE, Answers, Survivors
 from cluster.core.remains import RestoreSource
 from cluster.node.config import NodeConfig
 from cluster.node.inventory import Inventory, take_inventory
@@ -14,7 +16,6 @@ from cluster.sim.objects import ROLE
 from cluster.sim.simulation import ConditionNotMet, Simulation
 from cluster.sim.world import SimWorld
 
-CONTROL, STORAGE = "autoadmin", "storage"
 AGAIN = ("not-leader", "timeout", "deposed", "cannot-place")
 
 
@@ -54,6 +55,56 @@ def lose(db: RecoverableCluster, *roles: str) -> None:
 def inventory(db: RecoverableCluster, **how: Any) -> Inventory:
     found: Inventory = db.sim.run(take_inventory(ArchiveDisk(db), db.configs[0].cluster, **how))
     return found
+
+
+class Inspection(NamedTuple):
+    """What the command knows when it decides."""
+
+    found: Inventory
+    standing: Survivors
+
+
+def inspect(db: RecoverableCluster, *, past_gaps: bool = False) -> Inspection:
+    """Ask the running nodes and read the archive. Raises :class:`~cluster.node.inventory.NothingArchived`."""
+    known = recovery.expected(statuses(db), generation_of(db))
+    found = inventory(db, expected=known, past_gaps=past_gaps)
+    return Inspection(found, recovery.judge(statuses(db), {one.group: one.table for one in found.found}, {}))
+
+
+def statuses(db: RecoverableCluster) -> Answers:
+    """The statuses of the running storage and control plane nodes. Calls that the network loses are repeated."""
+    answers: dict[str, Any] = {}
+
+    def all_answered() -> bool:
+        for name in of_role(db, STORAGE, CONTROL):
+            if name in db.sim.running() and name not in answers:
+                try:
+                    answers[name] = db.sim.call(name, "status")
+                except RpcError:
+                    return False
+        return True
+
+    until(db, all_answered, 30)
+    return answers
+
+
+def generation_of(db: RecoverableCluster) -> int:
+    """The newest generation that was begun."""
+    return max(config.generation for config in db.configs)
+
+
+def damage(db: RecoverableCluster, name: str, how: str) -> None:
+    """Remove an archived object (``remove``), halve it (``truncate``) or flip a bit in its middle (``flip``)."""
+    log = ArchiveDisk(db).log
+    data = bytearray(log.read_small(name) or b"")
+    middle = len(data) // 2
+    if how == "remove":
+        log.remove(name)
+    elif how == "truncate":
+        log.write_small(name, bytes(data[:middle]))
+    else:
+        data[middle] ^= 1
+        log.write_small(name, bytes(data))
 
 
 def begin(db: RecoverableCluster, found: Inventory, *roles: str, past_gaps: bool = False, generation: int = 2) -> None:

@@ -139,6 +139,10 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """A client sends every data operation through signed HTTP. Each client then is a router."""
     disaster: Literal["", "disks", "hole"] = ""
     """With an archive: all disks are lost at the end; ``hole`` also deletes a segment during recovery."""
+    earlier_disasters: int = 0
+    """Disasters before that one, each followed by a recovery and more writes."""
+    archive_damage: Literal["", "flip", "truncate", "remove"] = ""
+    """What happens to one archived object before the last recovery looks at the archive."""
     lease_s: float = 1.5
     renewal_s: float = 0.3
     delay_s: float = 0.0003

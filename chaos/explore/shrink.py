@@ -119,7 +119,11 @@ def _plainer(search: _Search) -> Iterator[Scenario]:
     if search.best.transactions and not search.best.pairs:  # which only routers can send
         yield msgspec.structs.replace(search.best, transactions="", ops={"put": 1.0, "get": 1.0})
     if search.best.disaster:
-        yield msgspec.structs.replace(search.best, disaster="")
+        yield msgspec.structs.replace(search.best, disaster="", earlier_disasters=0, archive_damage="")
+    if search.best.earlier_disasters:
+        yield msgspec.structs.replace(search.best, earlier_disasters=search.best.earlier_disasters - 1)
+    if search.best.archive_damage:
+        yield msgspec.structs.replace(search.best, archive_damage="")
     plain = Scenario(seed=0)
     for name in reversed(features.of(search.best)):
         if name not in ("pairs", "transactions"):

@@ -225,8 +225,9 @@ class _Reading:
             left = await self._remains(place)
             rows = await self._rows(place, left.taken(past_gaps=self._past_gaps))
             if rows and Catalog(rows).generation == generation:
+                outcome = f"generation {generation} comes back, without the writes of later generations"
                 for group, problem in problems.items():
-                    self._pass_over("", group, f"{problem}, so an older one comes back, of generation {generation}")
+                    self._pass_over("", group, f"{problem}, so {outcome}")
                 return generation, rows, left
             if left.gaps:
                 problems[place.group] = left.gaps[0].why

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import time
 from collections.abc import Callable, Iterator
@@ -11,6 +12,7 @@ from typing import Any
 import boto3
 import pytest
 
+from chaos.systems.dynamo.evidence.scrub import reader_of
 from cluster import runtime
 from cluster.runtime import Cluster, NodeFailed
 from cluster.runtime.control import Control
@@ -82,6 +84,10 @@ def fill(region: Cluster) -> None:
     table.meta.client.get_waiter("table_exists").wait(TableName="kept", WaiterConfig={"Delay": 1})
     for key, number in ITEMS.items():
         table.put_item(Item={"pk": key, "n": number})
+    wait_archived(region)
+
+
+def wait_archived(region: Cluster) -> None:
     with Control(region.peers, region.key, region.id) as control:
 
         def archived() -> bool:
@@ -130,6 +136,30 @@ def test_a_region_without_its_disks_is_recovered_and_refuses_an_old_one(shell: B
         object.__setattr__(node, "disk", old)
         with pytest.raises(NodeFailed, match=f"belongs to node storage-a1 of cluster {region.id}, not to"):
             again.boot(["storage-a1"])
+
+
+def test_a_damaged_catalog_of_the_second_generation_is_refused_until_its_gap_is_accepted(
+    shell: Blackstart, region: Cluster
+) -> None:
+    fill(region)
+    assert shell.call("cluster", "recover", region.id, "--despite-living", "--json")[0] == 0, shell.said()
+    region = runtime.attach(region.id)
+    table_of(region).put_item(Item={"pk": "new", "n": 1})
+    wait_archived(region)
+    lose_disks(region, but="")
+
+    store = reader_of(region)
+    first = store.list_now(f"{region.id}/-/g2-system")[0]
+    data = bytearray(store.get_now(first))
+    data[len(data) // 2] ^= 1
+    asyncio.run(store.put(first, bytes(data)))
+    assert shell.call("cluster", "recover", region.id, "--json")[0] == 2
+    assert "the catalog g2-system from position 1 on" in shell.said()
+
+    code, told = shell.call("cluster", "recover", region.id, "--gaps", "stop", "--json")
+    assert code == 0, shell.said()
+    assert (told["catalog"]["generation"], [lost["group"] for lost in told["lost"]]) == (1, ["g2-system"])
+    assert items(region) == ITEMS
 
 
 def test_status_reports_a_full_archive_and_recover_refuses_to_lose_what_it_lacks(

@@ -423,16 +423,21 @@ def test_a_transaction_of_which_a_part_is_lost_is_named() -> None:
         assert not scene.held()
 
 
-def with_an_image_of_many_parts(monkeypatch: pytest.MonkeyPatch) -> SimDatabase:
-    monkeypatch.setattr(archive, "IMAGE_PART_BYTES", 500)
-    monkeypatch.setattr(holes, "IMAGE_ROWS", 2)
-    db = SimDatabase(1, partitions=1, nodes=peers(archive=True))
+def archive_an_image(db: SimDatabase) -> None:
+    """Take unarchived log from all replicas of one group, so that its chain goes on with an image."""
     db.rate = RATE
     db.sim.run_for(3)
     db.settle()
     for replica in db.by_group()[db.leaders()[0].spec.group]:
         replica.group.trim(replica.applied - 1)
     db.sim.run_until(lambda: db.sim.count("archive-restarted") == 1)
+
+
+def with_an_image_of_many_parts(monkeypatch: pytest.MonkeyPatch) -> SimDatabase:
+    monkeypatch.setattr(archive, "IMAGE_PART_BYTES", 500)
+    monkeypatch.setattr(holes, "IMAGE_ROWS", 2)
+    db = SimDatabase(1, partitions=1, nodes=peers(archive=True))
+    archive_an_image(db)
     rest(db)
     return db
 

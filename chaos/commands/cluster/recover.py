@@ -44,7 +44,6 @@ from chaos.systems.dynamo.recovery import (
     lost_writes,
 )
 from cluster import runtime
-from cluster.core.remains import Expected
 from cluster.runtime.control import Control, ControlError, RemoteError
 from cluster.runtime.host import HostError
 from cluster.runtime.state import ClusterState, write_private
@@ -136,7 +135,7 @@ def last_served(state: ClusterState) -> int:
     return max(set(begun) - set(unserved(state)))
 
 
-def look(made: runtime.Cluster, known: Expected, *, past_gaps: bool, tell: Tell) -> Inventory:
+def look(made: runtime.Cluster, *, past_gaps: bool, tell: Tell) -> Inventory:
     """List what can be recovered from the archive. Raises :class:`InputError` (no catalog), :class:`PlatformError`."""
     from chaos.systems.dynamo.evidence.scrub import reader_of
     from cluster.node.inventory import NothingArchived, take_inventory
@@ -147,6 +146,9 @@ def look(made: runtime.Cluster, known: Expected, *, past_gaps: bool, tell: Tell)
         raise InputError(
             f"cluster {made.id} has no archive that can be read", hint="There is nothing to recover it from."
         )
+    with Control(made.peers, made.key, made.id) as control:
+        # Asked first, or what nodes upload while the archive is read would seem to be missing.
+        known = expected(statuses(made, control)[0], last_served(made.state))
     try:
         return asyncio.run(take_inventory(reader, made.id, expected=known, past_gaps=past_gaps, tell=tell))
     except NothingArchived as error:
@@ -275,10 +277,7 @@ def recover(
             status.update(what + (f" {done}/{total}" if total > 1 else ""))
 
         lost = [] if dry_run else start_all(made, tell)
-        with Control(made.peers, made.key, made.id) as control:
-            # Asked first, or what nodes upload while the archive is read would seem to be missing.
-            known = expected(statuses(made, control)[0], last_served(made.state))
-        found = look(made, known, past_gaps=past, tell=tell)
+        found = look(made, past_gaps=past, tell=tell)
         with Control(made.peers, made.key, made.id) as control:
             answers, silent = statuses(made, control)
             warn_of_archive(out, answers.values())

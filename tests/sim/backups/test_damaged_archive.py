@@ -18,7 +18,7 @@ from cluster.node.archive import holes
 from cluster.node.inventory import NothingArchived
 from tests.helpers.backups import ArchivedScene
 from tests.helpers.database import SimDatabase
-from tests.sim.test_recovery import ARCHIVED_S, RATE, rest, rows, used
+from tests.sim.test_recovery import ARCHIVED_S, RATE, archive_an_image, rest, rows, used
 
 pytestmark = pytest.mark.long
 
@@ -78,16 +78,6 @@ def refusal(seen: Inspection) -> str:
 def plan(seen: Inspection) -> tuple[Any, ...]:
     """All that a recovery is told."""
     return seen.found.catalog_rows, seen.found.sources(past_gaps=False)
-
-
-def archive_an_image(db: SimDatabase) -> None:
-    """Take unarchived log from all replicas of one group, so that its chain goes on with an image."""
-    db.rate = RATE
-    db.sim.run_for(3)
-    db.settle()
-    for replica in db.by_group()[db.leaders()[0].spec.group]:
-        replica.group.trim(replica.applied - 1)
-    db.sim.run_until(lambda: db.sim.count("archive-restarted") == 1)
 
 
 @pytest.mark.parametrize("image_is_last", [False, True])

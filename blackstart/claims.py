@@ -23,7 +23,7 @@ from typing import Literal, NamedTuple
 
 from blackstart.errors import ExitCode
 from blackstart.excuses import Excused
-from blackstart.phrases import counted, listed, shortened
+from blackstart.phrases import counted, shortened
 
 Word = Literal["passed", "failed", "aborted", "interrupted", "invalid"]
 State = Literal["held", "refuted", "untested"]
@@ -35,6 +35,8 @@ EXIT_CODES: dict[Word, int] = {
     "interrupted": ExitCode.INCONCLUSIVE.value,
     "invalid": ExitCode.INCONCLUSIVE.value,
 }
+NAMED_MAX = 8
+"""How many things of one kind the first sentence names; it counts the rest."""
 UNTESTED = "untested:"
 """The prefix of an untested claim's label, so that accepting a lack of evidence never accepts a violation."""
 
@@ -157,7 +159,7 @@ def _main_clause(word: Word, claims: Sequence[Claim], subject: str, setting: str
 
 def _in_setting(setting: str, claims: Sequence[Claim]) -> str:
     texts = dict.fromkeys(claim.text for claim in claims if claim.text)
-    outcome = listed(list(texts))
+    outcome = shortened(list(texts), limit=NAMED_MAX)
     if not outcome:
         outcome = f"{shortened([claim.id for claim in claims])} {claims[0].state}"
     if not setting:
@@ -168,11 +170,11 @@ def _in_setting(setting: str, claims: Sequence[Claim]) -> str:
 def _reservations(word: Word, claims: Sequence[Claim]) -> list[str]:
     """The clauses that name what the main clause does not cover."""
     untested = [claim.label for claim in _blocking(claims, "untested") if not claim.stopped]
-    heading = "not tested"
+    heading = "gaps"
     if word == "invalid":
         # The main clause has explained the first.
         untested = [label for label in untested if label != _blocking(claims, "untested")[0].label]
-        heading = "also not tested"
+        heading = "other gaps"
     groups = {
         heading: untested,
         "accepted": [claim.label for claim in claims if claim.accepted],
@@ -182,7 +184,7 @@ def _reservations(word: Word, claims: Sequence[Claim]) -> list[str]:
     clauses = []
     for title, names in groups.items():
         if names:
-            clauses.append(f"{title}: {shortened(list(dict.fromkeys(names)), limit=5)}")
+            clauses.append(f"{title}: {shortened(list(dict.fromkeys(names)), limit=NAMED_MAX)}")
     held = sum(claim.state == "held" for claim in claims)
     if word == "invalid" and held:
         clauses.append(counted(held, "other claim") + " held")

@@ -28,7 +28,7 @@ _CLAUSES = {
     "recovery": "routes do not recover after a fault of {}",
     "overload": "routes stay slow after a fault of {}",
     "hang": "requests hang without {}",
-    "cache": "routes fail without the cache {}",
+    "cache": "routes fail while {} is down",
 }
 """A finding in the first sentence, with the service that its id names."""
 

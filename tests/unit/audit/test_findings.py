@@ -14,7 +14,7 @@ from chaos.systems.external import file
 from cluster.documents.variables import Variables
 from reports.audit.render import publish
 from reports.audit.result import Writes
-from tests.helpers.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audited, seen
+from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audited, seen
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ from chaos.planning.prepare import Prepared, prepare
 from cluster.topology import DIRECTORY
 from reports.render import again
 from reports.rundir import Expectation, Plan, RunDir
-from tests.helpers.verdicts import verdict_on
+from tests.helpers.in_process.verdicts import verdict_on
 
 MINE = """\
 title: costs $${MONEY}, in ${ZONE:-b}

@@ -2,10 +2,10 @@
 
 import msgspec
 
-from reports import metrics
-from reports.rundir import Availability, CheckResult, Expectation, FaultRecord, LoadSummary, Plan
+from reports import metrics, wording
+from reports.rundir import Availability, CheckResult, Expectation, FaultRecord, LoadSummary, Plan, Verdict
+from tests.helpers.in_process.verdicts import verdict_on
 from tests.helpers.report_synth import operation
-from tests.helpers.verdicts import verdict_on
 
 SHOP = Plan(playbook="shop", extra={"targets": "shop.yaml", "availability_probes": ["edge"]})
 CRASH = FaultRecord(name="f", kind="pause", targets=["web"], injected_s=1.0, healed_s=3.0, effect="confirmed")

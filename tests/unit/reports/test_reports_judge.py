@@ -31,9 +31,9 @@ from reports.rundir import (
     RunDir,
     Verdict,
 )
+from tests.helpers.in_process.verdicts import verdict_on
 from tests.helpers.report_runs import FAULT, HEAL, S, Shape, make_run
 from tests.helpers.report_synth import operation
-from tests.helpers.verdicts import verdict_on
 
 PLAN = Plan(playbook="p", load=LoadPlan(floor=100.0))
 GOOD_LOAD = LoadSummary(operations=1000, offered_per_second=120.0)

@@ -7,7 +7,7 @@ import pytest
 from reports import phrases
 from reports.rundir import CheckResult, FaultRecord, LoadSummary, NodeInfo, Plan, PlannedFault, Verdict
 from reports.wording import place, story
-from tests.helpers.verdicts import verdict_on
+from tests.helpers.in_process.verdicts import verdict_on
 
 
 def test_lists_and_plurals() -> None:

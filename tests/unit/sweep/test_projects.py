@@ -77,7 +77,7 @@ def test_what_is_tried(flags, code, expected):
             "accepted: untested:varying-calls",
         ),
         (["-k", "twice", "--blackstart-accept=cut-after:UpdateItem"], 0, "nothing went wrong but what is accepted"),
-        (["-x"], 1, "not tested: untested:not-run"),
+        (["-x"], 1, "gaps: untested:not-run"),
     ],
 )
 def test_an_incomplete_sweep_passes_only_if_its_gaps_are_accepted(flags, code, expected):

@@ -14,7 +14,7 @@ from chaos.audit.series import Experiment
 from loadgen.clients.base import Persistence
 from reports.audit import render
 from reports.audit.result import Writes
-from tests.helpers.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audit_of, audited, seen
+from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audit_of, audited, seen
 
 
 def outcome(result):

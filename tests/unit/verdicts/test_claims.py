@@ -40,10 +40,10 @@ def test_the_sentence_names_every_claim_that_did_not_hold():
     slow = Claim("latency", "untested", "no request was answered")
     assert decide([KEPT, UNREAD, slow], "The shop").sentence == (
         "The shop was not fully tested: the probe shop was never read [untested:probe:shop]; "
-        "also not tested: untested:latency; 1 other claim held."
+        "other gaps: untested:latency; 1 other claim held."
     )
     assert decide([LOST, UNREAD], "The shop", "when db crashed").sentence == (
-        "The shop failed: when db crashed, 2 writes were lost; not tested: untested:probe:shop."
+        "The shop failed: when db crashed, 2 writes were lost; gaps: untested:probe:shop."
     )
 
 

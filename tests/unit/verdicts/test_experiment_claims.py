@@ -5,7 +5,7 @@ import random
 import pytest
 
 from chaos.commands.operating.journal_claims import decision_on
-from tests.helpers.verdicts import RANK
+from tests.helpers.in_process.verdicts import RANK
 
 
 def state(met):

@@ -15,10 +15,10 @@ from reports.conclude import conclude
 from reports.judge import Evidence, gather, judge
 from reports.rundir import Plan, PlannedFault, RunDir
 from reports.rundir.host import HostSample
+from tests.helpers.in_process.verdicts import RANK
 from tests.helpers.platform.smallest_system import game_day
 from tests.helpers.report_runs import Shape, make_run
 from tests.helpers.report_synth import operation
-from tests.helpers.verdicts import RANK
 
 S = 10**9
 INJECTED_S, HEALED_S, END_S = 10, 20, 40

@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 
 from chaos.audit.routes import Observation, Request
 from reports.audit.result import Writes
-from tests.helpers.audits import CRASH, CUT_POWER, LAYOUT, PAUSE, audit_of
-from tests.helpers.verdicts import RANK
+from tests.helpers.in_process.audits import CRASH, CUT_POWER, LAYOUT, PAUSE, audit_of
+from tests.helpers.in_process.verdicts import RANK
 
 TWO_ROUTES = replace(LAYOUT, usual_s={"GET /": 0.01, "POST /rare": 0.01})
 EVERY_S = {"GET /": 1, "POST /rare": 13}

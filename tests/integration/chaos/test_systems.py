@@ -74,7 +74,7 @@ def test_no_fault_is_injected_into_a_plug_in_that_is_not_healthy(tmp_path, examp
     monkeypatch.setattr("acme.system.StoreSystem.health", lambda self, node: result)
     monkeypatch.setattr("chaos.systems.external.system.HEALTHY_S", 0.0)
     game, verdict = play(example, tmp_path, "two")
-    assert (verdict.verdict, game.method, running(game)) == ("aborted", None, [])
+    assert (verdict.verdict, game.method, running(game)) == ("invalid", None, [])
     assert why in game.stop.reason
 
 

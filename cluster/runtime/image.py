@@ -46,6 +46,8 @@ PACKAGES = {
     "load": ("cluster", "loadgen", "canaries", "reports"),
     "helper": (),
 }
+PUBLIC = ROOT.parent if ROOT.name == "_inside" else ROOT / "blackstart"
+"""The package ``blackstart``, of whose modules ``reports`` imports some. In a wheel it contains :data:`ROOT`."""
 CODE = {
     "node": {"NODE_CODE": "code"},
     "load": {"LOAD_CODE": "code"},
@@ -196,6 +198,9 @@ def context_files(target: str) -> dict[str, bytes]:
             name = path.relative_to(ROOT).as_posix()
             if path.is_file() and "__pycache__" not in path.parts and not name.startswith(CONTROLLER_ONLY):
                 files[f"code/{name}"] = path.read_bytes()
+    if target == "load":
+        for path in sorted(PUBLIC.glob("*.py")):
+            files[f"code/blackstart/{path.name}"] = path.read_bytes()
     if target == "helper":
         here = ROOT / "cluster/runtime"
         for path in (here / "hostops.py", *sorted(here.glob("victimops/*.py"))):

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import re
+import subprocess
+import sys
+import sysconfig
 import tarfile
 from pathlib import Path
 
@@ -24,6 +27,21 @@ def test_a_node_carries_what_a_node_needs_and_no_more() -> None:
     assert {r.name for r in requirements("node")} >= {"msgspec", "httptools", "apsw"}
     assert not {r.name for r in requirements("node")} & {"docker", "locust", "pydantic"}
     assert "locust" in {r.name for r in requirements("load")}
+
+
+@pytest.mark.parametrize(
+    ("target", "program"),
+    [("node", "cluster.node.__main__"), ("load", "loadgen.driver"), ("load", "canaries.driver")],
+)
+def test_an_image_has_all_our_modules_that_its_programs_import(target, program, tmp_path):
+    for name, content in image.context_files(target).items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(content)
+    # Without 'site', the link of an editable install to the checkout is not followed.
+    path = f"{tmp_path / 'code'}:{sysconfig.get_path('purelib')}"
+    argv = [sys.executable, "-S", "-P", "-c", f"import {program}"]
+    done = subprocess.run(argv, env={"PYTHONPATH": path}, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
 
 
 def test_any_change_of_code_changes_the_tag_and_the_certificates_do_not() -> None:

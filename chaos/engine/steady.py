@@ -14,6 +14,8 @@ from chaos.playbook.probes import Query, SteadyStateProbe, StopCondition, Tolera
 from reports.rundir.events import Emit
 
 WINDOW_S = 4.0
+SLACK_S = 1.0
+"""Added to a window, since the load's statistics come in whole seconds and the current one is incomplete."""
 LOOK_BACK_S = 30.0
 """How far before the window to look for unanswered requests."""
 NO_DATA_S = 10.0
@@ -35,6 +37,7 @@ class Monitor:
         self.stop = stop
         self.phase: When = "before"
         self.fault_in: Callable[[], bool] = lambda: False
+        self._fault_since: float | None = None
         self._since: dict[str, float] = {}
         self._no_data_since: dict[str, float] = {}
         self._recorded: dict[tuple[int, When], tuple[bool, bool]] = {}
@@ -86,7 +89,7 @@ class Monitor:
     def _measure(self, query: Query, quantile: float, seconds: float) -> float | None:
         if query == "redundancy":
             return self.watch.redundancy
-        lines = self.load.recent(seconds + 1.0)
+        lines = self.load.recent(seconds + SLACK_S)
         begin = min((line["boot"] for line in lines), default=0.0)
         window = LoadWindow(lines, [line for line in self.load.recent(LOOK_BACK_S) if line["boot"] < begin])
         if query == "latency":
@@ -140,8 +143,19 @@ class Monitor:
             self.stop.request("error", died)
         for condition in safety.stop_conditions:
             self._enforce(condition, now)
+        under_fault_s = self._under_fault_s(now)
         for probe in self.playbook.steady_state_hypothesis.probes:
             if probe.mode == "continuous" and self.phase != "before":
                 self._judge(probe, self.phase, quiet=True)
-            elif probe.mode == "during" and self.phase == "during" and self.fault_in():
-                self._judge(probe, "during", quiet=True)
+            elif probe.mode == "during" and under_fault_s is not None:
+                # Answers from before the fault must not vouch for a system that has answered nothing since.
+                self._judge(probe, "during", min(WINDOW_S, under_fault_s - SLACK_S), quiet=True)
+
+    def _under_fault_s(self, now: float) -> float | None:
+        """For how long a fault has been active without a break; None if there is none."""
+        if self.phase != "during" or not self.fault_in():
+            self._fault_since = None
+            return None
+        if self._fault_since is None:
+            self._fault_since = now
+        return now - self._fault_since

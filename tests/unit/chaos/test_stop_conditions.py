@@ -61,3 +61,25 @@ def test_a_continuous_probe_goes_on_after_the_last_fault():
     it.run(5, lambda: second(ok=9)).run(3, lambda: second(failed=9)).run(9, lambda: second(ok=9))
     assert it.monitor.edge("after", 4.0) == []
     assert [one.result for one in grade(Plan(playbook="p"), Measurements(events=it.events))] == ["failed"]
+
+
+def graded_under_fault(*seconds):
+    it = Monitored(
+        "steady-state-hypothesis: {probes: [{name: p, query: availability, tolerance: '> 0.9', mode: during}]}"
+    )
+    it.run(10, lambda: second(ok=40))
+    it.monitor.fault_in = lambda: True
+    it.run(len(seconds), iter(seconds).__next__)
+    (result,) = grade(Plan(playbook="p"), Measurements(events=it.events))
+    return result.result
+
+
+@pytest.mark.parametrize("length", range(2, 9))
+def test_a_system_that_hangs_through_a_fault_does_no_better_than_one_that_refuses(length):
+    assert graded_under_fault(*[second(ok=40)] * length) == "ok"
+    assert graded_under_fault(*[second(failed=40)] * length) == "failed"
+    assert graded_under_fault(second(ok=8, hanging=4), *[second()] * (length - 1)) == "failed"
+
+
+def test_a_fault_that_is_too_short_to_be_measured_is_not_judged_by_the_time_before_it():
+    assert graded_under_fault(second(ok=40)) == "unknown"

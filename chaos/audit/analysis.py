@@ -44,7 +44,8 @@ def _is_entry(experiment: Experiment, layout: Layout, route: str = "") -> bool:
         return False
     traffic, urls = layout.traffic, routes_of(list(layout.traffic.urls))
     sent_to = [urls[route]] if route in urls else filter(None, [*traffic.urls, traffic.host])
-    ports = [host_and_port(url)[1] for url in sent_to] or list(traffic.ports)
+    # Before discovery, as in a dry run, a bare path may go to any port.
+    ports = [host_and_port(url)[1] for url in sent_to if not url.startswith("/")] or list(traffic.ports)
     return any(name == experiment.service for port, (name, _) in traffic.ports.items() if port in ports)
 
 

@@ -55,10 +55,24 @@ def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
         "No restart policy": [f"Docker would not start {listed(manual)} after a crash; the audit does."]
         if manual
         else [],
-        "Not tested": [f"{it.why} [{it.id}]" if it.blocks else it.why for it in audit.untested],
+        "Not tested": _not_tested(audit),
         "Excused": [f"{use.what.rstrip('.')} [{use.excuse}]" for use in _excused(audit)],
     }
     return ((title, lines) for title, lines in sections.items() if lines)
+
+
+def _not_tested(audit: Audit) -> list[str]:
+    lines = []
+    for it in audit.untested:
+        if not it.blocks:
+            lines.append(it.why)
+        elif it.id in audit.accepted:
+            lines.append(f"{it.why} [{it.id}, accepted]")
+        else:
+            lines.append(f"{it.why} [{it.id}]")
+    if audit.gaps():
+        lines.append("To pass despite a gap, write its label into a file and give that to --accept.")
+    return lines
 
 
 def _excused(audit: Audit) -> list[Excused]:

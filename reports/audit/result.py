@@ -116,6 +116,8 @@ class Untested(msgspec.Struct, frozen=True):
 
     def as_claim(self) -> Claim:
         name = self.id.removeprefix(UNTESTED)
+        if name == "only":
+            name = "other-experiments"  # the stored id names the option, which reads badly in a sentence
         return Claim(name, "untested", self.why, excused=self.excused, excluded=not self.blocks)
 
 

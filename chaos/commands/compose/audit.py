@@ -43,6 +43,9 @@ from cluster.documents.source import read_text
 from reports.audit import render
 from reports.audit.result import KINDS, Audit, Untested
 
+LABEL = rf"({'|'.join(KINDS)}|untested):[^\s,;]+"
+"""What the file for ``--accept`` has on each line."""
+
 app = typer.Typer(add_completion=False)
 
 
@@ -159,9 +162,11 @@ def _seconds(option: str, text: str, least: float, most: float) -> float:
 
 
 def _accepted(path: Path) -> list[str]:
+    if re.fullmatch(LABEL, str(path)) and not path.exists():
+        raise InputError("--accept takes a file", hint=f"Write {path} on a line of a file, and name that file.")
     lines = [line.partition("#")[0].strip() for line in read_text(path).splitlines()]
     for number, line in enumerate(lines, 1):
-        if line and not re.fullmatch(rf"({'|'.join(KINDS)}|untested):[^\s,;]+", line):
+        if line and not re.fullmatch(LABEL, line):
             hint = "Write one id on each line, such as hang:db. A comment begins with #."
             raise InputError(f"{path}, line {number}: {line[:80]!r} is not the id of a finding", hint=hint)
     return [line for line in lines if line]

@@ -7,7 +7,8 @@ import pytest
 
 from chaos import playbook
 from chaos.audit import scaffold
-from chaos.audit.analysis import Analysis
+from chaos.audit.analysis import Analysis, can_hang
+from chaos.audit.model import Traffic
 from chaos.audit.series import Experiment
 from chaos.audit.stores import Login, kind_by_image, logins, safe_command
 from chaos.systems.external import file
@@ -121,3 +122,9 @@ def test_images_and_commands():
     images = ["registry:5000/valkey/valkey:8@sha256:0", "postgres-exporter", "mongo-express"]
     assert [*map(kind_by_image, images)] == ["redis", "", ""]
     assert safe_command("redis", ["sh", "-c", "redis-server"]) is None
+
+
+def test_a_dry_run_takes_a_path_whose_host_is_not_yet_known():
+    layout = replace(LAYOUT, traffic=Traffic(LAYOUT.traffic.ports, ("/info",)))
+    assert can_hang(PAUSE, layout)
+    assert not can_hang(Experiment("pause", "client"), layout)

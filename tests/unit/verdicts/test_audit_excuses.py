@@ -13,6 +13,7 @@ from chaos.audit.routes import Observation, Request
 from chaos.audit.series import Experiment
 from loadgen.clients.base import Persistence
 from reports.audit import render
+from reports.audit.render import notes
 from reports.audit.result import Writes
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audit_of, audited, seen
 
@@ -90,6 +91,7 @@ def test_a_route_that_failed_and_was_never_asked_again_is_untested():
     assert (result.verdict, "[untested:recovery:db]" in result.headline) == ("invalid", True)
     accepted = audited(CRASH, with_checkout((3, "HTTP 500")), layout=WITH_CHECKOUT, accepted=["untested:recovery:db"])
     assert (accepted.verdict, "accepted: untested:recovery:db" in accepted.headline) == ("passed", True)
+    assert dict(notes(accepted))["Not tested"][-1].endswith("[untested:recovery:db, accepted]")
 
 
 @pytest.mark.excuse("seen-once")

@@ -192,9 +192,11 @@ def _reservations(word: Word, claims: Sequence[Claim]) -> list[str]:
 
 
 def _excuses(word: Word, claims: Sequence[Claim]) -> list[str]:
-    """The ids of the excuses that were used. A pass also says what the first of them let through."""
+    """The ids of the excuses that were used. A pass also says what the first of them let through, unless a claim's
+    own text does."""
     excused = excused_by(claims)
     names = list(dict.fromkeys(use.excuse for use in excused))
-    if word == "passed" and names:
+    told = {claim.text for claim in claims if claim.state == "held"}
+    if word == "passed" and names and excused[0].what not in told:
         names[0] += f" ({excused[0].what})"
     return names

@@ -98,11 +98,11 @@ def _of_load(plan: Plan, load: LoadSummary) -> Iterator[Claim]:
     if offered < plan.load.floor:
         why = f"the load offered {offered:g} operations/s, below its floor of {plan.load.floor:g}"
         yield Claim("load:offered", "untested", why, load.operations)
-    elif load.skipped > SKIPPED_SHARE_MAX * arrivals:
-        why = f"{load.skipped} of {arrivals} arrivals were never sent: give the load more users"
-        yield Claim("load:offered", "untested", why, load.operations)
     elif load.operations:
         yield Claim("load:offered", "held", evidence=load.operations)
+    if load.skipped > SKIPPED_SHARE_MAX * arrivals:
+        why = f"{load.skipped} of {arrivals} arrivals were never sent: the system stalled, or the load needs more users"
+        yield Claim("load:sent", "untested", why, load.operations)
 
 
 def _of_faults(faults: Sequence[FaultRecord]) -> Iterator[Claim]:

@@ -141,8 +141,13 @@ def _unjudged(verdict: Verdict, plan: Plan) -> list[str]:
         judged = next((words for mode, words in _JUDGED.items() if mode in modes), "no probe judged that")
         failed = whole_percent(1 - share) if share <= 0.99 else "Under 1 %"
         sentences.append(f"{failed} of the requests failed during the faults; {judged}.")
-    elif (verdict.load.max_ms or 0.0) >= STALL_MS:  # requests that wait for the end of an outage all succeed
-        sentences.append(f"The slowest request took {latency(verdict.load.max_ms or 0.0)}.")
+    # Requests that wait for the end of an outage all succeed, and keep others from being sent.
+    stalled = (verdict.load.max_ms or 0.0) >= STALL_MS
+    slowest = f"The slowest request took {latency(verdict.load.max_ms or 0.0)}"
+    if stalled and verdict.load.skipped:
+        sentences.append(f"{slowest}, and {counted(verdict.load.skipped, 'request was', 'requests were')} never sent.")
+    elif stalled and share in (None, 1):
+        sentences.append(f"{slowest}.")
     return sentences
 
 
@@ -193,7 +198,6 @@ _PROMISES = (
     ("recovery.whole", "the data did not have all its storage replicas again in the expected time"),
     ("recovery.detect", "the fault was detected later than expected"),
     ("throttled", "requests were not throttled as expected"),
-    ("steady state", "it was less healthy than expected"),
     ("alarm", "alarms did not fire, clear or stay quiet as expected"),
 )
 """Prefix of an expectation's name, and the text for its failure."""
@@ -209,6 +213,8 @@ def broken(verdict: Verdict) -> dict[str, str]:
             clauses[promise.name] = _alarm(promise)
         elif promise.name == "data.lost" and "durability" in clauses:
             clauses[promise.name] = clauses["durability"]
+        elif promise.name.startswith(STEADY_STATE):
+            clauses[promise.name] = f"the probe {promise.name.removeprefix(STEADY_STATE)} did not hold"
         else:
             known = (words for begin, words in _PROMISES if promise.name.startswith(begin))
             clauses[promise.name] = next(known, f"{promise.name} was not met")

@@ -28,7 +28,7 @@ def _stop(journal: Record) -> Stop | None:
         return Stop("aborted", f"Chaos Toolkit gives the status '{journal['status']}'")
     before = journal["steady_states"].get("before")
     if before and not before["steady_state_met"]:
-        return Stop("aborted", "Chaos Toolkit left out the method")
+        return Stop("aborted", "Chaos Toolkit did not run the method")
     return None
 
 

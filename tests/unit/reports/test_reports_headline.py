@@ -40,6 +40,17 @@ def test_an_outage_that_requests_merely_waited_out_is_named():
     assert verdict.why[0].endswith("The slowest request took 7.0 s.")
 
 
+def test_a_hang_that_kept_requests_from_being_sent_does_not_look_milder_than_a_crash():
+    load = LoadSummary(max_ms=5000.0, operations=400, skipped=141)
+    verdict = verdict_on(SHOP, expect=EDGES, load=load, availability=Availability(during_faults=0.75))
+    assert verdict.why[0].endswith("The slowest request took 5.0 s, and 141 requests were never sent.")
+
+
+def test_accepting_a_low_rate_does_not_accept_requests_that_were_never_sent():
+    verdict = verdict_on(SHOP, expect=EDGES, load=LoadSummary(operations=100, skipped=141))
+    assert [claim.label for claim in verdict.claims if claim.blocks] == ["untested:load:sent"]
+
+
 def test_a_run_that_checks_nothing_of_the_system_is_invalid():
     assert verdict_on(SHOP, checks=[CLEAN], expect=EDGES, faults=[CRASH]).verdict == "passed"
     verdict = verdict_on(SHOP, checks=[CLEAN], faults=[CRASH])

@@ -111,7 +111,7 @@ def test_data_that_is_never_tested_keeps_the_audit_from_passing(project):
         environment: {POSTGRES_PASSWORD: unused}
         command: postgres -c default_transaction_read_only=on
     """)
-    only = "--only=crash:web,crash:jobs,power-off:web,power-off:*:writes"
+    only = "--only=crash:jobs,power-off"
     code, result = project.blackstart.call("audit", str(project.folder), only, "--json", timeout_s=900)
     gaps = {gap["id"].removeprefix("untested:") for gap in result.get("untested", ()) if gap["blocks"]}
     assert (code, gaps) == (3, {"volume:web:/data", "load:jobs", "persistence:jobs", "writes:db"}), (

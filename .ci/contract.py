@@ -15,7 +15,7 @@ import sys
 import time
 from pathlib import Path
 
-from cluster.runtime import state
+from chaos.machines import state_dir
 
 ROOT = Path(__file__).resolve().parents[1]
 BIN = ROOT / ".venv" / "bin"
@@ -49,7 +49,7 @@ def judge(name: str, code: int, output: str, counts: dict[str, int]) -> bool:
 
 
 def tell_trouble(cluster_id: str) -> None:
-    for path in sorted((state.clusters() / cluster_id / "events").glob("*.jsonl")):
+    for path in sorted((state_dir.clusters() / cluster_id / "events").glob("*.jsonl")):
         for line in path.read_text().splitlines():
             if json.loads(line)["event"] in TROUBLE:
                 print(f"     {line[:1000]}", flush=True)

@@ -52,11 +52,11 @@ PRODUCT = (
 )
 EXPLORER = (
     *DATABASE,
-    "chaos/explore",
+    "cluster/gameday/explore",
     "chaos/faults",
     "chaos/machines",
     "chaos/nemesis",
-    "chaos/systems/dynamo",
+    "cluster/gameday",
     "loadgen",
     "reports/checkers",
 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from reports.dynamo.deployments import stories
+from cluster.gameday.reports.deployments import stories
 from reports.judge import gather
 from reports.rundir import RunDir
 

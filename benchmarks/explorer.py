@@ -17,10 +17,10 @@ from functools import partial
 from statistics import geometric_mean, median
 from types import ModuleType
 
-from chaos.explore.feedback import Corpus
-from chaos.explore.scenario import Scenario, to_yaml
-from chaos.explore.workers import MUTANTS, Run, play_safely, runs
-from chaos.plants import DIRECTORY, Planted, load_plant
+from cluster.gameday.explore.feedback import Corpus
+from cluster.gameday.explore.scenario import Scenario, to_yaml
+from cluster.gameday.explore.workers import MUTANTS, Run, play_safely, runs
+from cluster.gameday.plants import DIRECTORY, Planted, load_plant
 
 STARTS = (1_000_000, 2_000_000, 3_000_000)
 HELD_OUT = ("8ba964c", "6075927", "0b0fdac")

@@ -18,7 +18,7 @@ from benchmarks.cell import closed_loop, say, spoken
 from benchmarks.cpu import CpuMeter
 from benchmarks.requests import BATCH, FILLED, QUERIED, SCANNED, TRANSACTION
 from benchmarks.targets import Blackstart, Running
-from chaos.systems.dynamo.watch import NodeCalls, placement
+from cluster.gameday.watch import NodeCalls, placement
 from cluster.runtime.control import Control
 from loadgen.schema import PARTITIONS_TAG
 from loadgen.table import Admin

@@ -26,12 +26,12 @@ import yaml
 from benchmarks.simulator_budget import Delivery, hollow_s, sampled
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
-from chaos.explore.cluster import ExploredCluster
-from chaos.explore.scenario import Scenario
-from chaos.explore.workers import explore_one
 from chaos.planning.prepare import prepare
-from chaos.systems.dynamo.simulated.day import SimulatedDay
 from cluster import topology
+from cluster.gameday.explore.cluster import ExploredCluster
+from cluster.gameday.explore.scenario import Scenario
+from cluster.gameday.explore.workers import explore_one
+from cluster.gameday.simulated.day import SimulatedDay
 from cluster.sim.collector import rare_collections
 from cluster.sim.simulation import Simulation
 

@@ -8,8 +8,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from chaos.machines.docker.images.builder import Images
 from cluster import runtime
-from cluster.runtime.image import Images
+from cluster.runtime.image import node_image
 
 THREADS = 8
 
@@ -46,4 +47,4 @@ def empty(kind: str, count: int) -> float:
     if kind != "docker":
         return empty_processes(count)
     docker: Any = runtime.choose(kind)
-    return empty_containers(count, Images(docker.api).ensure("node"))
+    return empty_containers(count, Images(docker.api).ensure(node_image()))

@@ -139,7 +139,7 @@ class Etcd:
 @contextmanager
 def _own_disk(place: Path) -> Iterator[None]:
     """A file system at ``place``, made and mounted as a node's is."""
-    from cluster.runtime import hostops
+    from chaos.machines.agent import hostops
     from cluster.runtime.base import MOUNT_OPTIONS
 
     images = place.with_suffix(".disk")
@@ -185,11 +185,12 @@ def make_images(kind: Any) -> None:
     cluster is measured beside starting containers from an image that is present."""
     if kind.kind != "docker":
         return
-    from cluster.runtime import native
-    from cluster.runtime.image import Images
+    from chaos.machines.docker.images import native
+    from chaos.machines.docker.images.builder import Images
+    from cluster.runtime.image import load_image, node_image
 
-    for target in ("node", "load"):
-        native.binds(kind.api, Images(kind.api).ensure(target))
+    for image in (node_image(), load_image()):
+        native.binds(kind.api, Images(kind.api).ensure(image))
 
 
 class Blackstart:
@@ -214,8 +215,8 @@ class Blackstart:
 
     @contextmanager
     def running(self) -> Iterator[Running]:
+        from chaos.machines.claims import FOR
         from cluster import runtime, topology
-        from cluster.runtime.claims import FOR
 
         kind = runtime.choose(self.kind)
         make_images(kind)

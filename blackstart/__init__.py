@@ -3,12 +3,11 @@
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from blackstart.client import Client, DidNotHappen, Invocation, Node, Replaced
-
 if TYPE_CHECKING:
     from blackstart.capabilities import Disk, Kill, Link, Network, Power
     from blackstart.change import Change, Effect, Lease, step
     from blackstart.checker import Checker, Evidence, Result
+    from blackstart.client import Client, DidNotHappen, Invocation, Node, Replaced
     from blackstart.errors import FaultRefused
     from blackstart.fault import Fault, Spec
     from blackstart.machine import Machine
@@ -42,7 +41,7 @@ __all__ = [
     "step",
 ]
 __version__: str
-_MODULES = ("errors", "change", "checker", "machine", "system", "capabilities", "options", "fault")
+_MODULES = ("client", "errors", "change", "checker", "machine", "system", "capabilities", "options", "fault")
 
 
 def __getattr__(name: str) -> Any:

@@ -35,12 +35,12 @@ def main() -> None:
         print(f"error: {NEEDS_WSL}", file=sys.stderr)
         sys.exit(2)
     expose()
-    from cluster.real.open_files import raise_open_files_limit
+    from blackstart._shared.open_files import raise_open_files_limit
 
     raise_open_files_limit()
     if sys.argv[1:2] == ["serve"]:
-        from chaos.commands.serving import plainly, serve
         from chaos.exits import exit_code_of
+        from cluster.gameday.commands.serving import plainly, serve
 
         if options := plainly(sys.argv[2:]):
             sys.exit(exit_code_of(lambda: serve(options)))

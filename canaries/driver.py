@@ -25,6 +25,8 @@ import msgspec
 from gevent.event import Event
 from gevent.pool import Group
 
+from blackstart._shared.aws.signing import Signer
+from blackstart._shared.open_files import raise_open_files_limit
 from canaries.availability import OVERDUE
 from canaries.config import (
     EXIT_CONFIG,
@@ -39,8 +41,6 @@ from canaries.config import (
 )
 from canaries.plan import Judged, Round, Rounds
 from canaries.sources.counts import REFUSALS, result_of
-from cluster.real.open_files import raise_open_files_limit
-from cluster.wire.sigv4 import Signer
 from loadgen.address import Address
 from loadgen.client import LoadClient, MaybeSent, NotSent, Stopwatch
 from loadgen.fleet import Credentials

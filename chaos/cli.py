@@ -51,7 +51,7 @@ SECTIONS: dict[str, dict[str, Registered]] = {
         "convert": Registered("chaos.kubernetes.convert", "Convert Chaos Mesh manifests to playbooks."),
         "check": Registered("chaos.commands.check", "Check a recorded history against a consistency model."),
         "isolation": Registered("chaos.commands.isolation", "Show the anomalies of a SQL database's isolation levels."),
-        "serve": Registered("chaos.commands.serve", "Serve a local DynamoDB for testing your application."),
+        "serve": Registered("cluster.gameday.commands.serve", "Serve a local DynamoDB for testing your application."),
         "sweep": Registered("chaos.commands.operating.sweep", "Rerun tests with a fault at each DynamoDB call."),
     },
     "Monitoring": {
@@ -60,20 +60,30 @@ SECTIONS: dict[str, dict[str, Registered]] = {
         "dashboard": Registered("chaos.commands.watching.dashboard", "Serve a live dashboard of a run or canaries."),
     },
     "The database": {
-        "cluster": Registered("chaos.commands.cluster.group", "Start, inspect and stop a cluster."),
-        "load": Registered("chaos.commands.load", "Generate load against a cluster."),
-        "access": Registered("chaos.commands.access", "Manage users, policies and encryption keys."),
-        "scrub": Registered("chaos.commands.scrub", "Find and repair replicas that differ."),
-        "backup": Registered("chaos.commands.backups.backup", "Manage backups and point-in-time recovery."),
-        "restore": Registered("chaos.commands.backups.restore", "Restore a table to a backup or a point in time."),
-        "export": Registered("chaos.commands.backups.export_table", "Export a table, or its changes, to files."),
-        "import": Registered("chaos.commands.backups.import_table", "Import a table from JSON, Ion or CSV files."),
-        "bucket": Registered("chaos.commands.backups.bucket", "Copy files to and from import and export buckets."),
-        "stream": Registered("chaos.commands.stream", "Print the changes of a table as they happen."),
+        "cluster": Registered("cluster.gameday.commands.cluster.group", "Start, inspect and stop a cluster."),
+        "load": Registered("cluster.gameday.commands.load", "Generate load against a cluster."),
+        "access": Registered("cluster.gameday.commands.access", "Manage users, policies and encryption keys."),
+        "scrub": Registered("cluster.gameday.commands.scrub", "Find and repair replicas that differ."),
+        "backup": Registered("cluster.gameday.commands.backups.backup", "Manage backups and point-in-time recovery."),
+        "restore": Registered(
+            "cluster.gameday.commands.backups.restore", "Restore a table to a backup or a point in time."
+        ),
+        "export": Registered(
+            "cluster.gameday.commands.backups.export_table", "Export a table, or its changes, to files."
+        ),
+        "import": Registered(
+            "cluster.gameday.commands.backups.import_table", "Import a table from JSON, Ion or CSV files."
+        ),
+        "bucket": Registered(
+            "cluster.gameday.commands.backups.bucket", "Copy files to and from import and export buckets."
+        ),
+        "stream": Registered("cluster.gameday.commands.stream", "Print the changes of a table as they happen."),
     },
     "Development": {
         "explore": Registered("chaos.commands.explore", "Search for database bugs with random simulated game days."),
-        "plants": Registered("chaos.commands.plants", "List the seeded bugs and the check that catches each."),
+        "plants": Registered(
+            "cluster.gameday.commands.plants", "List the seeded bugs and the check that catches each."
+        ),
     },
 }
 COMMANDS = {name: registered for commands in SECTIONS.values() for name, registered in commands.items()}

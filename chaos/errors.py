@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from blackstart._shared.documents.problems import listing
 from blackstart.errors import InputError
-from cluster.documents.problems import listing
 
 
 class FileProblems(InputError):

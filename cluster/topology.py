@@ -15,14 +15,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Literal, NamedTuple
 
+from blackstart._shared.documents import source
+from blackstart._shared.documents.check import DocumentKind
+from blackstart._shared.documents.plain import Block, Bytes, Seconds, held_to, limited, setting
+from blackstart._shared.documents.problems import DocumentError, in_order, suggest
+from blackstart._shared.documents.variables import Variables
 from cluster.core.capacity.limits import PARTITION, Capacity, CapacityBudget
 from cluster.core.paxos.lease import survives_lost_renewals
 from cluster.core.regions.versions import REGIONS_MAX
-from cluster.documents import source
-from cluster.documents.check import DocumentKind
-from cluster.documents.plain import Block, Bytes, Seconds, held_to, limited, setting
-from cluster.documents.problems import DocumentError, in_order, suggest
-from cluster.documents.variables import Variables
 
 if TYPE_CHECKING:
     from pydantic import ValidationInfo

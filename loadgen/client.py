@@ -15,8 +15,8 @@ from collections.abc import Callable, Sequence
 import gevent
 import gevent.socket
 
-from cluster.wire.http_client import BadResponse, Response, ResponseParser, uncompressed
-from cluster.wire.sigv4 import Signer
+from blackstart._shared.aws.signing import Signer
+from blackstart._shared.web.responses import BadResponse, Response, ResponseParser, uncompressed
 from loadgen.address import Address, Diversions, Timeouts
 from loadgen.transport.route import ProxyRefused, Route
 from loadgen.transport.stream import SocketStream

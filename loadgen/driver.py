@@ -19,7 +19,7 @@ from typing import Any
 
 import msgspec
 
-from cluster.real.open_files import raise_open_files_limit
+from blackstart._shared.open_files import raise_open_files_limit
 from loadgen.config import LoadConfig, load
 from loadgen.seconds import (
     EXIT_CONFIG,

@@ -13,8 +13,8 @@ from typing import Any
 
 import msgspec
 
-from cluster.wire.http_client import BadResponse, Response, ResponseParser, uncompressed
-from cluster.wire.sigv4 import Signer
+from blackstart._shared.aws.signing import Signer
+from blackstart._shared.web.responses import BadResponse, Response, ResponseParser, uncompressed
 from loadgen.address import Address
 from loadgen.plan import PlannedOperation, key_name
 from loadgen.profiles import profile_named

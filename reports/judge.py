@@ -16,9 +16,9 @@ from dataclasses import dataclass, field
 import msgspec
 
 from blackstart.claims import Claim, excused_by
+from cluster.gameday.reports import elections, failover, partitions, replacements, splits, throttling
 from reports import canaries, expectations, metrics, wording
 from reports.checkers import History, run_checks
-from reports.dynamo import elections, failover, partitions, replacements, splits, throttling
 from reports.pressure import HostPressure
 from reports.run_claims import decided
 from reports.rundir import (

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from reports.dynamo.keys import key_slice
+from cluster.gameday.reports.keys import key_slice
 from reports.phrases import distinct
 from reports.rundir import (
     Availability,

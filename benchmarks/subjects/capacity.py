@@ -7,7 +7,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from reports.dynamo.throttling import THROTTLES
+from cluster.gameday.reports.throttling import THROTTLES
 from reports.judge import gather
 from reports.metrics import fault_records
 from reports.rundir import RunDir

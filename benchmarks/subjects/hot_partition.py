@@ -7,8 +7,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from reports.dynamo.splits import splits
-from reports.dynamo.throttling import THROTTLES
+from cluster.gameday.reports.splits import splits
+from cluster.gameday.reports.throttling import THROTTLES
 from reports.judge import gather
 from reports.rundir import RunDir
 

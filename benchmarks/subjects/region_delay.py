@@ -8,9 +8,9 @@ from collections.abc import Callable, Mapping
 
 from benchmarks.subjects.stream_delay import percentiles
 from benchmarks.targets import Blackstart
-from chaos.systems.dynamo.evidence.stream import calls_to
-from chaos.systems.dynamo.simulated.stream_reading import calls_by
 from cluster import topology
+from cluster.gameday.evidence.stream import calls_to
+from cluster.gameday.simulated.stream_reading import calls_by
 from cluster.node.config import Peer
 from cluster.node.process import Node
 from cluster.sim.client import SimClient

@@ -10,8 +10,8 @@ from typing import Any
 from benchmarks.cell import closed_loop, say
 from benchmarks.subjects.table_size import fill
 from benchmarks.targets import Blackstart
+from cluster.gameday.reports.splits import DECIDED
 from cluster.runtime.control import Control, ControlError
-from reports.dynamo.splits import DECIDED
 from reports.metrics import percentile
 from reports.rundir import read_node_events
 

@@ -1,6 +1,6 @@
 """Exports the canaries' measurements and alarm rules to Prometheus.
 
-:mod:`~cluster.wire.prometheus` is Prometheus' text format, :mod:`~canaries.metrics.meter` the figures, and
+:mod:`~blackstart._shared.prometheus` is Prometheus' text format, :mod:`~canaries.metrics.meter` the figures, and
 :mod:`~canaries.metrics.server` answers ``GET /metrics`` with them.
 
 :mod:`~canaries.metrics.export` makes alarm rules for Prometheus, :mod:`~canaries.metrics.cases` their tests, and

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
-from cluster.wire.prometheus import MetricFamily, MetricSample
+from blackstart._shared.prometheus import MetricFamily, MetricSample
 
 if TYPE_CHECKING:
     from canaries.rules.budget import ErrorBudget

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Any, Final
 
+from blackstart._shared.prometheus import number
 from canaries.availability import Count, Window
 from canaries.metrics.export import labels_of
 from canaries.metrics.promql import duration, quoted
@@ -14,7 +15,6 @@ from canaries.rules.applied import places_of
 from canaries.rules.case import Case, spread
 from canaries.rules.file import RulesFile
 from canaries.rules.trial import windows_of
-from cluster.wire.prometheus import number
 
 WHO: Final = {"job": "canaries", "instance": "test"}
 

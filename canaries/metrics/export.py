@@ -11,13 +11,13 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+from blackstart._shared.documents.problems import DocumentError, in_order
+from blackstart._shared.documents.tree import Document
 from canaries.alarms import EPSILON, NEEDED, OF, REGIONAL, ZONE, BurnRate, Rule
 from canaries.metrics.promql import duration, last, matching, one_of, quoted
 from canaries.rules.applied import alarms_of, too_short
 from canaries.rules.file import AlertRule, AvailabilityRule, RulesFile
 from canaries.watchdog import SILENT
-from cluster.documents.problems import DocumentError, in_order
-from cluster.documents.tree import Document
 
 OTHER_WINDOW: Final = "blackstart-window-differs"
 SELDOM: Final = "blackstart-scraped-too-seldom"

@@ -15,12 +15,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from blackstart._shared.prometheus import MetricFamily, MetricSample, exposition
 from canaries.availability import Cell, Count, Place, Window
 from canaries.metrics.budgets import budget_families
 from canaries.phases import phases_of
 from canaries.plan import BAD, FAIL, GOOD, OPERATIONS, UNKNOWN
 from canaries.sources.counts import RESULTS, SourceReading
-from cluster.wire.prometheus import MetricFamily, MetricSample, exposition
 from reports.rundir.clock import boot_s
 from reports.rundir.probes import Probe
 

@@ -14,8 +14,8 @@ from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.routing import Route
 
+from blackstart._shared.prometheus import CONTENT_TYPE
 from canaries.metrics.meter import Meter
-from cluster.wire.prometheus import CONTENT_TYPE
 
 PATH: Final = "/metrics"
 END_S: Final = 5.0

@@ -16,10 +16,10 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import IO, Final, NamedTuple
 
+from blackstart._shared.web.client import ExchangeFailed, HungUp, Response, exchange
 from canaries.notify.bodies import as_alerts, as_annotation, as_environment, as_json, as_slack, encoded
 from canaries.notify.episodes import Notice
 from canaries.notify.file import Receiver
-from cluster.web.client import ExchangeFailed, HungUp, Response, exchange
 
 SAID_MAX: Final = 65536
 TRY_AGAIN: Final = (408, 425, 429)

@@ -14,12 +14,12 @@ from urllib.parse import quote, urlsplit
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, WithJsonSchema, model_validator
 
+from blackstart._shared.documents import source
+from blackstart._shared.documents.check import DocumentKind
+from blackstart._shared.documents.problems import DocumentError, in_order
+from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
+from blackstart._shared.documents.variables import Variables
 from canaries.notify.outbox import REPEAT_S
-from cluster.documents import source
-from cluster.documents.check import DocumentKind
-from cluster.documents.problems import DocumentError, in_order
-from cluster.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
-from cluster.documents.variables import Variables
 
 EXAMPLE: Final = Path(__file__).parent / "example.yaml"
 RECEIVERS_MAX: Final = 20

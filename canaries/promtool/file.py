@@ -10,11 +10,11 @@ from typing import Annotated, Any, Final, Literal, NamedTuple
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field, PlainValidator, WithJsonSchema
 
+from blackstart._shared.documents.check import DocumentKind
+from blackstart._shared.documents.problems import DocumentError, in_order
+from blackstart._shared.documents.tree import Document, read_tree
 from canaries.metrics.promql import milliseconds
 from canaries.rules.case import WINDOWS_MAX
-from cluster.documents.check import DocumentKind
-from cluster.documents.problems import DocumentError, in_order
-from cluster.documents.tree import Document, read_tree
 
 Value = float | Literal["_", "stale"]
 _NUMBER: Final = r"(?:(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?|(?i:nan|inf))"

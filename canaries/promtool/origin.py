@@ -10,12 +10,12 @@ from typing import Any, Final
 
 from pydantic import BaseModel, Field, ValidationError
 
+from blackstart._shared.documents import source
+from blackstart._shared.documents.problems import DocumentError
+from blackstart._shared.documents.schema import Schema
+from blackstart._shared.documents.tree import read_tree
 from canaries.metrics.export import exported
 from canaries.rules.file import RULES_MAX, AlertRule, RulesFile
-from cluster.documents import source
-from cluster.documents.problems import DocumentError
-from cluster.documents.schema import Schema
-from cluster.documents.tree import read_tree
 
 MARK: Final = "For 'blackstart alarms test', which judges by this: "
 AGAIN: Final = "'blackstart alarms export RULES > FILE' writes rules that both programs can test."

@@ -8,6 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from blackstart._shared.documents.problems import DocumentError, in_order, suggest
+from blackstart._shared.documents.tree import Document
 from canaries.alarms import Rule, alarms_for
 from canaries.availability import Window
 from canaries.metrics.export import HEARTBEAT, OTHER_WINDOW, SELDOM, labels_of
@@ -20,8 +22,6 @@ from canaries.rules.case import WINDOWS_MAX
 from canaries.rules.file import AlertRule
 from canaries.rules.trial import AlarmMismatch, CaseOutcome
 from canaries.watchdog import SILENT
-from cluster.documents.problems import DocumentError, in_order, suggest
-from cluster.documents.tree import Document
 
 
 def tried(file: PromtoolFile, document: Document, beside: Path) -> list[CaseOutcome]:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from blackstart._shared.documents.problems import DocumentError, in_order, suggest
+from blackstart._shared.documents.tree import Document
+from blackstart._shared.documents.units import format_duration
 from canaries.alarms import BurnRate, Composite, Rule
 from canaries.rules.file import AlertRule, RulesFile
-from cluster.documents.problems import DocumentError, in_order, suggest
-from cluster.documents.tree import Document
-from cluster.documents.units import format_duration
 
 
 def applied(

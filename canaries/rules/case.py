@@ -9,9 +9,9 @@ from typing import Annotated, Any, Final, TypeVar
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
+from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 from blackstart.options import Strict
 from canaries.plan import ALL_OPERATIONS
-from cluster.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 
 WINDOWS_MAX: Final = 400_000
 """More than a year of them, five minutes each."""

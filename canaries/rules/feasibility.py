@@ -6,8 +6,8 @@ import math
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
+from blackstart._shared.documents.units import format_duration
 from canaries.alarms import BurnRate, Composite, Rule
-from cluster.documents.units import format_duration
 from reports.phrases import listed
 
 

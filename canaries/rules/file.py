@@ -13,17 +13,17 @@ from typing import Annotated, Any, Final, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, model_validator
 
+from blackstart._shared.documents import source
+from blackstart._shared.documents.check import DocumentKind
+from blackstart._shared.documents.problems import DocumentError, in_order, suggest
+from blackstart._shared.documents.tree import Document
+from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
+from blackstart._shared.documents.variables import Variables
 from blackstart.options import Strict
 from canaries.alarms import Missing
 from canaries.rules.case import Case
 from canaries.rules.objective import Objective
 from canaries.rules.values import NAME, SHARE_PATTERN, Level, Operation, Share, Target
-from cluster.documents import source
-from cluster.documents.check import DocumentKind
-from cluster.documents.problems import DocumentError, in_order, suggest
-from cluster.documents.tree import Document
-from cluster.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
-from cluster.documents.variables import Variables
 
 EXAMPLE: Final = Path(__file__).parent / "example.yaml"
 RULES_MAX: Final = 100

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from blackstart._shared.documents.problems import DocumentError, in_order, suggest
+from blackstart._shared.documents.tree import Document
 from canaries.alarms import Rule, alarms_for
 from canaries.availability import Window
 from canaries.plan import OPERATIONS
 from canaries.rules.applied import applied
 from canaries.rules.case import Case, said, spread
 from canaries.rules.file import RulesFile
-from cluster.documents.problems import DocumentError, in_order, suggest
-from cluster.documents.tree import Document
 
 CANARY = "test"
 

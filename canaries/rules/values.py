@@ -7,8 +7,8 @@ from typing import Annotated, Any, Final
 
 from pydantic import AfterValidator, BeforeValidator, WithJsonSchema
 
+from blackstart._shared.documents.problems import suggest
 from canaries.plan import ALL_OPERATIONS
-from cluster.documents.problems import suggest
 
 NAME: Final = r"^[A-Za-z][A-Za-z0-9_-]{0,62}$"
 _PERCENT: Final = re.compile(r"(\d+(?:\.\d+)?)\s*%")

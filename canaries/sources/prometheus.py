@@ -9,8 +9,8 @@ from urllib.parse import urlencode, urlsplit
 
 import msgspec
 
+from blackstart._shared.web.client import ExchangeFailed, TooLong, exchange
 from canaries.sources.counts import RESULTS, Counts, Labels, Result, Span, UnreadableSource
-from cluster.web.client import ExchangeFailed, TooLong, exchange
 
 WINDOW: Final = "$window"
 QUERY: Final = f"increase(blackstart_requests_total[{WINDOW}])"

@@ -11,16 +11,16 @@ from urllib.parse import urlsplit
 
 from pydantic import AfterValidator, Field, WithJsonSchema, field_validator, model_validator
 
+from blackstart._shared.documents import source
+from blackstart._shared.documents.check import DocumentKind
+from blackstart._shared.documents.problems import DocumentError, in_order
+from blackstart._shared.documents.variables import Variables
 from blackstart.options import Strict
 from canaries.config import ENDPOINT_NAME, FRESH_EVERY, TABLE, Endpoint
 from canaries.notify.file import Seconds
 from canaries.plan import ALL_OPERATIONS
 from canaries.sources.counts import CANARIES
 from canaries.sources.prometheus import QUERY, WINDOW
-from cluster.documents import source
-from cluster.documents.check import DocumentKind
-from cluster.documents.problems import DocumentError, in_order
-from cluster.documents.variables import Variables
 from loadgen.address import Address, region_of
 from reports.rundir.probes import ProbeOp
 

@@ -19,10 +19,10 @@ from chaos.audit.copy.project import Project, replicas
 from chaos.audit.copy.sandbox import ISOLATED, START_S, Sandbox, trouble_of
 from chaos.audit.gaps import CACHE_LABEL, Gap
 from chaos.audit.model import Layout, Link, Service, Store, Traffic, role_of
+from chaos.machines.agent.host import HostError
+from chaos.machines.docker import engine
 from chaos.machines.docker.containers import health_of, networks_of
 from chaos.machines.docker.sharing import Inspected
-from cluster.runtime import engine
-from cluster.runtime.host import HostError
 from loadgen.clients import PASSWORD_VARIABLE, SHIPPED
 from loadgen.clients.base import TABLE, StoreClient
 from loadgen.custom import urls

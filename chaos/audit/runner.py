@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from blackstart._shared.documents.variables import Variables
 from blackstart.errors import Deviation, InputError, Interrupted
 from blackstart.nodes import select
 from chaos.audit import gaps, playbooks, sockets
@@ -21,6 +22,7 @@ from chaos.audit.series import Experiment
 from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
+from chaos.machines.agent.host import HostError
 from chaos.nemesis.lockout import why_locked
 from chaos.planning.prepare import Prepared
 from chaos.playbook.questions import ADDRESS, Question
@@ -28,8 +30,6 @@ from chaos.systems.external import file
 from chaos.systems.external.aftermath import RECOVERED
 from chaos.systems.external.resolve import prepare_external
 from chaos.systems.external.system import ExternalSystem
-from cluster.documents.variables import Variables
-from cluster.runtime.host import HostError
 from loadgen.clients import PASSWORD_VARIABLE
 from loadgen.custom.recorder import UNANSWERED
 from reports.audit.result import Writes

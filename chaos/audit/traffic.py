@@ -14,12 +14,12 @@ from urllib.parse import quote, urlencode, urlsplit
 
 import yaml
 
+from blackstart._shared.documents.source import decode
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
 from chaos.audit.gaps import Gap
 from chaos.audit.model import Traffic
 from chaos.systems.external.load import require_locust
-from cluster.documents.source import decode
 from loadgen.custom.ports import host_and_port, is_localhost
 
 ROUTES_MAX = 40

@@ -12,7 +12,7 @@ import typer
 
 from blackstart.claims import Claim, Decision, decide
 from blackstart.errors import InputError
-from chaos.commands.ownership import AsJson
+from chaos.commands.options import AsJson
 from chaos.commands.which_run import LATEST, PREVIOUS, RUNS, game_day
 from reports.checkers import History
 from reports.checkers.workloads.model import Model

@@ -12,7 +12,7 @@ from rich.markup import escape
 from rich.table import Table
 
 from blackstart.errors import ExitCode
-from chaos.commands.ownership import AsJson
+from chaos.commands.options import AsJson
 from chaos.commands.show import COLOURS
 from chaos.commands.terminal import results
 from chaos.commands.which_run import HELP, game_day

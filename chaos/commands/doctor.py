@@ -15,12 +15,14 @@ from typing import Annotated
 import typer
 from rich.markup import escape
 
-from chaos.commands.cluster import remote
-from chaos.commands.ownership import AsJson
+from chaos.commands import remote
+from chaos.commands.options import AsJson
 from chaos.commands.terminal import results
+from chaos.machines import state_dir
+from chaos.machines.agent import processes
+from chaos.machines.errors import NEEDS_LINUX
 from chaos.nemesis.availability import which
-from cluster.runtime import ON_MACHINES, list_clusters, processes, runtime_of_kind, state, trial
-from cluster.runtime.base import NEEDS_LINUX
+from cluster.runtime import ON_MACHINES, list_clusters, runtime_of_kind, trial
 
 app = typer.Typer(add_completion=False)
 
@@ -123,7 +125,7 @@ def machine() -> Iterator[Diagnosis]:
     yield Diagnosis("ext4", extended, "yes" if extended else "not loaded (yet)", needed=False)
     root = processes.freezer_root()
     yield Diagnosis("cgroup freezer", root is not None, str(root or "not mounted"), fix="mount the cgroup file system")
-    place = next(path for path in (state.clusters(), *state.clusters().parents) if os.path.exists(path))
+    place = next(path for path in (state_dir.clusters(), *state_dir.clusters().parents) if os.path.exists(path))
     free = shutil.disk_usage(place).free
     yield Diagnosis("disk space", free >= FREE_BYTES_MIN, f"{free / (1 << 30):.0f} GiB free at {place}")
     memory = available_memory()
@@ -144,9 +146,9 @@ def available_memory() -> int:
 def clusters() -> Iterator[Diagnosis]:
     """Check that the state directory is usable, and list existing clusters, which a killed run may have left."""
     try:
-        with state.lock():
-            yield Diagnosis(RECORDS, True, str(state.home()))
-    except state.StateError as error:
+        with state_dir.lock():
+            yield Diagnosis(RECORDS, True, str(state_dir.home()))
+    except state_dir.StateError as error:
         yield Diagnosis(RECORDS, False, str(error), fix="export XDG_STATE_HOME=$(mktemp -d)")
     found = list_clusters()
     text = ", ".join(f"{name} ({kind})" for name, kind in sorted(found.items())) or "none"

@@ -21,22 +21,22 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from rich.table import Table
 
 from blackstart.errors import InputError
-from chaos.commands.plants import for_exploring
 from chaos.commands.progress import redraws, working
 from chaos.commands.terminal import console, results
 from chaos.engine.records import commit
-from chaos.explore import workers
-from chaos.explore.coverage import Coverage
-from chaos.explore.features import FEATURES
-from chaos.explore.picture import draw
-from chaos.explore.plain_words import in_plain_words
-from chaos.explore.plants import planted, scenario_of
-from chaos.explore.play import ScenarioOutcome, play
-from chaos.explore.recorded import with_options
-from chaos.explore.scenario import Scenario, extra_faults, from_yaml, to_yaml
-from chaos.explore.shrink import shrink as reduce
-from chaos.explore.survey import SEEDS as ENOUGH
-from chaos.explore.survey import survey
+from cluster.gameday.commands.plants import for_exploring
+from cluster.gameday.explore import workers
+from cluster.gameday.explore.coverage import Coverage
+from cluster.gameday.explore.features import FEATURES
+from cluster.gameday.explore.picture import draw
+from cluster.gameday.explore.plain_words import in_plain_words
+from cluster.gameday.explore.plants import planted, scenario_of
+from cluster.gameday.explore.play import ScenarioOutcome, play
+from cluster.gameday.explore.recorded import with_options
+from cluster.gameday.explore.scenario import Scenario, extra_faults, from_yaml, to_yaml
+from cluster.gameday.explore.shrink import shrink as reduce
+from cluster.gameday.explore.survey import SEEDS as ENOUGH
+from cluster.gameday.explore.survey import survey
 from reports.phrases import counted
 
 app = typer.Typer(add_completion=False)

@@ -9,15 +9,16 @@ from typing import Annotated, Any, NamedTuple
 
 import typer
 
+from blackstart._shared.documents.problems import suggest
+from blackstart._shared.documents.units import format_duration
 from blackstart.errors import Deviation, ExitCode, InputError, PlatformError
-from chaos.commands.cluster import remote
+from chaos.commands import remote
 from chaos.commands.operating.environment import Environment, TargetsOption
-from chaos.commands.ownership import AsJson, ClusterOption, ForceOption, attach_to_change
+from chaos.commands.options import AsJson, ClusterOption, ForceOption
 from chaos.commands.terminal import console, results
 from chaos.faults.registry import faults
 from chaos.machines.record import known_ids, load
 from chaos.machines.registry import machine_of, machine_types
-from chaos.nemesis import selftest as test
 from chaos.nemesis.availability import listed, missing
 from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
@@ -25,9 +26,9 @@ from chaos.nemesis.lockout import refuse_if_locked
 from chaos.nemesis.one_fault import by_hand, one_action_playbook, options_in
 from chaos.planning.guard import BeyondBudget
 from chaos.playbook import Playbook
-from chaos.systems.dynamo.ad_hoc import inject_on_cluster
-from cluster.documents.problems import suggest
-from cluster.documents.units import format_duration
+from cluster.gameday import selftest as test
+from cluster.gameday.ad_hoc import inject_on_cluster
+from cluster.gameday.commands.ownership import attach_to_change
 from cluster.runtime import ON_MACHINES, attach, choose, list_clusters, remote_kinds
 from cluster.runtime.base import Cluster, NoSuchCluster
 from cluster.runtime.embedded import EmbeddedCluster, ServerRefused

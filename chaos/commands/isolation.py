@@ -11,7 +11,8 @@ import typer
 
 from blackstart.errors import ExitCode, InputError
 from chaos.commands.check import show_finding
-from chaos.commands.ownership import AsJson, at_terminal
+from chaos.commands.options import AsJson
+from chaos.commands.terminal import at_terminal
 from loadgen.sql.database import database_at
 from loadgen.sql.rounds import Transaction, run_rounds, scratch_table
 from reports.checkers.workloads.model import Model

@@ -8,14 +8,15 @@ from typing import Annotated
 import typer
 
 from blackstart.errors import Deviation, InputError
-from chaos.commands.cluster import remote
+from chaos.commands import remote
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
 from chaos.commands.show import show_plan
 from chaos.commands.terminal import console
+from chaos.machines.agent.host import is_root
+from chaos.machines.docker import engine
 from chaos.nemesis.availability import refuse_on_host
 from chaos.planning.prepare import Prepared
-from cluster.runtime import choose, engine
-from cluster.runtime.host import is_root
+from cluster.runtime import choose
 
 app = typer.Typer(add_completion=False)
 

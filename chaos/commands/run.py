@@ -13,24 +13,24 @@ import typer
 from rich.console import Console
 from rich.markup import escape
 
+from blackstart._shared.documents.source import read_text
 from blackstart.errors import ExitCode, InputError
-from chaos.commands.cluster import remote
+from chaos.commands import remote
 from chaos.commands.live import Display
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
-from chaos.commands.ownership import ForceOption
-from chaos.commands.plants import for_exploring, for_game_days
+from chaos.commands.options import ForceOption
 from chaos.commands.show import show_plan, show_verdict
 from chaos.commands.terminal import console, results
 from chaos.commands.watching.receivers import Receivers
 from chaos.engine.game import GameDay, Listener
 from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
-from chaos.explore.scenario import Scenario, to_yaml
 from chaos.nemesis.availability import refuse_on_machines
-from chaos.planning.playable import refuse_unplayable
 from chaos.planning.prepare import ExternalTarget, Prepared
-from cluster.documents.source import read_text
+from cluster.gameday.commands.plants import for_exploring, for_game_days
+from cluster.gameday.explore.scenario import Scenario, to_yaml
+from cluster.gameday.planning.playable import refuse_unplayable
 from cluster.runtime import attach, choose, why_embedded
 from reports.rundir import Verdict
 
@@ -139,23 +139,23 @@ def game_on(prepared: Prepared, options: RunOptions, stop: StopRequest, display:
 
         return GameDay(prepared, options, stop, tell, ExternalSystem(prepared, stop))
     if options.cluster is not None:
-        from chaos.systems.dynamo.running import RunningCluster
+        from cluster.gameday.running import RunningCluster
 
         running = RunningCluster(prepared, options, stop, display.progress, attach(options.cluster))
         return GameDay(prepared, options, stop, tell, running)
     if options.runtime == "simulated":
-        from chaos.systems.dynamo.simulated.day import SimulatedDay
+        from cluster.gameday.simulated.day import SimulatedDay
 
         simulated = SimulatedDay(prepared, options, stop, tell)
         display.simulated = simulated.clock.now
         return simulated
     if options.runtime == "embedded" or (options.runtime is None and not prepared.topology.engines and only_embedded()):
-        from chaos.systems.dynamo.simulated.day import SimulatedDay
-        from chaos.systems.dynamo.simulated.embedded import EmbeddedSystem
+        from cluster.gameday.simulated.day import SimulatedDay
+        from cluster.gameday.simulated.embedded import EmbeddedSystem
 
         refuse_unplayable(prepared.plan.actions, "embedded")
         return SimulatedDay(prepared, options, stop, tell, EmbeddedSystem)
-    from chaos.systems.dynamo.deployed import ClusterSystem
+    from cluster.gameday.deployed import ClusterSystem
 
     refuse_on_machines(prepared.plan.actions, here=not (prepared.topology.engines or options.flags))
     return GameDay(prepared, options, stop, tell, ClusterSystem(prepared, options, stop, display.progress))
@@ -175,7 +175,7 @@ def scenario_of(name: str) -> tuple[Path, Scenario] | None:
     path = Path(name)
     if not path.is_file() or "\nexplore:" not in f"\n{(text := read_text(path))}":
         return None
-    from chaos.explore.recorded import scenario_in
+    from cluster.gameday.explore.recorded import scenario_in
 
     scenario = scenario_in(text, name)
     return None if scenario is None else (path, scenario)
@@ -192,7 +192,7 @@ def run_scenario(
     as_json: bool,
 ) -> int:
     """Run a scenario from ``explore`` in the simulator; return the exit code."""
-    from chaos.explore.recorded import play_recorded, with_options
+    from cluster.gameday.explore.recorded import play_recorded, with_options
 
     path, scenario = found
     if runtime not in (None, "simulated"):

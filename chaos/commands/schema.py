@@ -9,6 +9,7 @@ from typing import Annotated, Any
 
 import typer
 
+from blackstart._shared.documents.check import DocumentKind
 from canaries.notify import file as notify_file
 from canaries.rules import file as rules_file
 from canaries.watch import file as watch_file
@@ -18,7 +19,6 @@ from chaos.playbook.load import KIND
 from chaos.playbook.reference import notify_tables, rules_tables, table_of, tables, topology_tables, watch_tables
 from chaos.systems.external import file as target_file
 from cluster import topology
-from cluster.documents.check import DocumentKind
 
 app = typer.Typer(add_completion=False)
 

@@ -8,12 +8,12 @@ from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
+from blackstart._shared.documents.units import format_duration
 from chaos.commands.terminal import results
 from chaos.planning.planned import Planned
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition
-from cluster.documents.units import format_duration
 from reports.phrases import counted
 from reports.rundir import Verdict
 from reports.rundir.records import Promises

@@ -16,13 +16,14 @@ import typer
 
 from blackstart.errors import InputError, PlatformError
 from chaos.commands.fault import heal_everything
-from chaos.commands.ownership import AsJson
+from chaos.commands.options import AsJson
 from chaos.commands.terminal import console, results
-from chaos.machines import record, registry
+from chaos.machines import claims, record, registry, state_dir
+from chaos.machines.errors import RuntimeFailed
 from chaos.nemesis import lockout, reaper
 from chaos.nemesis.healing import heal_entry
 from chaos.nemesis.journal import Journal, JournalEntry, read_entry
-from cluster.runtime import RuntimeFailed, attach, claims, state
+from cluster.runtime import attach, state
 
 app = typer.Typer(add_completion=False)
 AT_ONCE = 16
@@ -83,7 +84,9 @@ def tell(done: list[Lifted], *, unlock: bool, as_json: bool) -> None:
 
 
 def own_directories() -> list[Path]:
-    return [state.clusters() / it for it in state.known_ids()] + [record.home() / it for it in record.known_ids()]
+    return [state_dir.clusters() / it for it in state_dir.known_ids()] + [
+        record.home() / it for it in record.known_ids()
+    ]
 
 
 def lift(directory: Path) -> list[Lifted]:
@@ -116,8 +119,8 @@ def other_homes(proc: Path = Path("/proc")) -> list[Path]:
         with contextlib.suppress(OSError, IndexError):
             if set(reaper.PROGRAMS) & set((process / "cmdline").read_text(errors="replace").split("\0")):
                 found.add((process / "fd" / "1").readlink().parents[2])
-    there = [home for home in found if home.name == state.home().name and os.path.isdir(home)]
-    return sorted(home for home in there if home.resolve() != state.home().resolve())
+    there = [home for home in found if home.name == state_dir.home().name and os.path.isdir(home)]
+    return sorted(home for home in there if home.resolve() != state_dir.home().resolve())
 
 
 def refuse_redirectable(home: Path, uid: int) -> None:

@@ -66,3 +66,8 @@ class Unpadded:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._file, name)
+
+
+def at_terminal() -> bool:
+    """Whether the user can be prompted."""
+    return sys.stdin.isatty() and sys.stderr.isatty()

@@ -33,8 +33,8 @@ from chaos.engine.system import (
     unhealthy,
 )
 from chaos.nemesis.lockout import LockedOut, why_locked
-from chaos.planning.playable import ONE_PROCESS
 from chaos.planning.prepare import Prepared
+from cluster.gameday.planning.playable import ONE_PROCESS
 from reports.conclude import conclude
 from reports.rundir import RunDir, Verdict, played
 from reports.rundir.history import file_sizes

@@ -7,8 +7,8 @@ from datetime import datetime, time, timedelta, tzinfo
 from typing import NamedTuple
 from zoneinfo import ZoneInfo
 
+from blackstart._shared.documents.units import format_duration
 from blackstart.errors import InputError
-from cluster.documents.units import format_duration
 
 DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 _DAYS = rf"(?:{'|'.join(DAYS)})(?:-(?:{'|'.join(DAYS)}))?"

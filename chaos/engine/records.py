@@ -11,12 +11,12 @@ from typing import Any
 
 import yaml
 
+from blackstart._shared.documents.units import format_duration
+from blackstart._shared.documents.variables import escape
 from chaos.engine.system import About, RunOptions
 from chaos.faults.registry import faults as all_faults
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.load import PLAYBOOKS
-from cluster.documents.units import format_duration
-from cluster.documents.variables import escape
 from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -1,6 +1,6 @@
 """What a game day needs besides :class:`blackstart.System`: a clock, load, an observer and a way to inject faults.
 
-:mod:`chaos.systems.external` provides these for any plug-in or target file, and :mod:`chaos.systems.dynamo` for
+:mod:`chaos.systems.external` provides these for any plug-in or target file, and :mod:`cluster.gameday` for
 Blackstart's own database. The engine does not know whether nodes are containers, processes or coroutines.
 """
 

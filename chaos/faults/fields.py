@@ -7,7 +7,7 @@ from typing import Annotated, Any
 
 from pydantic import BeforeValidator, Field, WithJsonSchema
 
-from cluster.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
+from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 
 DURATION_MAX_S = 7 * 86_400.0
 

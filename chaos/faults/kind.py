@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from blackstart.change import Effect, Step
 from blackstart.fault import FaultDescription, OptionsT
+from chaos.machines.agent.host import Host
 from chaos.machines.linux import Victim
 from chaos.machines.mechanism import Mechanism
-from cluster.runtime.host import Host
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

@@ -15,9 +15,9 @@ from blackstart.machine import Machine
 from blackstart.nodes import NodeRef, Pair, select
 from chaos.faults.kind import Kind
 from chaos.faults.network.links import LinkFault
+from chaos.machines.agent.host import HostError
 from chaos.machines.linux import Linux, Victim, carry_out, for_each
-from chaos.machines.simulated import SimulatedMachine, endpoints
-from cluster.runtime.host import HostError
+from cluster.gameday.machines.simulated import SimulatedMachine, endpoints
 
 
 class _Target(NamedTuple):

@@ -18,7 +18,7 @@ from blackstart.plugins import plug_ins
 from chaos.faults.kind import Kind
 from chaos.faults.per_node import per_node
 
-PACKAGES = ("chaos.faults.node", "chaos.faults.network", "chaos.kubernetes.faults", "chaos.systems.dynamo.faults")
+PACKAGES = ("chaos.faults.node", "chaos.faults.network", "chaos.kubernetes.faults", "cluster.gameday.faults")
 
 AnyFault = Fault[Any, Any]
 

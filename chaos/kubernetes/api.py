@@ -14,7 +14,7 @@ from urllib.parse import urlencode
 from chaos.kubernetes.credentials import CredentialsError, Headers
 from chaos.kubernetes.kubeconfig import Context
 from chaos.kubernetes.settings import Kubernetes
-from cluster.runtime.base import RuntimeFailed
+from chaos.machines.errors import RuntimeFailed
 
 Json = dict[str, Any]
 TIMEOUT_S = 15.0

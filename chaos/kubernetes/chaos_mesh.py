@@ -11,8 +11,8 @@ from typing import Any
 
 import msgspec
 
+from blackstart._shared.documents.units import parse_duration
 from chaos.kubernetes.api import Json
-from cluster.documents.units import parse_duration
 
 MODES = {"one": "one", "all": "all", "fixed": "count({})", "fixed-percent": "percent({})"}
 DIRECTIONS = {"to": "outbound", "from": "inbound", "both": "both"}

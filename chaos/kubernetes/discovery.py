@@ -10,6 +10,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from blackstart._shared.documents.problems import suggest
 from blackstart.errors import InputError
 from blackstart.machine import MachineNode
 from chaos.kubernetes import permissions
@@ -20,7 +21,6 @@ from chaos.kubernetes.site import Site
 from chaos.machines.record import TargetRecord
 from chaos.playbook.questions import ADDRESS
 from chaos.systems.external.file import NO_DATA, NODES_MAX, TargetFile, TargetNode
-from cluster.documents.problems import suggest
 
 STORAGE = {"persistentVolumeClaim", "ephemeral", "hostPath", "emptyDir", "nfs", "iscsi"}
 """A pod without any of these volumes keeps no data."""

@@ -6,13 +6,13 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
+from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
 from chaos.kubernetes import permissions
 from chaos.kubernetes.api import Api, pinned
 from chaos.kubernetes.discovery import discover
 from chaos.kubernetes.settings import Kubernetes, from_flags
 from chaos.systems.external import file
-from cluster.documents.variables import Variables
 
 
 def subject(flags: Mapping[str, str]) -> tuple[Kubernetes, permissions.Rules]:

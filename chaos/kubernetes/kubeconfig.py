@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from blackstart._shared.documents.problems import suggest
 from blackstart.errors import InputError
 from chaos.kubernetes.credentials import (
     IMPERSONATION,
@@ -17,7 +18,6 @@ from chaos.kubernetes.credentials import (
     impersonation,
     token_of,
 )
-from cluster.documents.problems import suggest
 
 MISSING_FILE = "File does not exist"
 """The only error of the official client that is safe to show. Others quote the user's whole entry, with its token."""

@@ -28,10 +28,11 @@ from chaos.kubernetes.on_agents import OnAgents, Sides
 from chaos.kubernetes.pods import OWNER, Pod, selects
 from chaos.kubernetes.settings import Kubernetes
 from chaos.kubernetes.site import NoAgent, Site
+from chaos.machines.agent.host import HostError
+from chaos.machines.agent.processes import Process
+from chaos.machines.errors import RuntimeFailed
 from chaos.machines.linux import Victim, for_each
-from cluster.runtime.base import Process, RuntimeFailed
-from cluster.runtime.host import HostError
-from cluster.runtime.state import write_private
+from chaos.machines.state_dir import write_private
 
 LOG_LINES = 2000
 RETURN_S = 90.0

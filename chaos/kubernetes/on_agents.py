@@ -24,9 +24,9 @@ from chaos.kubernetes.pods import Pod
 from chaos.kubernetes.site import REMOVED, Site
 from chaos.kubernetes.workers import Worker
 from chaos.machines import nft
+from chaos.machines.agent.host import HostError
 from chaos.machines.linux import CLOSED_PORT, MARK, Victim, for_each
 from chaos.machines.remote import DROP, Remote, unsynced_lost
-from cluster.runtime.host import HostError
 
 CUT_RULES: dict[CutMode, list[str]] = {
     "drop": [DROP],

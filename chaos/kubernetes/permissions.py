@@ -7,13 +7,13 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import NamedTuple
 
+from blackstart._shared.documents.problems import suggest
 from blackstart.errors import InputError
 from chaos.kubernetes import manifests
 from chaos.kubernetes.api import GROUPS, Api, ApiError, Json, path_of
 from chaos.kubernetes.manifests import ACCOUNT, manifest
 from chaos.kubernetes.settings import Kubernetes
 from chaos.machines.linux import for_each
-from cluster.documents.problems import suggest
 
 RBAC = "rbac.authorization.k8s.io"
 Rules = dict[str, str]

@@ -14,7 +14,8 @@ from chaos.kubernetes.api import Api, ApiError, Json, path_of
 from chaos.kubernetes.pods import HOSTNAME, OWNER, ROLE, ZONE, Pod, PodWatch
 from chaos.kubernetes.settings import Kubernetes
 from chaos.kubernetes.workers import PodProgram, Worker, WorkerSession
-from cluster.runtime.base import Process, RuntimeFailed, RuntimeUnusable
+from chaos.machines.agent.processes import Process
+from chaos.machines.errors import RuntimeFailed, RuntimeUnusable
 
 START_S = 180.0
 """The first pod on a node waits for the image."""

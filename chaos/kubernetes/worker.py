@@ -1,7 +1,7 @@
 """The program of the pods that Blackstart starts: operations on a Unix socket, which ``exec`` relays.
 
 It is the pod's main process, not the command of that ``exec``, which a container runtime may kill with its connection.
-The protocol and the leases are those of :mod:`cluster.runtime.victimops.agent`.
+The protocol and the leases are those of :mod:`chaos.machines.agent.targetops.agent`.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
-from cluster.runtime.hostops import CGROUPS, OPS, OpFailed, answer, boot_clock, op, start_time
-from cluster.runtime.swarm import outpost  # noqa: F401 (its operations mirror files and read the clock)
-from cluster.runtime.victimops import agent
-from cluster.runtime.victimops.disks import mounts, own_disk, write_and_sync
-from cluster.runtime.victimops.inside import Process, alive, enter, pids, wait_until
-from cluster.runtime.victimops.limits import groups_of
-from cluster.runtime.victimops.programs import apart
-from cluster.runtime.victimops.services import take_file
-from cluster.web.client import exchange
+from blackstart._shared.web.client import exchange
+from chaos.machines.agent import outpost  # noqa: F401 (its operations mirror files and read the clock)
+from chaos.machines.agent.hostops import CGROUPS, OPS, OpFailed, answer, boot_clock, op, start_time
+from chaos.machines.agent.targetops import agent
+from chaos.machines.agent.targetops.disks import mounts, own_disk, write_and_sync
+from chaos.machines.agent.targetops.inside import Process, alive, enter, pids, wait_until
+from chaos.machines.agent.targetops.limits import groups_of
+from chaos.machines.agent.targetops.programs import apart
+from chaos.machines.agent.targetops.services import take_file
 
 SOCKET = "/run/worker.sock"
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")

@@ -15,10 +15,10 @@ from chaos.kubernetes import streams
 from chaos.kubernetes.api import Api
 from chaos.kubernetes.pods import Pod
 from chaos.kubernetes.worker import SOCKET
+from chaos.machines.agent.host import HostError
+from chaos.machines.agent.mirror import PAUSE_S, ClientFiles, offset_of
+from chaos.machines.errors import RuntimeUnusable
 from chaos.machines.session import AgentHost, AgentSession
-from cluster.runtime.base import RuntimeUnusable
-from cluster.runtime.host import HostError
-from cluster.runtime.swarm.mirror import PAUSE_S, ClientFiles, offset_of
 
 HEARTBEAT_S, SILENCE_S = 5.0, 15.0
 LOST = 255

@@ -21,8 +21,8 @@ from blackstart.change import Change, Effect, Lease, Step, step
 from blackstart.errors import FaultRefused, PlatformError
 from blackstart.nodes import Pair
 from chaos.machines import nft
+from chaos.machines.agent.host import Host, HostError
 from chaos.machines.linux import MARK, PROBE_TIMEOUT_S, Linux, for_each
-from cluster.runtime.host import Host, HostError
 from reports.phrases import counted, every
 
 DEATH_TIMEOUT_S = 10.0

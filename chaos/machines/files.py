@@ -6,7 +6,7 @@ import base64
 from collections.abc import Mapping
 
 from blackstart.capabilities import READ_BYTES_MAX
-from cluster.runtime.host import Host, HostError
+from chaos.machines.agent.host import Host, HostError
 
 BLOCK_BYTES = 4096
 

@@ -1,4 +1,4 @@
-"""The base of Linux machines, which have a privileged agent on each host (:mod:`cluster.runtime.hostops`)."""
+"""The base of Linux machines, which have a privileged agent on each host (:mod:`chaos.machines.agent.hostops`)."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from blackstart.capabilities import Damage, Disk, Kill, Network, Power
 from blackstart.change import Change, Lease, Step
 from blackstart.errors import FaultRefused, TargetChanged
 from chaos.machines import files
-from cluster.runtime.base import Process
-from cluster.runtime.host import Host, HostError
+from chaos.machines.agent.host import Host, HostError
+from chaos.machines.agent.processes import Process
 
 THREADS = 8
 DYING_S = 2.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from cluster.runtime.host import Host
+from chaos.machines.agent.host import Host
 
 
 class Mechanism(NamedTuple):

@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 
 from blackstart.machine import MachineNode
-from cluster.runtime import state
+from chaos.machines import state_dir
 
 KIND = "targets"
 RECORD = "targets.json"
@@ -47,24 +47,27 @@ class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
     def save(self) -> None:
         """Write the record durably to its state directory."""
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-        state.write_private(self.directory / RECORD, msgspec.json.encode(self))
+        state_dir.write_private(self.directory / RECORD, msgspec.json.encode(self))
 
 
 def home() -> Path:
     """The directory of target files' records, separate from clusters so that cluster teardown never finds them."""
-    return state.home() / KIND
+    return state_dir.home() / KIND
 
 
 def known_ids() -> list[str]:
     """The ids of this user's stored records of target files."""
     try:
-        return sorted(name for name in os.listdir(home()) if state.is_id(name) and (home() / name / RECORD).exists())
+        return sorted(
+            name for name in os.listdir(home()) if state_dir.is_id(name) and (home() / name / RECORD).exists()
+        )
     except OSError:
         return []
 
 
 def load(record_id: str) -> TargetRecord | None:
-    """Read a target file's record; None if absent. Raises :class:`~cluster.runtime.state.StateError` if unreadable."""
+    """Read a target file's record; None if absent. Raises :class:`~chaos.machines.state_dir.StateError` if
+    unreadable."""
     if record_id not in known_ids():
         return None
     path = home() / record_id / RECORD
@@ -73,7 +76,7 @@ def load(record_id: str) -> TargetRecord | None:
     except FileNotFoundError:
         return None
     except (OSError, msgspec.DecodeError) as error:
-        raise state.StateError(f"{path} cannot be read: {error}") from error
+        raise state_dir.StateError(f"{path} cannot be read: {error}") from error
 
 
 def remove(record_id: str) -> None:

@@ -9,15 +9,15 @@ from functools import cache
 from blackstart.machine import Machine
 from blackstart.plugins import choose, plug_ins
 from chaos.machines import record as records
-from chaos.machines.cluster import Deployed
 from cluster import runtime
+from cluster.gameday.machines.cluster import Deployed
 
 # By name, because importing docker or paramiko takes a second.
 BUILT_IN = {
-    "cluster": "chaos.machines.cluster:ClusterMachine",
-    "engines": "chaos.machines.swarm:SwarmMachine",
-    "kubernetes": "chaos.kubernetes.database.machine:DatabasePods",
-    "simulator": "chaos.machines.simulated:SimulatedMachine",
+    "cluster": "cluster.gameday.machines.cluster:ClusterMachine",
+    "engines": "cluster.gameday.machines.swarm:SwarmMachine",
+    "kubernetes": "cluster.gameday.kubernetes.machine:DatabasePods",
+    "simulator": "cluster.gameday.machines.simulated:SimulatedMachine",
     "containers": "chaos.machines.docker.machine:DockerMachine",
     "hosts": "chaos.machines.ssh.machine:SshMachine",
     "pods": "chaos.kubernetes.machine:Pods",

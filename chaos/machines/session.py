@@ -1,4 +1,4 @@
-"""Calls to an agent on another host (:mod:`cluster.runtime.victimops.agent`), over any connection."""
+"""Calls to an agent on another host (:mod:`chaos.machines.agent.targetops.agent`), over any connection."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from typing import Any, ClassVar, Generic, TypeVar
 
-from cluster.runtime.base import RuntimeFailed
-from cluster.runtime.host import ANSWER_TIMEOUT_S, HostError
+from chaos.machines.agent.host import ANSWER_TIMEOUT_S, HostError
+from chaos.machines.errors import RuntimeFailed
 
 
 class AgentSession(ABC):

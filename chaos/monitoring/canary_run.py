@@ -24,9 +24,9 @@ from canaries.alarms import ZONE
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
 from canaries.series import copy_database
+from chaos.machines.state_dir import clusters
 from chaos.nemesis.journal import host_boot_id
-from chaos.systems.dynamo.releases.watchers import announce
-from cluster.runtime.state import clusters
+from cluster.gameday.releases.watchers import announce
 from loadgen.fleet import Credentials, Launcher
 from reports.rundir import EventLog, Plan, Probe, RunDir, read_events
 from reports.rundir.clock import boot_s

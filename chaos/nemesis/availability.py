@@ -15,11 +15,11 @@ from blackstart.capabilities import Network, Power
 from blackstart.errors import InputError
 from chaos.faults.per_node import PerNode
 from chaos.faults.registry import AnyFault, faults
+from chaos.machines.agent.host import DirectHost, Host
+from chaos.machines.agent.processes import freezer_root
 from chaos.nemesis.healing import occupied_by
 from chaos.planning.planned import Planned
 from chaos.playbook.actions import SERIES
-from cluster.runtime.host import DirectHost, Host
-from cluster.runtime.processes import freezer_root
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
 

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from blackstart.errors import PlatformError
-from cluster.runtime.state import write_private
+from chaos.machines.state_dir import write_private
 
 DIRECTORY = "journal"
 

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from blackstart.errors import InputError
-from cluster.runtime import claims, state
+from chaos.machines import claims, state_dir
 
 EVERYONE = Path("/run/blackstart.stopped")
 """The lock for all users. Only root can create it; a reboot removes it."""
@@ -22,7 +22,7 @@ class LockedOut(InputError):
 
 
 def lock_file(*, everyone: bool) -> Path:
-    return EVERYONE if everyone else state.home() / "stopped"
+    return EVERYONE if everyone else state_dir.home() / "stopped"
 
 
 def lock(reason: str, *, everyone: bool) -> None:

@@ -22,12 +22,12 @@ from blackstart.fault import Spec
 from blackstart.machine import Machine
 from blackstart.nodes import NOTHING, Disturbance
 from chaos.faults.registry import AnyFault, faults
-from chaos.machines.simulated import SimulatedMachine
 from chaos.nemesis import reaper
 from chaos.nemesis.healing import heal_entry, holders
 from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
 from chaos.nemesis.lockout import LockedOut, refuse_if_locked, why_locked
 from chaos.planning.guard import BeyondBudget
+from cluster.gameday.machines.simulated import SimulatedMachine
 from reports.rundir.clock import boot_s
 
 DAY_S = 86_400.0

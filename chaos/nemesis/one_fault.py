@@ -9,15 +9,15 @@ from typing import Any
 
 from pydantic import ValidationError
 
+from blackstart._shared.documents.problems import DocumentError, suggest
+from blackstart._shared.documents.schema import Schema
+from blackstart._shared.documents.tree import Document, read_tree
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, NodeRef, select
 from chaos.faults.registry import faults
 from chaos.playbook import Playbook
 from chaos.playbook.actions import SERIES
 from chaos.playbook.load import KIND
-from cluster.documents.problems import DocumentError, suggest
-from cluster.documents.schema import Schema
-from cluster.documents.tree import Document, read_tree
 
 API_FAULT = "api-fault"
 WHO = "who"

@@ -17,12 +17,12 @@ from contextlib import closing
 from pathlib import Path
 
 from blackstart.machine import Machine
+from chaos.machines import claims, state_dir
+from chaos.machines.agent.processes import start_time
 from chaos.machines.bridge import Bridged
 from chaos.machines.registry import attach, release
 from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
-from cluster.runtime import claims, state
-from cluster.runtime.processes import start_time
 from reports.rundir.clock import boot_s
 
 POLL_S = 0.5
@@ -96,7 +96,7 @@ def watch(cluster_id: str, controller: tuple[int, int]) -> None:
 def forget_targets(machine: Machine) -> None:
     """Delete the record of a target file's nodes, unless it is in use or a fault is active."""
     if machine.external and machine.state_dir is not None:
-        with state.lock():
+        with state_dir.lock():
             if not claims.uses(machine.state_dir) and not Journal(machine.state_dir).entries():
                 release(machine)
 

@@ -10,10 +10,9 @@ import random
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from blackstart._shared.documents.units import format_duration
 from blackstart.errors import InputError
 from blackstart.nodes import ALL, CLIENT, NOTHING, Disturbance, GroupView, Hurt, NodeRef, Pair
-from chaos.machines.database import Database
-from chaos.planning import growth
 from chaos.planning.planned import Planned
 from chaos.planning.targets import needs_live_cluster, resolve
 from chaos.playbook.actions import (
@@ -26,7 +25,8 @@ from chaos.playbook.actions import (
     SurgeAction,
 )
 from chaos.playbook.model import TABLE, Playbook, method_end
-from cluster.documents.units import format_duration
+from cluster.gameday.machines.database import Database
+from cluster.gameday.planning import growth
 
 
 class RunPlan(NamedTuple):

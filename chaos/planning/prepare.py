@@ -9,25 +9,25 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from blackstart._shared.documents.source import name_of
+from blackstart._shared.documents.units import format_duration
+from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, NOTHING, NodeRef
 from blackstart.plugins import choose
 from chaos.planning.guard import assess, enforce, over_budget
 from chaos.planning.plan import RunPlan, disturbance, make_plan, patience_of, to_guard
 from chaos.planning.planned import Planned
-from chaos.planning.regions import check_regions
 from chaos.planning.series import unroll
 from chaos.planning.targets import in_regions
-from chaos.planning.unmet import unmet
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook, load
 from chaos.playbook.probes import outcomes
 from cluster import serving
 from cluster import topology as topologies
 from cluster.core.placement import REPLICAS
-from cluster.documents.source import name_of
-from cluster.documents.units import format_duration
-from cluster.documents.variables import Variables, settings
+from cluster.gameday.planning.regions import check_regions
+from cluster.gameday.planning.unmet import unmet
 from cluster.topology import Topology
 from reports.checkers.plug_ins import installed
 from reports.rundir.records import Promises

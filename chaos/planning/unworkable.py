@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from blackstart._shared.documents.units import format_duration
 from canaries.alarms import rules_for
 from canaries.plan import STEPS
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from chaos.planning.plan import RunPlan, patience_of
 from chaos.playbook.model import Expect, Playbook
 from chaos.playbook.probes import outcomes
-from cluster.documents.units import format_duration
 from loadgen.profiles import profile_named
 from reports.metrics import WITHOUT_RECOVERY
 from reports.rundir.history import CHANGES

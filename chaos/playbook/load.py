@@ -4,6 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from blackstart._shared.documents import source
+from blackstart._shared.documents.check import DocumentKind
+from blackstart._shared.documents.problems import DocumentError, in_order, suggest
+from blackstart._shared.documents.tree import Document
+from blackstart._shared.documents.units import format_duration
+from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
 from chaos.errors import FileProblems
 from chaos.playbook.actions import (
@@ -13,14 +19,8 @@ from chaos.playbook.actions import (
 )
 from chaos.playbook.deploy import mistakes
 from chaos.playbook.model import Playbook, method_end, parse_mode
-from chaos.playbook.places import misplaced
 from chaos.playbook.surges import surge_problems
-from cluster.documents import source
-from cluster.documents.check import DocumentKind
-from cluster.documents.problems import DocumentError, in_order, suggest
-from cluster.documents.tree import Document
-from cluster.documents.units import format_duration
-from cluster.documents.variables import Variables
+from cluster.gameday.planning.places import misplaced
 
 PLAYBOOKS = Path(__file__).resolve().parents[2] / "playbooks"
 HINT = "'blackstart schema --fields' lists every field, 'blackstart schema --example' prints a playbook."

@@ -6,13 +6,8 @@ import json
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from canaries.notify.file import KIND as NOTIFY
-from canaries.rules.file import KIND as RULES
-from canaries.rules.values import SHARE_PATTERN
-from canaries.watch.file import KIND as WATCH
-from chaos.playbook.load import KIND
-from cluster.documents.schema import Schema, Shape
-from cluster.documents.units import (
+from blackstart._shared.documents.schema import Schema, Shape
+from blackstart._shared.documents.units import (
     DURATION_PATTERN,
     DURATION_TEXT,
     SIZE_PATTERN,
@@ -20,6 +15,11 @@ from cluster.documents.units import (
     format_duration,
     format_size,
 )
+from canaries.notify.file import KIND as NOTIFY
+from canaries.rules.file import KIND as RULES
+from canaries.rules.values import SHARE_PATTERN
+from canaries.watch.file import KIND as WATCH
+from chaos.playbook.load import KIND
 from cluster.topology import KIND as TOPOLOGY
 
 _PLAIN = {

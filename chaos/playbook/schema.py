@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from blackstart._shared.documents.check import DocumentKind
 from chaos.playbook.load import KIND
-from cluster.documents.check import DocumentKind
 
 VARIABLE = {"type": "string", "pattern": r"\$\{[A-Za-z_]", "description": "a value from outside: ${NAME:-default}"}
 _WORDS = ("title", "description", "default")

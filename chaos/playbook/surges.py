@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from blackstart._shared.documents.problems import suggest
+from blackstart._shared.documents.tree import Document
 from chaos.playbook.actions import SurgeAction
 from chaos.playbook.model import LoadSpec, Playbook, method_end
-from cluster.documents.problems import suggest
-from cluster.documents.tree import Document
 from loadgen.profiles import PROFILES
 from loadgen.surges import EVERYWHERE, Surge, is_within
 

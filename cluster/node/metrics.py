@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from cluster.wire.prometheus import CONTENT_TYPE, MetricFamily, MetricSample, exposition
+from blackstart._shared.prometheus import CONTENT_TYPE, MetricFamily, MetricSample, exposition
 
 if TYPE_CHECKING:
     from cluster.node.edge import Edge, EdgeConnection

@@ -14,13 +14,13 @@ import time
 from pathlib import Path
 from typing import Any
 
+from blackstart._shared.open_files import raise_open_files_limit
 from cluster.core.partition.budget import PAGE_SHARE
 from cluster.node.config import NodeConfig, load
 from cluster.node.metrics import NodeMetrics
 from cluster.node.pace import until_next_turn
 from cluster.node.process import Node
 from cluster.real.memory import MemoryWatch, keep_heap_small
-from cluster.real.open_files import raise_open_files_limit
 from cluster.real.scheduling import BatchScheduling
 from cluster.real.world import RealWorld
 

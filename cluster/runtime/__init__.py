@@ -1,7 +1,7 @@
 """Running clusters on this machine: start one, look into it, break it, take it down.
 
 ``choose(None).up(topology)`` is all it takes. :mod:`cluster.runtime.base` says what a cluster, a node and a client are;
-:mod:`cluster.runtime.hostops` is the complete list of what is done with privilege.
+:mod:`chaos.machines.agent.hostops` is the complete list of what is done with privilege.
 """
 
 from __future__ import annotations
@@ -10,6 +10,9 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any
 
+from chaos.machines.agent.processes import Process
+from chaos.machines.docker.images.builder import Progress
+from chaos.machines.errors import RuntimeFailed, RuntimeUnusable
 from cluster.runtime.base import (
     HTTP_PORT,
     PEER_PORT,
@@ -18,12 +21,8 @@ from cluster.runtime.base import (
     DeployedNode,
     NodeFailed,
     NoSuchCluster,
-    Process,
-    Progress,
     RemoteRuntime,
     Runtime,
-    RuntimeFailed,
-    RuntimeUnusable,
 )
 from cluster.runtime.state import ClusterState, Disk
 from cluster.topology import Topology
@@ -143,21 +142,23 @@ def usable() -> list[Runtime]:
 
 def list_clusters() -> dict[str, str]:
     """Map the id of every cluster found on this machine to its runtime's name; ``unknown`` for a damaged record."""
+    from chaos.machines import state_dir
     from cluster.runtime import state
 
     found = {cluster_id: runtime.kind for runtime in usable() for cluster_id in runtime.list_clusters()}
-    recorded = {cluster_id: state.kind_of(cluster_id) or "unknown" for cluster_id in state.known_ids()}
+    recorded = {cluster_id: state.kind_of(cluster_id) or "unknown" for cluster_id in state_dir.known_ids()}
     return dict(sorted((recorded | found).items()))
 
 
 def attach(cluster_id: str) -> Cluster:
     """Attach to a cluster that another process started, in any runtime. Raises :class:`NoSuchCluster`."""
+    from chaos.machines import state_dir
     from cluster.runtime import state
 
-    record = state.load(cluster_id) if state.is_id(cluster_id) else None
+    record = state.load(cluster_id) if state_dir.is_id(cluster_id) else None
     if record is None:
-        known = ", ".join(state.known_ids()) or "none"
-        where = f"under {state.clusters()}; known there: {known}"
+        known = ", ".join(state_dir.known_ids()) or "none"
+        where = f"under {state_dir.clusters()}; known there: {known}"
         raise NoSuchCluster(f"there is no record of a cluster {cluster_id} {where}")
     return _home_of(record).attach(cluster_id)
 

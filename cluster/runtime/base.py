@@ -1,7 +1,7 @@
 """The interface of all runtimes: clusters of nodes that can be started, stopped, killed and inspected.
 
 The ``docker`` and ``local`` runtimes reduce to one notion of a node: a process id, a cgroup, a network namespace, an
-address and a data volume. :class:`~cluster.runtime.host.Host` does what needs privileges.
+address and a data volume. :class:`~chaos.machines.agent.host.Host` does what needs privileges.
 """
 
 from __future__ import annotations
@@ -15,14 +15,18 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
+from chaos.machines.agent import processes
+from chaos.machines.agent.processes import Process
+from chaos.machines.docker.images.builder import Progress
+from chaos.machines.errors import RuntimeFailed, tail
 from cluster.core.formats import NEWEST
-from cluster.runtime import processes, releases
+from cluster.runtime import releases
 from cluster.runtime.elsewhere import Trace
 from cluster.runtime.releases import Release
 from cluster.runtime.state import ClusterState, Disk, NodeRecord, add_nodes
 
 if TYPE_CHECKING:
-    from cluster.runtime.host import Host
+    from chaos.machines.agent.host import Host
     from cluster.topology import Topology
 
 PEER_PORT = 7000
@@ -36,30 +40,9 @@ NODE_PROGRAM = ("python", "-m", "cluster.node")
 MOUNT_OPTIONS = "noatime"
 """How a node's disk is mounted. Nodes say themselves when to sync."""
 
-NEEDS_LINUX = (
-    "game days on real nodes need Linux: its namespaces, loop devices and ext4; "
-    "here 'blackstart run az-power-off --runtime embedded' runs the same playbook with all nodes in one process"
-)
-"""What is said on macOS and elsewhere."""
-
-Progress = Callable[[str, int, int], None]
-"""``progress(what, done, total)``; called from any thread."""
-
-
-class RuntimeFailed(Exception):
-    """The runtime could not do what it was asked; the text says what to do about it."""
-
-    exit_code = 4
-
 
 class NetworkKept(RuntimeFailed):
     """Docker cannot remove a cluster's empty network because its endpoint count is wrong. All else was removed."""
-
-
-class RuntimeUnusable(RuntimeFailed):
-    """The runtime that was asked for by name cannot be used on this machine, or by this user."""
-
-    exit_code = 2
 
 
 class NoSuchCluster(RuntimeFailed):
@@ -70,18 +53,6 @@ class NoSuchCluster(RuntimeFailed):
 
 class NodeFailed(RuntimeFailed):
     """A node ended, or did not become ready in time; the text has the end of its stderr."""
-
-
-@dataclass(frozen=True, slots=True)
-class Process:
-    """A process that can be told from a later one with the same id: ``started`` is its start time in clock ticks."""
-
-    pid: int
-    started: int
-
-    def alive(self) -> bool:
-        """Whether this very process still exists and is no zombie."""
-        return processes.start_time(self.pid) == self.started
 
 
 @dataclass(frozen=True, slots=True)
@@ -515,15 +486,6 @@ def says_ready(path: Path, offset: int) -> bool:
             if b'"ready"' in line and json.loads(line).get("event") == "ready":
                 return True
     return False
-
-
-def tail(path: Path, lines: int = 15) -> str:
-    """The end of a text file, for an error message; says so where there is nothing."""
-    try:
-        text = path.read_bytes()[-8192:].decode(errors="replace").strip()
-    except OSError:
-        text = ""
-    return "\n".join(text.splitlines()[-lines:]) or f"(nothing in {path})"
 
 
 def _size(path: Path) -> int:

@@ -11,7 +11,7 @@ import os
 import re
 from urllib.parse import urlsplit
 
-from cluster.aws_profile import current_profile
+from blackstart._shared.aws.profile import current_profile
 from cluster.store.objects import directory_of
 from cluster.topology import ArchiveSpec
 
@@ -82,7 +82,7 @@ def _proxy(url: str, host: str) -> str:
 
 def region_of_bucket(url: str) -> str:
     """The region that S3 names for a bucket, even when it refuses or redirects the request; empty if it names none."""
-    from cluster.web.client import exchange
+    from blackstart._shared.web.client import exchange
 
     try:
         with exchange(url, timeout_s=ANSWER_S, method="HEAD", use_proxy=True) as response:

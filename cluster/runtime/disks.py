@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.runtime.host import Host
+from chaos.machines.agent.host import Host
 from cluster.runtime.state import ClusterState
 
 

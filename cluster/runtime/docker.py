@@ -21,8 +21,17 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from chaos.machines import state_dir
+from chaos.machines.agent import processes
+from chaos.machines.agent.host import HostError, is_root
+from chaos.machines.agent.processes import Process
+from chaos.machines.docker import engine, helper
+from chaos.machines.docker.engine import LABEL, OWNER, STOPPED_TIMEOUT_S, at_once, remove
+from chaos.machines.docker.images import native
+from chaos.machines.docker.images.builder import Images, Progress
+from chaos.machines.errors import RuntimeFailed, tail
 from cluster.core.formats import NEWEST
-from cluster.runtime import docker_network, engine, forwarder, helper, native, processes, releases, state
+from cluster.runtime import docker_network, forwarder, releases, state
 from cluster.runtime.base import (
     HTTP_PORT,
     MOUNT_OPTIONS,
@@ -34,17 +43,11 @@ from cluster.runtime.base import (
     NetworkKept,
     NodeFailed,
     NoSuchCluster,
-    Process,
-    Progress,
     Runtime,
-    RuntimeFailed,
-    tail,
 )
 from cluster.runtime.disks import make_disks
 from cluster.runtime.elsewhere import Trace, directory_in
-from cluster.runtime.engine import LABEL, OWNER, STOPPED_TIMEOUT_S, at_once, remove
-from cluster.runtime.host import HostError, is_root
-from cluster.runtime.image import Images
+from cluster.runtime.image import load_image, node_image
 from cluster.runtime.releases import Release
 from cluster.runtime.state import ClusterState, Disk
 from cluster.store.objects import directory_of
@@ -223,14 +226,14 @@ class DockerCluster(Cluster):
             remove(self.api.remove_container, container_of(self.id, name), force=True)
             remove(self.api.remove_volume, container_of(self.id, name), force=True)
         if record.images["node"].startswith("blackstart-"):  # an older release could not begin anew
-            record = replace(record, images=record.images | {"node": Images(self.api, progress).ensure("node")})
+            record = replace(record, images=record.images | {"node": Images(self.api, progress).ensure(node_image())})
         self.state = record = make_disks(record, self.host, owner=(os.getuid(), os.getgid()))
         self.nodes = {name: self._node(name) for name in record.nodes}
         at_once(self.create_node, names)
         return record
 
     def runnable(self, release: Release) -> Release:
-        image = release.image or Images(self.api).ensure("node")
+        image = release.image or Images(self.api).ensure(node_image())
         native.binds(self.api, image)  # takes seconds the first time: not while a node is down
         return Release(release.name, release.reads, release.code, image)
 
@@ -348,7 +351,7 @@ class DockerCluster(Cluster):
         paths = {str(path.resolve()) for path in mounts} | {str(self.state.events)}
         binds = {path: {"bind": path, "mode": "rw"} for path in sorted(paths)}
         binds |= native.binds(self.api, self.state.images["load"])
-        with state.lock():
+        with state_dir.lock():
             name, address = self._free_client(az, canary)
             output = log or self.state.events / f"{name}.log"
             environment = {**(env or {}), releases.DIVERSIONS: str(releases.diversions_of(self.state_dir))}
@@ -449,11 +452,11 @@ class DockerRuntime(Runtime):
         write_configs(record, format=NEWEST if self.release is None else self.release.reads)
         with ThreadPoolExecutor(4) as pool:
             if self._node_image is None:
-                wanted = {target: pool.submit(images.ensure, target) for target in ("node", "load")}
+                wanted = {image.base.name: pool.submit(images.ensure, image) for image in (node_image(), load_image())}
             else:
                 wanted = {"node": pool.submit(str, self._node_image)}
             network = pool.submit(docker_network.make, self.api, record)
-            host = helper.host_for(self.api, record.id, lambda: images.ensure("helper"))
+            host = helper.host_for(self.api, record.id, progress=progress)
             record = make_disks(record, host, owner=(os.getuid(), os.getgid()))
             network.result()
             record = replace(record, images={target: tag.result() for target, tag in wanted.items()})
@@ -490,14 +493,14 @@ class DockerRuntime(Runtime):
         return DockerCluster(record, self.api, self._host(cluster_id))
 
     def _host(self, cluster_id: str) -> Any:
-        return helper.host_for(self.api, cluster_id, lambda: Images(self.api).ensure("helper"))
+        return helper.host_for(self.api, cluster_id)
 
     def list_clusters(self) -> list[str]:
         label = {"label": [LABEL, f"{OWNER}={os.getuid()}"]}
         found = {c["Labels"][LABEL] for c in self.api.containers(all=True, filters=label)}
         found |= {n["Labels"][LABEL] for n in self.api.networks(filters=label)}
         found |= {v["Labels"][LABEL] for v in self.api.volumes(filters=label)["Volumes"] or []}
-        return sorted(found | {known for known in state.known_ids() if state.kind_of(known) == self.kind})
+        return sorted(found | {known for known in state_dir.known_ids() if state.kind_of(known) == self.kind})
 
     def trace_of(self, cluster_id: str) -> Trace:
         containers = self.api.containers(all=True, filters={"label": f"{LABEL}={cluster_id}"})
@@ -521,7 +524,7 @@ class DockerRuntime(Runtime):
         at_once(lambda c: remove(self.api.remove_container, c["Id"], force=True), nodes)
         volumes = self.api.volumes(filters=label)["Volumes"] or []
         at_once(lambda v: remove(self.api.remove_volume, v["Name"], force=True), volumes)
-        directory = state.clusters() / cluster_id
+        directory = state_dir.clusters() / cluster_id
         # Without a record the disks may be those of a local cluster, whose processes must end first: see local.py.
         ours = kind == self.kind or not is_root()
         disks = directory / "disks"

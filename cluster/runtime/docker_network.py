@@ -11,8 +11,9 @@ import contextlib
 from collections.abc import Iterable
 from typing import Any
 
-from cluster.runtime import engine
-from cluster.runtime.base import NetworkKept, RuntimeFailed
+from chaos.machines.docker import engine
+from chaos.machines.errors import RuntimeFailed
+from cluster.runtime.base import NetworkKept
 from cluster.runtime.state import ClusterState
 
 

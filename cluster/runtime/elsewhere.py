@@ -12,7 +12,9 @@ from typing import NamedTuple
 
 import msgspec
 
-from cluster.runtime import claims, processes, state
+from chaos.machines import claims, state_dir
+from chaos.machines.agent import processes
+from cluster.runtime import state
 
 
 class Trace(NamedTuple):
@@ -38,7 +40,7 @@ class Trace(NamedTuple):
 
 def directory_in(paths: Iterable[str], cluster_id: str) -> Path | None:
     """Extract a cluster's state directory from the first of ``paths`` that lies inside it."""
-    mark = f"/{state.clusters().name}/{cluster_id}/"
+    mark = f"/{state_dir.clusters().name}/{cluster_id}/"
     return next((Path(path[: path.index(mark) + len(mark)]) for path in paths if mark in path), None)
 
 

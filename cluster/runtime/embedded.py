@@ -20,20 +20,13 @@ from typing import Any, Final
 
 import msgspec
 
-from cluster.runtime import processes, state
-from cluster.runtime.base import (
-    READY_TIMEOUT_S,
-    ClientProgram,
-    Cluster,
-    NodeFailed,
-    NoSuchCluster,
-    Process,
-    Progress,
-    Runtime,
-    RuntimeFailed,
-    RuntimeUnusable,
-    tail,
-)
+from chaos.machines import state_dir
+from chaos.machines.agent import processes
+from chaos.machines.agent.processes import Process
+from chaos.machines.docker.images.builder import Progress
+from chaos.machines.errors import RuntimeFailed, RuntimeUnusable, tail
+from cluster.runtime import state
+from cluster.runtime.base import READY_TIMEOUT_S, ClientProgram, Cluster, NodeFailed, NoSuchCluster, Runtime
 from cluster.runtime.state import ClusterState
 from cluster.topology import Topology
 
@@ -86,7 +79,8 @@ class ServerRefused(RuntimeFailed):
 
 
 class NoHost:
-    """A :class:`cluster.runtime.host.Host` that rejects all operations: an embedded cluster has no host resources."""
+    """A :class:`chaos.machines.agent.host.Host` that rejects all operations: an embedded cluster has no host
+    resources."""
 
     def call(self, operation: str, /, **args: Any) -> Any:
         raise RuntimeFailed(f"an embedded cluster has no '{operation}': its machines are simulated")
@@ -146,7 +140,7 @@ class EmbeddedCluster(Cluster):
     def ask(self, method: str, path: str, body: Any = None) -> Any:
         """Send a request to the embedded cluster's admin API. Raises :class:`ServerRefused` with the server's message,
         or :class:`RuntimeFailed` if there is no response."""
-        from cluster.web.client import exchange  # which the process that serves never needs
+        from blackstart._shared.web.client import exchange  # which the process that serves never needs
 
         if self.ways is None:
             raise RuntimeFailed(f"cluster {self.id} does not serve yet")
@@ -266,7 +260,7 @@ class EmbeddedRuntime(Runtime):
     def list_clusters(self) -> list[str]:
         """List the ids of live embedded clusters, and delete the records of those whose process has died."""
         found = []
-        for known in state.known_ids():
+        for known in state_dir.known_ids():
             record = state.load(known) if state.kind_of(known) == self.kind else None
             if record is None:
                 continue

@@ -1,214 +1,83 @@
-"""The node, load and helper images: found by the hash of what is in them, built when that changed.
-
-A build needs a base with Python. ``python:3.11-slim-bookworm`` is used where it is present or can be pulled
-(``BLACKSTART_BASE`` names another); where it cannot, :mod:`cluster.runtime.local_base` makes one of this machine's own
-Python. Dependencies are layers of their own, so that a change of our code costs one copy.
-"""
+"""The images of nodes and of load drivers. Dependencies are layers of their own, so a change of code costs one copy."""
 
 from __future__ import annotations
 
-import contextlib
-import hashlib
-import io
 import json
-import os
-import tarfile
-import threading
-from collections.abc import Iterator
-from pathlib import Path
-from typing import Any
+from pathlib import Path, PurePosixPath
 
 import cluster
-from cluster.runtime import build_settings, local_base
-from cluster.runtime.base import Progress, RuntimeFailed
+from chaos.machines.docker.images.builder import Image
+from chaos.machines.docker.images.local_base import Base
 from cluster.runtime.requirements import requirements
 
-BASE = "python:3.11-slim-bookworm"
-"""With a Debian release: the helper's nft writes rules that the host's nft must be able to read."""
-KEEP = 4
-"""How many older images of a target stay, for other clones of the project on this machine."""
-
-PULL_FIRST_LINE_S = 20.0
 ROOT = Path(cluster.__file__).resolve().parents[1]
 RECIPE = Path(__file__).with_name("recipe") / "Dockerfile"
-LOCAL_RECIPE = RECIPE.with_name("local.Dockerfile")
+NODE_CODE = ("cluster/", "blackstart/__init__.py", "blackstart/_shared/")
 CONTROLLER_ONLY = (
+    "blackstart/_shared/documents",
+    "cluster/documents",  # of earlier releases
+    "cluster/gameday",
     "cluster/runtime",
     "cluster/sim",
     "cluster/specs",
     "cluster/topology.py",
-    "cluster/documents",
 )
 """Not in a node's image: a change there rebuilds nothing."""
 
-PACKAGES = {
-    "node": ("cluster",),
-    "load": ("cluster", "loadgen", "canaries", "reports"),
-    "helper": (),
-}
-PUBLIC = ROOT.parent if ROOT.name == "_inside" else ROOT / "blackstart"
-"""The package ``blackstart``, of whose modules ``reports`` imports some. In a wheel it contains :data:`ROOT`."""
-CODE = {
-    "node": {"NODE_CODE": "code"},
-    "load": {"LOAD_CODE": "code"},
-    "helper": {"HELPER_CODE": "code/cluster/runtime"},
-}
-STUBS = dict.fromkeys(("NODE_CODE", "LOAD_CODE", "HELPER_CODE"), "stub")
+
+def node_image() -> Image:
+    return _image(Base("node", tuple(requirements("node"))), node_files(), NODE_CODE="code", LOAD_CODE="stub")
 
 
-class Images:
-    """The images of this checkout on one engine. ``api`` is a low-level docker client."""
-
-    def __init__(self, api: Any, progress: Progress | None = None) -> None:
-        self.api = api
-        self.progress = progress or (lambda what, done, total: None)
-
-    def ensure(self, target: str) -> str:
-        """The tag of the image for ``target``, built if it is not there yet. Raises :class:`RuntimeFailed`."""
-        files = context_files(target)
-        tag = f"blackstart-{target}:{digest(target, files)}"
-        if self._present(tag):
-            return tag
-        self.progress(f"image {target}", 0, 1)
-        self._build(target, files, tag)
-        self._prune(target, keep=tag)
-        self.progress(f"image {target}", 1, 1)
-        return tag
-
-    def _present(self, tag: str) -> bool:
-        import docker.errors
-
-        try:
-            self.api.inspect_image(tag)
-        except docker.errors.ImageNotFound:
-            return False
-        return True
-
-    def _build(self, target: str, files: dict[str, bytes], tag: str) -> None:
-        failures: list[str] = []
-        for way in self._ways(target, failures):
-            try:
-                self._build_by(way, files, tag)
-                return
-            except RuntimeFailed as failure:
-                failures.append(str(failure))
-        raise RuntimeFailed("\n".join([f"the {target} image cannot be built", *failures]))
-
-    def _ways(self, target: str, failures: list[str]) -> Iterator[dict[str, Any]]:
-        """Yield the Docker build settings to try for an image, best first."""
-        asked = os.environ.get("BLACKSTART_BASE")
-        local = local_base.tag(target)
-        if asked is None and self._present(local):
-            yield on_local_base(local)
-            return
-        base = asked or BASE
-        why = None if self._present(base) else self._pull(base)
-        if why is None:
-            yield on_base(base, target)
-        else:
-            failures.append(f"{base} cannot be pulled: {why}")
-        if asked is None:
-            self.progress(f"base for {target} from this machine's Python", 0, 1)
-            try:
-                local_base.make(self.api, target)
-            except local_base.BaseFailed as failure:
-                failures.append(str(failure))
-            else:
-                yield on_local_base(local)
-
-    def _pull(self, base: str) -> str | None:
-        """Pull the base image; return the reason for failure, or None. Gives up early if there is no response."""
-        outcome: list[str | None] = []
-        begun = threading.Event()
-
-        def pull() -> None:
-            try:
-                for line in self.api.pull(base, stream=True, decode=True):
-                    if "error" in line:
-                        raise RuntimeFailed(str(line["error"]))
-                    begun.set()
-                outcome.append(None)
-            except Exception as error:
-                outcome.append(str(getattr(error, "explanation", None) or error))
-            begun.set()
-
-        thread = threading.Thread(target=pull, daemon=True)
-        thread.start()
-        if not begun.wait(PULL_FIRST_LINE_S):
-            return f"no answer in {PULL_FIRST_LINE_S:g} s"
-        thread.join()
-        return outcome[0]
-
-    def _build_by(self, way: dict[str, Any], files: dict[str, bytes], tag: str) -> None:
-        import docker.errors
-
-        lines: list[str] = []
-        try:
-            output = self.api.build(
-                fileobj=archive(files), custom_context=True, tag=tag, rm=True, forcerm=True, decode=True, **way
-            )
-            for item in output:
-                lines.append(str(item.get("stream") or item.get("error") or ""))
-                if "error" in item:
-                    raise RuntimeFailed("".join(lines[-40:]).strip())
-        except docker.errors.APIError as error:
-            raise RuntimeFailed(f"{error.explanation}") from error
-
-    def _prune(self, target: str, keep: str) -> None:
-        """Remove the oldest images of the build target; Docker refuses to remove those in use."""
-        import docker.errors
-
-        found = self.api.images(name=f"blackstart-{target}")
-        found.sort(key=lambda image: image["Created"], reverse=True)
-        for image in found[KEEP:]:
-            for tag in image["RepoTags"] or []:
-                if tag != keep:
-                    with contextlib.suppress(docker.errors.APIError):
-                        self.api.remove_image(tag)
+def load_image() -> Image:
+    """The image of load drivers and canaries."""
+    code = node_files()
+    for package in ("loadgen", "canaries", "reports"):
+        code |= _files_below(ROOT / package, ROOT)
+    code |= _modules_of(_public_package(ROOT))
+    base = Base("load", tuple(requirements("node")), extra=tuple(requirements("load")))
+    return _image(base, code, NODE_CODE="stub", LOAD_CODE="code")
 
 
-def on_base(base: str, target: str) -> dict[str, Any]:
-    """The settings of a build that installs what the target needs."""
-    return {
-        "target": target,
-        "buildargs": {"BASE": base} | build_settings.arguments() | STUBS | CODE[target],
-        "network_mode": build_settings.network(),
-        "labels": {"blackstart.image": target},
-    }
+def node_files(root: Path = ROOT) -> dict[str, Path]:
+    """The files that nodes run, by their name in an image. ``root`` is the directory with the package ``cluster``."""
+    public = _public_package(root)
+    found = _files_below(root / "cluster", root) | _files_below(public / "_shared", public.parent)
+    found |= _modules_of(public)
+    return {name: path for name, path in found.items() if is_node_code(name)}
 
 
-def on_local_base(base: str) -> dict[str, Any]:
-    """The settings of a build that only adds our code."""
-    return {
-        "dockerfile": LOCAL_RECIPE.name,
-        "buildargs": {"BASE": base},
-        "network_mode": "none",
-        "use_config_proxy": False,
-    }
+def is_node_code(name: str) -> bool:
+    """Whether nodes need a file of this or another release."""
+    if ".." in PurePosixPath(name).parts or "__pycache__" in name:
+        return False
+    return name.startswith(NODE_CODE) and not name.startswith(CONTROLLER_ONLY)
 
 
-def context_files(target: str) -> dict[str, bytes]:
-    """The files of the target image's Docker build context, as a map from path to content."""
-    files = {recipe.name: recipe.read_bytes() for recipe in (RECIPE, LOCAL_RECIPE)}
-    files["pyproject.toml"] = dependencies().encode()
-    # The stages before the target copy something too: always the same there, so that they stay cached.
-    files["stub/hostops.py"] = b""
-    for package in PACKAGES[target]:
-        for path in sorted((ROOT / package).rglob("*")):
-            name = path.relative_to(ROOT).as_posix()
-            if path.is_file() and "__pycache__" not in path.parts and not name.startswith(CONTROLLER_ONLY):
-                files[f"code/{name}"] = path.read_bytes()
-    if target == "load":
-        for path in sorted(PUBLIC.glob("*.py")):
-            files[f"code/blackstart/{path.name}"] = path.read_bytes()
-    if target == "helper":
-        here = ROOT / "cluster/runtime"
-        for path in (here / "hostops.py", *sorted(here.glob("victimops/*.py"))):
-            files[f"code/{path.relative_to(ROOT).as_posix()}"] = path.read_bytes()
-    authorities = os.environ.get("PIP_CERT") or os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("SSL_CERT_FILE")
-    if authorities and Path(authorities).is_file():
-        files["ca-bundle.crt"] = Path(authorities).read_bytes()
+def _public_package(root: Path) -> Path:
+    """The package ``blackstart``: in a wheel it contains the other packages, in a checkout it is beside them."""
+    return root.parent if root.name == "_inside" else root / "blackstart"
+
+
+def _modules_of(package: Path) -> dict[str, Path]:
+    return {f"{package.name}/{path.name}": path for path in package.glob("*.py")}
+
+
+def _files_below(directory: Path, root: Path) -> dict[str, Path]:
+    files = {}
+    for path in directory.rglob("*"):
+        if path.is_file() and "__pycache__" not in path.parts:
+            files[path.relative_to(root).as_posix()] = path
     return files
+
+
+def _image(base: Base, code: dict[str, Path], **arguments: str) -> Image:
+    files = {f"code/{name}": path.read_bytes() for name, path in code.items()}
+    files[RECIPE.name] = RECIPE.read_bytes()
+    files["pyproject.toml"] = dependencies().encode()
+    # The stages before the image's own copy something too: always the same there, so that they stay cached.
+    files["stub/empty"] = b""
+    return Image(base, files, arguments)
 
 
 def dependencies() -> str:
@@ -219,25 +88,3 @@ def dependencies() -> str:
         f"[project]\nname = 'blackstart'\nversion = '0'\ndependencies = {json.dumps(node)}\n"
         f"[project.optional-dependencies]\n{extras}"
     )
-
-
-def digest(target: str, files: dict[str, bytes]) -> str:
-    """Twelve hexadecimal digits that change with anything in the image."""
-    state = hashlib.sha256(f"{target}\n{os.environ.get('BLACKSTART_BASE', '')}\n".encode())
-    for name in sorted(files):
-        if name != "ca-bundle.crt":
-            state.update(f"{name}\n{len(files[name])}\n".encode() + files[name])
-    return state.hexdigest()[:12]
-
-
-def archive(files: dict[str, bytes]) -> io.BytesIO:
-    """A build context as a tar; the same files always give the same bytes, which is what layer caches go by."""
-    buffer = io.BytesIO()
-    with tarfile.open(fileobj=buffer, mode="w") as tar:
-        for name in sorted(files):
-            entry = tarfile.TarInfo(name)
-            entry.size = len(files[name])
-            entry.mode = 0o644
-            tar.addfile(entry, io.BytesIO(files[name]))
-    buffer.seek(0)
-    return buffer

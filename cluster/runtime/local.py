@@ -22,27 +22,27 @@ from pathlib import Path
 from typing import Any
 
 import cluster
+from chaos.machines import state_dir
+from chaos.machines.agent import processes
+from chaos.machines.agent.host import DirectHost, HostError, is_root
+from chaos.machines.agent.processes import Process
+from chaos.machines.docker.images.builder import Progress
+from chaos.machines.errors import NEEDS_LINUX, RuntimeFailed, tail
 from cluster.core.formats import NEWEST
-from cluster.runtime import forwarder, processes, releases, state
+from cluster.runtime import forwarder, releases, state
 from cluster.runtime.base import (
     HTTP_PORT,
     MOUNT_OPTIONS,
-    NEEDS_LINUX,
     NODE_PROGRAM,
     READY_TIMEOUT_S,
     ClientProgram,
     Cluster,
     NodeFailed,
     NoSuchCluster,
-    Process,
-    Progress,
     Runtime,
-    RuntimeFailed,
-    tail,
 )
 from cluster.runtime.disks import make_disks
 from cluster.runtime.elsewhere import Trace, directory_in, labels_in
-from cluster.runtime.host import DirectHost, HostError, is_root
 from cluster.runtime.state import ClusterState
 from cluster.topology import Topology
 
@@ -273,7 +273,7 @@ class LocalCluster(Cluster):
     ) -> ClientProgram:
         # The mounts need nothing done: the program sees the host's files under the same paths.
         env = {**(env or {}), releases.DIVERSIONS: str(releases.diversions_of(self.state_dir))}
-        with state.lock():
+        with state_dir.lock():
             name, address = self._free_client(az, canary)
             launch = Launch(
                 name, address, program(argv), log or self.state.events / f"{name}.log", env=tuple(env.items())
@@ -389,8 +389,8 @@ class LocalRuntime(Runtime):
 
     def list_clusters(self) -> list[str]:
         root = cgroup_of("").parent
-        running = {p.name for p in root.iterdir() if state.is_id(p.name)} if root.is_dir() else set()
-        return sorted(running | {known for known in state.known_ids() if state.kind_of(known) == self.kind})
+        running = {p.name for p in root.iterdir() if state_dir.is_id(p.name)} if root.is_dir() else set()
+        return sorted(running | {known for known in state_dir.known_ids() if state.kind_of(known) == self.kind})
 
     def trace_of(self, cluster_id: str) -> Trace:
         pids = [pid for group in cgroup_of(cluster_id).glob("*/") for pid in processes.members(group)]
@@ -407,6 +407,6 @@ class LocalRuntime(Runtime):
             group.parent.rmdir()
         host.call("remove_groups", prefix=f"{cluster_id}_")
         host.call("remove_bridge", name=cluster_id, comment=f"blackstart:{cluster_id}")
-        directory = state.clusters() / cluster_id
+        directory = state_dir.clusters() / cluster_id
         host.call("release_disks", directory=str(directory / "disks"))
         shutil.rmtree(directory, ignore_errors=True)

@@ -14,12 +14,14 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+from chaos.machines.agent.host import HostError
+from chaos.machines.docker.images import local_base
+from chaos.machines.docker.images.builder import Progress
+from chaos.machines.docker.images.native import SHELL_ONLY
+from chaos.machines.errors import RuntimeFailed
+from chaos.machines.state_dir import StateError
 from cluster import topology
-from cluster.runtime import local_base
-from cluster.runtime.base import Progress, Runtime, RuntimeFailed
-from cluster.runtime.host import HostError
-from cluster.runtime.native import SHELL_ONLY
-from cluster.runtime.state import StateError
+from cluster.runtime.base import Runtime
 
 NODE = "storage-a1"
 TOPOLOGY = topology.parse("{name: trial, zones: {a: {a1: {storage: 1}}}, disks: {storage: 32M}}")

@@ -12,12 +12,12 @@ from typing import Any, Final
 
 import msgspec
 
+from blackstart._shared.aws.signing import Signer
+from blackstart._shared.web.responses import BadResponse, Response, ResponseParser
 from cluster.sim.deploy import ACCESS_KEY, SECRET_KEY
 from cluster.sim.loop import SimLoop
 from cluster.sim.simulation import Simulation
 from cluster.sim.streams import SimTransport
-from cluster.wire.http_client import BadResponse, Response, ResponseParser
-from cluster.wire.sigv4 import Signer
 
 HTTP_PORT: Final = 8000
 _encode = msgspec.json.Encoder().encode

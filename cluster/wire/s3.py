@@ -22,6 +22,7 @@ from xml.sax.saxutils import escape
 
 import google_crc32c
 
+from blackstart._shared.aws import signing
 from cluster.core.errors import ApiError
 from cluster.wire import sigv4
 from cluster.wire.http import Request, response
@@ -330,7 +331,7 @@ def _page(listing: Listing, objects: Iterable[StoredObject]) -> tuple[list[Store
 
 
 def _iso(at_s: float) -> str:
-    stamp = sigv4.amz_date(at_s)
+    stamp = signing.amz_date(at_s)
     return f"{stamp[:4]}-{stamp[4:6]}-{stamp[6:11]}:{stamp[11:13]}:{stamp[13:15]}.000Z"
 
 

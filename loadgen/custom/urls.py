@@ -15,8 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from cluster.web.client import ExchangeFailed, exchange
-from cluster.web.network import connect_tcp
+from blackstart._shared.web.client import ExchangeFailed, exchange
+from blackstart._shared.web.network import connect_tcp
 from loadgen.custom.ports import destination
 from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Orders, Recorder, in_words, read_orders
 from reports.phrases import distinct

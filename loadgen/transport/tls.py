@@ -11,7 +11,7 @@ import time
 from functools import cache
 from typing import Final, Protocol
 
-from cluster.aws_profile import current_profile
+from blackstart._shared.aws.profile import current_profile
 
 READ_BYTES: Final = 65536
 

@@ -14,17 +14,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from reports.checkers import (
-    alarms,
-    canaries,
-    corruption,
-    durability,
-    eventual_reads,
-    leftovers,
-    linearizability,
-    transactions,
-)
-from reports.checkers.dynamo import (
+from cluster.gameday.checks import (
     archive_agrees,
     dependencies,
     deployments,
@@ -34,6 +24,16 @@ from reports.checkers.dynamo import (
     replicas_agree,
     restores,
     stream,
+)
+from reports.checkers import (
+    alarms,
+    canaries,
+    corruption,
+    durability,
+    eventual_reads,
+    leftovers,
+    linearizability,
+    transactions,
 )
 from reports.checkers.evidence import History
 from reports.checkers.plug_ins import installed, run_checker

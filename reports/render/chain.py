@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from cluster.gameday.reports.failover import Failover, failovers
 from reports import wording
-from reports.dynamo.failover import Failover, failovers
 from reports.phrases import counted, seconds
 from reports.rundir import Chain, Event, FaultRecord, Plan, Recovery, Step, Verdict
 

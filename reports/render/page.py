@@ -15,17 +15,17 @@ import msgspec
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup
 
+from cluster.gameday.reports import elections, partition_chart, partitions
+from cluster.gameday.reports.deployments import stories
+from cluster.gameday.reports.scrubbed import scrubbed
 from reports import canaries, metrics, wording
 from reports.checkers.evidence import WORDS
-from reports.dynamo import elections, partitions
-from reports.dynamo.deployments import stories
 from reports.figures import recovery_step
 from reports.judge import Evidence
 from reports.phrases import counted, latency, percent, seconds, span
-from reports.render import again, anomaly, chain, charts, ledger, partition_chart
+from reports.render import again, anomaly, chain, charts, ledger
 from reports.render.charts import Axis, LabelledSpan
 from reports.render.review import review
-from reports.render.scrubbed import scrubbed
 from reports.rundir import CheckResult, Event, FaultRecord, Finding, NodeInfo, Plan, Verdict
 
 EVENTS_MAX = 400

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from reports.dynamo import partitions
+from cluster.gameday.reports import partitions
 from reports.judge import Evidence
 from reports.metrics import SLOW_S, Second
 from reports.review.aftermath import aftermath

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from reports.dynamo.partitions import PartitionRange, keys_of, place_finder
+from cluster.gameday.reports.partitions import PartitionRange, keys_of, place_finder
 from reports.metrics import is_good, is_slow
 from reports.rundir import Operation
 

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from chaos.plants import Plant, catalogue
+from cluster.gameday.plants import Plant, catalogue
 from tests.helpers.blackstart import Blackstart
 
 pytestmark = [pytest.mark.slow, pytest.mark.plant, pytest.mark.timeout(420)]

@@ -12,9 +12,9 @@ from typing import Any
 import boto3
 from botocore.config import Config
 
-from chaos.embedded.api import respond
-from chaos.embedded.service import Service
-from chaos.plants import Planted
+from cluster.gameday.plants import Planted
+from cluster.gameday.serve.api import respond
+from cluster.gameday.serve.service import Service
 from cluster.runtime import embedded
 from cluster.runtime.embedded import EmbeddedCluster
 from cluster.topology import load

@@ -1,23 +1,23 @@
 """A simulated database whose table has local and global indexes, random writes to it, and what the indexes must hold.
 
 Writes go to the leaders as routers send them. Nothing of what the API says of an index is believed: rows are read from
-the nodes, and compared with what the table's items say by :mod:`reports.checkers.dynamo.indexes`.
+the nodes, and compared with what the table's items say by :mod:`cluster.gameday.checks.indexes`.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
-from chaos.systems.dynamo.evidence.index_dump import Dumper
 from cluster.api import OPERATIONS
 from cluster.api.operation import DataOperation
 from cluster.core.errors import ApiError
+from cluster.gameday.checks import indexes
+from cluster.gameday.evidence.index_dump import Dumper
 from cluster.node.config import NodeConfig
 from cluster.node.router.dispatch import Dispatch
 from cluster.node.routes import MapUnavailable, Routes
 from cluster.node.rpc import Rpc, RpcError
 from cluster.sim.world import SimWorld
-from reports.checkers.dynamo import indexes
 from reports.rundir import CheckResult
 from tests.helpers.database import Install, SimDatabase
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from chaos.explore.database import ITEM_BYTES, TABLE, ExploringClient
 from cluster.api import OPERATIONS, DataOperation
+from cluster.gameday.explore.database import ITEM_BYTES, TABLE, ExploringClient
 from loadgen.plan import PlannedOperation, key_name
 from loadgen.translate import API, body_of
 from tests.helpers.database import SimDatabase

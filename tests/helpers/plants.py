@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 from types import ModuleType
 
-from chaos.plants import DIRECTORY, load_plant
+from cluster.gameday.plants import DIRECTORY, load_plant
 
 SEED_TABLE = Path(__file__).with_name("plant_seeds.md")
 

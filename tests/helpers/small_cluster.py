@@ -6,8 +6,10 @@ import os
 import socket
 from pathlib import Path
 
+from chaos.machines.agent import hostops, processes
+from chaos.machines.docker import engine
 from cluster import topology
-from cluster.runtime import Cluster, engine, hostops, processes
+from cluster.runtime import Cluster
 
 PROGRAMS = Path(__file__).resolve().parent / "programs"
 STAND_IN = PROGRAMS / "stand_in.py"

@@ -12,7 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from cluster.runtime.native import cache
+from chaos.machines.docker.images.native import cache
 from tests.kubernetes import image
 
 HERE = Path(__file__).parent

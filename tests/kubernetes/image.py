@@ -13,7 +13,7 @@ from pathlib import Path
 
 from packaging.requirements import Requirement
 
-from cluster.runtime import local_base
+from chaos.machines.docker.images import local_base
 from tests.helpers.places import ROOT
 
 SITE = f"/opt/venv/lib/python3.{sys.version_info.minor}/site-packages"
@@ -21,7 +21,7 @@ PROGRAMS = ("etcd", "redis-server", "redis-cli", "sleep", "date", "env")
 
 
 def _base(packer):
-    packer.pack("helper")
+    packer.pack(local_base.Base("helper", has_tools=True))
     found = {}
     for name in ("blackstart", "locust", "redis", "etcd3gw", "botocore"):
         local_base._follow(Requirement(name), found, [])
@@ -42,9 +42,10 @@ def _code(packer):
         for path in sorted((ROOT / source).rglob("*")):
             if path.is_file() and "pytest-" not in path.name:
                 packer.file(path, f"{SITE}/{target}/{path.relative_to(ROOT / source)}")
-    packer.text(
-        f"{SITE}/blackstart.dist-info/METADATA", importlib.metadata.distribution("blackstart").read_text("METADATA")
-    )
+    for name in ("METADATA", "entry_points.txt"):
+        packer.text(
+            f"{SITE}/blackstart.dist-info/{name}", importlib.metadata.distribution("blackstart").read_text(name)
+        )
 
 
 def build(folder):

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from cluster.runtime.victimops.disks import try_abort
+from chaos.machines.agent.targetops.disks import try_abort
 from tests.helpers.blackstart import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]

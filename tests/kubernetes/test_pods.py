@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.runtime.victimops.disks import try_abort
+from chaos.machines.agent.targetops.disks import try_abort
 from reports.rundir.history import read_records
 from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT

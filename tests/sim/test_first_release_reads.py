@@ -11,11 +11,11 @@ from typing import Any
 
 import msgspec
 
-from chaos.explore.cluster import ExploredCluster
-from chaos.explore.features import FEATURES
-from chaos.explore.play import play
-from chaos.explore.scenario import Action, Scenario
 from cluster.core.formats import OLDEST
+from cluster.gameday.explore.cluster import ExploredCluster
+from cluster.gameday.explore.features import FEATURES
+from cluster.gameday.explore.play import play
+from cluster.gameday.explore.scenario import Action, Scenario
 from cluster.node.replicas import codec
 from cluster.node.rpc import ANSWER
 from cluster.sim.releases.pins import pin_of

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from chaos.systems.dynamo.evidence.index_dump import Dumper
 from cluster.api import OPERATIONS
 from cluster.api.operation import DataOperation
 from cluster.api.tables import TableSchema
@@ -15,6 +14,7 @@ from cluster.core.errors import ApiError
 from cluster.core.keys import KeyAttribute, KeySchema
 from cluster.core.partition.memtable import SEALED_MAX
 from cluster.core.shape import is_index_table
+from cluster.gameday.evidence.index_dump import Dumper
 from cluster.node.config import Limits
 from cluster.node.replicas.trees import Trees
 from cluster.sim.disk import DiskProfile

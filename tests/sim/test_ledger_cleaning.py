@@ -1,10 +1,10 @@
 """The transaction ledger is cleaned as fast as its rows expire."""
 
-from chaos.explore.cluster import ExploredCluster
-from chaos.explore.scenario import Scenario
-from chaos.explore.settled import rows_of
 from cluster.core.side import is_side
 from cluster.core.transactions import COMPLETED, LEDGER, LedgerEntry
+from cluster.gameday.explore.cluster import ExploredCluster
+from cluster.gameday.explore.scenario import Scenario
+from cluster.gameday.explore.settled import rows_of
 from cluster.node.router.transaction_recovery import SCAN_INTERVAL_S
 
 

@@ -6,9 +6,9 @@ from copy import deepcopy
 
 import pytest
 
-from chaos.explore.database import TABLE
-from chaos.systems.dynamo.watch import POLL_S, WATCHED, Memory
 from cluster.api import OPERATIONS
+from cluster.gameday.explore.database import TABLE
+from cluster.gameday.watch import POLL_S, WATCHED, Memory
 from loadgen.schema import table_body
 from tests.helpers.database import SimDatabase
 from tests.helpers.splitting import acting

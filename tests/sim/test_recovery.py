@@ -7,7 +7,14 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from chaos.explore.recovering import (
+from cluster.core import archive
+from cluster.core.archive import ChainOwner
+from cluster.core.items import image_body
+from cluster.core.paxos.messages import DATA, Entry
+from cluster.core.remains import Lost
+from cluster.core.side import TXN
+from cluster.core.transactions import unpack_pending
+from cluster.gameday.explore.recovering import (
     CONTROL,
     STORAGE,
     ArchiveDisk,
@@ -20,14 +27,7 @@ from chaos.explore.recovering import (
     progress,
     seed,
 )
-from chaos.plants import DIRECTORY, load_plant
-from cluster.core import archive
-from cluster.core.archive import ChainOwner
-from cluster.core.items import image_body
-from cluster.core.paxos.messages import DATA, Entry
-from cluster.core.remains import Lost
-from cluster.core.side import TXN
-from cluster.core.transactions import unpack_pending
+from cluster.gameday.plants import DIRECTORY, load_plant
 from cluster.node.archive import holes
 from cluster.node.archive.archiver import Archiver
 from cluster.node.config import Limits

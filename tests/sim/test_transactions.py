@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
-from chaos.plants import DIRECTORY, load_plant
 from cluster.core.commands import Command
 from cluster.core.partition import participant
 from cluster.core.partition.machine import OVERLOADED
 from cluster.core.side import TXN
 from cluster.core.transactions import LEDGER, PrepareItems
+from cluster.gameday.plants import DIRECTORY, load_plant
 from cluster.node.config import NodeConfig
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost

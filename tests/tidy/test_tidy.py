@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 import pytest
 
-from chaos import plants
 from chaos.faults.registry import built_in
+from cluster.gameday import plants
 from tests.helpers.places import ROOT
 
 PACKAGES = ("cluster", "chaos", "loadgen", "canaries", "reports")
@@ -25,11 +25,11 @@ FUNCTION_LINES_MAX = 70
 FOLDER_MODULES_MAX = 25
 ENTRY_POINTS = {
     "cluster.node.__main__",
-    "cluster.runtime.hostops",
+    "chaos.machines.agent.hostops",
     "loadgen.driver",
     "canaries.driver",
     "chaos.cli",
-    "chaos.kubernetes.database.runtime",
+    "cluster.gameday.kubernetes.runtime",
     "loadgen.custom.locust_recorder",
 }
 """Run as programs, so that nobody has to import them."""
@@ -107,7 +107,7 @@ def test_the_core_is_pure() -> None:
 
 def test_what_is_simulated_runs_in_one_order_everywhere() -> None:
     simulated = sources(
-        "cluster/core", "cluster/node", "cluster/sim", "chaos/explore/companions", "chaos/systems/dynamo/simulated"
+        "cluster/core", "cluster/node", "cluster/sim", "cluster/gameday/explore/companions", "cluster/gameday/simulated"
     )
     assert {str(path): bad for path in simulated if (bad := order_dependent(path.read_text()))} == {}
 
@@ -203,7 +203,7 @@ def test_seeded_bugs_and_invariants_replace_no_private_method() -> None:
     private = {name for path in nodes for name, _ in module(path).functions if name[0] == "_" and name[1] != "_"}
     replaced = [
         f"{path.name}: {ast.unparse(target)}"
-        for path in sources("tests/plants", "cluster/sim", "chaos/explore")
+        for path in sources("tests/plants", "cluster/sim", "cluster/gameday/explore")
         for node in statements(ast.parse(path.read_text()))
         for target in getattr(node, "targets", ())
         if getattr(target, "attr", "") in private and ast.unparse(target.value) != "self"

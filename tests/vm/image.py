@@ -9,7 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from cluster.runtime.native import cache
+from chaos.machines.docker.images.native import cache
 from tests.helpers.places import ROOT
 
 SUITE = os.environ.get("SUITE", "trixie")

@@ -5,13 +5,13 @@ import json
 import pytest
 from msgspec.structs import replace
 
+from blackstart._shared.documents.variables import Variables
 from blackstart.errors import FaultRefused
 from blackstart.fault import Spec
 from chaos.faults.registry import faults
 from chaos.machines.registry import connect, release
-from chaos.nemesis.selftest import testable as revertible
 from chaos.systems.external.resolve import find
-from cluster.documents.variables import Variables
+from cluster.gameday.selftest import testable as revertible
 from tests.helpers.blackstart import wait_until
 from tests.helpers.platform import machines
 from tests.vm.guest import booted

@@ -14,8 +14,8 @@ from typing import Any, NamedTuple
 
 import yaml
 
+from blackstart._shared.documents.problems import suggest
 from blackstart.errors import InputError
-from cluster.documents.problems import suggest
 
 FILES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
 SERVICES_MAX = 50

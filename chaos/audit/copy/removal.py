@@ -19,22 +19,23 @@ from typing import Any
 
 from chaos.audit.copy import firewall
 from chaos.audit.copy.document import IMAGE_LABEL, boot_mark
-from chaos.machines import registry
+from chaos.machines import registry, state_dir
+from chaos.machines.agent import processes
+from chaos.machines.agent.host import Host, is_root
+from chaos.machines.agent.targetops.inside import pids
+from chaos.machines.docker import engine
 from chaos.machines.docker.machine import helper_for
 from chaos.machines.docker.sharing import PROJECT
 from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
 from chaos.systems.external.locks import records
-from cluster.runtime import engine, processes, state
-from cluster.runtime.host import Host, is_root
-from cluster.runtime.victimops.inside import pids
 
 MARK_VARIABLE = "BLACKSTART_AUDIT"
 """Holds the copy's id in the environment of every Compose process that works on it."""
 
 
 def home() -> Path:
-    return state.home() / "audits"
+    return state_dir.home() / "audits"
 
 
 def for_agent(path: str) -> str:
@@ -57,7 +58,7 @@ def removed_afterwards(copy_id: str) -> Iterator[Path]:
     """Make the copy's directory, and remove the copy after the block, or when this process dies."""
     directory = home() / copy_id
     with ExitStack() as stack:
-        with state.lock():  # or another audit could take the new directory for abandoned
+        with state_dir.lock():  # or another audit could take the new directory for abandoned
             others = list(home().glob("bs*"))
             directory.mkdir(mode=0o700, parents=True)
             stack.enter_context(_locked(directory, wait=True))

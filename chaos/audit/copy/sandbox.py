@@ -16,20 +16,21 @@ from typing import Any
 
 import docker.errors
 
+from blackstart._shared.documents.units import format_size
 from blackstart.errors import Deviation, InputError
 from chaos.audit.copy import firewall, policy, removal
 from chaos.audit.copy.document import Copy, boot_mark
 from chaos.audit.copy.project import Project, compose_command, is_compose_1, literal
 from chaos.audit.copy.removal import for_agent
 from chaos.audit.copy.storage import Storage
+from chaos.machines import state_dir
+from chaos.machines.agent.host import Host
+from chaos.machines.docker import engine
 from chaos.machines.docker.containers import health_of, networks_of
 from chaos.machines.docker.machine import helper_for
 from chaos.machines.docker.sharing import PROJECT, SERVICE, Inspected
+from chaos.machines.errors import tail
 from chaos.systems.external.discovery import ONE_OFF
-from cluster.documents.units import format_size
-from cluster.runtime import engine, state
-from cluster.runtime.base import tail
-from cluster.runtime.host import Host
 
 DISK_BYTES = 4 << 30
 COPIED_BYTES_MAX = 2 << 30
@@ -122,7 +123,7 @@ class Sandbox:
         """Run Compose on the copy. Returns the end of its output if it fails."""
         file, log = self._directory / "compose.yaml", self._directory / "compose.log"
         # JSON, because the versions of Compose disagree on whether a bare 1e3 or 0o7 is text.
-        state.write_private(file, json.dumps(document, ensure_ascii=False, default=str).encode(), durable=False)
+        state_dir.write_private(file, json.dumps(document, ensure_ascii=False, default=str).encode(), durable=False)
         project = [f"--project-name={self.id}", f"--project-directory={self.project.directory}", f"--file={file}"]
         env = os.environ | {removal.MARK_VARIABLE: self.id, "DOCKER_HOST": engine.place().url}
         argv, began = [*compose_command(), *project, *words], time.monotonic()
@@ -153,7 +154,7 @@ class Sandbox:
         removal.clear(self.api, self.host, self.id)
         for name in ("disks", "files"):
             (self._directory / name).mkdir(exist_ok=True)
-        how = {"leave_out": for_agent(str(state.home())), "timeout_s": COPY_S}
+        how = {"leave_out": for_agent(str(state_dir.home())), "timeout_s": COPY_S}
         for source, target in self.storage.copies.items():
             self.host.call("copy_tree", source=for_agent(source), target=str(target), **how)
         devices = {}

@@ -11,6 +11,7 @@ from typing import Annotated
 
 import typer
 
+from blackstart._shared.documents.source import read_text
 from blackstart.claims import Stop
 from blackstart.errors import Deviation, InputError, Interrupted
 from chaos.audit.auditor import Auditor
@@ -39,7 +40,6 @@ from chaos.commands.terminal import console, results
 from chaos.engine.system import RunOptions
 from chaos.faults.fields import duration
 from chaos.playbook import find
-from cluster.documents.source import read_text
 from reports.audit import render
 from reports.audit.result import KINDS, Audit, Untested
 

@@ -11,7 +11,7 @@ import typer
 from blackstart.errors import InputError
 from chaos.audit import scaffold
 from chaos.audit.traffic import traffic_of
-from chaos.commands.cluster import remote
+from chaos.commands import remote
 from chaos.commands.compose.options import (
     RECOVERY_S,
     TIMEOUT_S,

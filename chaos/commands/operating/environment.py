@@ -9,11 +9,17 @@ from typing import Annotated, NamedTuple
 import typer
 
 from blackstart.errors import InputError
-from chaos.commands.ownership import allow, existing
 from chaos.nemesis.availability import refuse_on_machines
-from chaos.planning.playable import ONE_PROCESS, check_runtime, refuse_on_engines, refuse_unplayable, refuse_unprobeable
 from chaos.planning.prepare import Prepared, prepare
 from chaos.planning.targets import node_refs
+from cluster.gameday.commands.ownership import allow, existing
+from cluster.gameday.planning.playable import (
+    ONE_PROCESS,
+    check_runtime,
+    refuse_on_engines,
+    refuse_unplayable,
+    refuse_unprobeable,
+)
 from cluster.runtime import attach, choose, remote_kinds
 from cluster.runtime.base import RemoteRuntime
 

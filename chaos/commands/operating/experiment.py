@@ -14,10 +14,10 @@ from typing import Annotated, Any
 
 import typer
 
+from blackstart._shared.documents.variables import settings
 from blackstart.errors import InputError
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.journal_claims import decision_on
-from cluster.documents.variables import settings
 
 app = typer.Typer(add_completion=False)
 

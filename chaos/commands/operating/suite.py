@@ -15,12 +15,13 @@ from typing import Annotated
 import typer
 import yaml
 
+from blackstart._shared.documents.source import read_text
+from blackstart._shared.documents.variables import settings
 from blackstart.errors import ExitCode, InputError
 from chaos.broken_pipe import hangup_interrupts
-from chaos.commands.cluster.up import wait_serving
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
-from chaos.commands.ownership import ForceOption
+from chaos.commands.options import ForceOption
 from chaos.commands.progress import working
 from chaos.commands.run import play
 from chaos.commands.show import show_plan, show_verdict
@@ -28,14 +29,13 @@ from chaos.commands.terminal import console, results
 from chaos.engine.hours import Hours
 from chaos.engine.system import RunOptions
 from chaos.faults.fields import duration
+from chaos.machines.claims import RUN
 from chaos.nemesis.lockout import LockedOut
-from chaos.planning.playable import ONE_PROCESS
 from chaos.planning.prepare import Prepared
 from chaos.playbook import find
-from cluster.documents.source import read_text
-from cluster.documents.variables import settings
+from cluster.gameday.commands.cluster.up import wait_serving
+from cluster.gameday.planning.playable import ONE_PROCESS
 from cluster.runtime import choose, remove
-from cluster.runtime.claims import RUN
 from reports.render.suite import SUMMARY, Played, exit_code, publish
 
 app = typer.Typer(add_completion=False)

@@ -25,8 +25,8 @@ from blackstart.sweep.runs import Run, Trial, recording, timeout_for
 from blackstart.sweep.search import Sweep, now
 from blackstart.sweep.wording import describe, summary
 from blackstart.testing import BlackstartError, Database, Server
-from chaos.commands.serve import SeedOption
-from chaos.commands.serving import PORT_MAX
+from cluster.gameday.commands.serve import SeedOption
+from cluster.gameday.commands.serving import PORT_MAX
 
 app = typer.Typer(add_completion=False)
 

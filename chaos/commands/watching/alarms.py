@@ -13,6 +13,9 @@ from typing import Annotated, Any
 import typer
 import yaml
 
+from blackstart._shared.documents import source
+from blackstart._shared.documents.problems import DocumentError
+from blackstart._shared.documents.units import format_duration
 from blackstart.errors import ExitCode, InputError
 from canaries.alarms import ZONE
 from canaries.metrics.cases import promtool_tests
@@ -23,13 +26,10 @@ from canaries.promtool import trial as promtool_trial
 from canaries.promtool.origin import ExportedRules
 from canaries.rules.file import load, parse
 from canaries.rules.trial import CaseOutcome, tried
-from chaos.commands.ownership import AsJson
+from chaos.commands.options import AsJson
 from chaos.commands.watching.budgets import print_budgets
 from chaos.commands.watching.canaries import WatchRequest, checked, wanted_by
 from chaos.commands.watching.rules import LocatedRules
-from cluster.documents import source
-from cluster.documents.problems import DocumentError
-from cluster.documents.units import format_duration
 from reports.phrases import counted
 
 NO_TESTS = "ok     every rule can fire; the file has no tests"

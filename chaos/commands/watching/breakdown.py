@@ -13,10 +13,10 @@ import typer
 from rich.table import Column, Table
 from rich.text import Text
 
+from blackstart._shared.documents.units import parse_duration
 from blackstart.errors import InputError
 from canaries.sources.store import COLUMNS, FILE, LabelledRequests, read_breakdown
 from chaos.commands.terminal import results
-from cluster.documents.units import parse_duration
 from reports.phrases import percent
 
 ShowOption = Annotated[

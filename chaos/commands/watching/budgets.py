@@ -17,7 +17,7 @@ from blackstart.errors import ExitCode, InputError
 from canaries.rules.budget import OBJECTIVES, SERIES, ErrorBudget, budgets
 from canaries.rules.file import load
 from canaries.trouble import reads_only_mark
-from chaos.commands.ownership import AsJson
+from chaos.commands.options import AsJson
 from chaos.commands.terminal import results
 from reports.phrases import percent, span
 from reports.rundir import read_events

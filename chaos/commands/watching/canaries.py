@@ -25,19 +25,20 @@ from canaries.rules.budget import store_objectives
 from canaries.series import Series
 from canaries.watch.file import SecondSource, load
 from chaos.broken_pipe import hangup_interrupts
-from chaos.commands.ownership import ClusterOption, ForceOption, at_terminal, attach_to_change, use_of
-from chaos.commands.terminal import console
+from chaos.commands.options import ClusterOption, ForceOption
+from chaos.commands.terminal import at_terminal, console
 from chaos.commands.watching.again import command_of, take_leave
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving
 from chaos.commands.watching.notify import NotifyOption, TestOption, receivers_of, tell_receivers
 from chaos.commands.watching.rules import RulesOption, rules_of
 from chaos.commands.watching.watch import CanaryWatch, summary
+from chaos.machines.claims import Use
 from chaos.monitoring.canary_run import KEEP_BYTES, CanaryRun, Companion, MonitorTarget
-from chaos.monitoring.cluster_observer import cluster_target
 from chaos.monitoring.endpoints import EndpointCanarySpec, endpoints_watched, is_paid, parse_endpoints
 from chaos.playbook.model import CanarySpec
-from cluster.runtime.claims import Use
+from cluster.gameday.commands.ownership import attach_to_change, use_of
+from cluster.gameday.monitoring.cluster_observer import cluster_target
 from loadgen.aws_credentials import KeyChain, NoCredentials
 from reports.phrases import named
 from reports.rundir import RunDir

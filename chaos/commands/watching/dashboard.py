@@ -17,7 +17,7 @@ import typer
 from blackstart.errors import InputError, PlatformError
 from canaries.dashboard.source import ShownRun
 from chaos.commands.terminal import console
-from cluster.runtime.state import home, write_private
+from chaos.machines.state_dir import home, write_private
 
 app = typer.Typer(add_completion=False)
 PORT = 8765

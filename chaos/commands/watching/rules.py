@@ -7,14 +7,14 @@ from typing import Annotated, NamedTuple
 
 import typer
 
+from blackstart._shared.documents.problems import DocumentError
+from blackstart._shared.documents.tree import Document
 from blackstart.errors import InputError
 from canaries.alarms import Rule
 from canaries.rules.applied import applied, unknown_zones
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.rules.file import RulesFile, load
 from chaos.playbook.model import CanarySpec
-from cluster.documents.problems import DocumentError
-from cluster.documents.tree import Document
 from loadgen.profiles import OpName
 
 USUAL_ZONES = ("a", "b", "c")

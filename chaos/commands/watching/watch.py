@@ -15,6 +15,7 @@ from rich.console import Group, RenderableType
 from rich.live import Live
 from rich.text import Text
 
+from blackstart._shared.documents.units import format_duration
 from canaries.alarm_board import AlarmBoard, alarm_of, own_alarm_of
 from canaries.alarms import REGIONAL, AlarmChange, RefusalRule, Rule
 from canaries.availability import Window
@@ -39,9 +40,8 @@ from chaos.commands.watching.availability import (
     shown,
     source_line,
 )
+from chaos.machines.claims import Use
 from chaos.monitoring.canary_run import CanaryRun, Companion, wall_of
-from cluster.documents.units import format_duration
-from cluster.runtime.claims import Use
 from reports.rundir.clock import boot_s
 
 LOOK_S = 0.25

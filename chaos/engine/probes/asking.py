@@ -12,12 +12,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from blackstart._shared.web.client import exchange
+from blackstart._shared.web.network import connect_tcp
 from blackstart.errors import PlatformError
 from chaos.engine.probes.bodies import BODY_BYTES_MAX, body_objection, output_objection
+from chaos.machines.errors import RuntimeFailed
 from chaos.playbook.questions import ADDRESS, Question
-from cluster.runtime.base import RuntimeFailed
-from cluster.web.client import exchange
-from cluster.web.network import connect_tcp
 
 GRACE_S = 1.0
 """How long after its timeout a probe that has not returned is overdue. Until then it may still give its own reason."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from cluster.web.client import Response
+from blackstart._shared.web.client import Response
 
 BODY_BYTES_MAX = 4 << 20
 WITHIN_LIMIT = f"in its first {BODY_BYTES_MAX >> 20} MiB, the limit for a probe"

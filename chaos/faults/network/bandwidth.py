@@ -13,8 +13,8 @@ from chaos.faults.kind import Simulated
 from chaos.faults.network.links import PROBE, UNWITNESSED, Between, worsen
 from chaos.faults.network.netem import Netem
 from chaos.faults.network.queued import Queued
+from chaos.machines.agent.targetops.queue import BACKLOG_MAX_S
 from chaos.machines.linux import Victim
-from cluster.runtime.victimops.queue import BACKLOG_MAX_S
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

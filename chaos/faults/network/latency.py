@@ -14,8 +14,8 @@ from chaos.faults.kind import Simulated
 from chaos.faults.network.links import PROBE, UNWITNESSED, Between, worsen
 from chaos.faults.network.netem import Netem
 from chaos.faults.network.queued import Queued
+from chaos.machines.agent.targetops.queue import PACKETS_MAX
 from chaos.machines.linux import Victim
-from cluster.runtime.victimops.queue import PACKETS_MAX
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import Simulation

@@ -1,4 +1,4 @@
-"""Faults that use netem where they can (:mod:`cluster.runtime.victimops.netem`).
+"""Faults that use netem where they can (:mod:`chaos.machines.agent.targetops.netem`).
 
 nftables sends packets to its queue, so peers, spared connections and the lease work as in the other network faults.
 """
@@ -11,10 +11,10 @@ from abc import abstractmethod
 from blackstart.change import Step, step
 from blackstart.fault import OptionsT
 from chaos.faults.network.links import LinkFault
+from chaos.machines.agent.targetops.netem import netem_commands
 from chaos.machines.linux import Victim
 from chaos.machines.mechanism import Mechanism
 from chaos.machines.nft import nftables, node_filter
-from cluster.runtime.victimops.netem import netem_commands
 
 NEEDS = (
     Mechanism("netem", ("tc", "-batch", "-"), netem_commands("lo", "1:", "delay 1ms")),

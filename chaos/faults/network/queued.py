@@ -1,4 +1,4 @@
-"""Faults that delay the target's outgoing packets (:mod:`cluster.runtime.victimops.queue`). IPv4 only."""
+"""Faults that delay the target's outgoing packets (:mod:`chaos.machines.agent.targetops.queue`). IPv4 only."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ from blackstart.fault import Fault, Harm, Spec
 from blackstart.machine import Machine
 from blackstart.options import Strict
 from chaos.faults.damage import SECTOR_BYTES, DamageRequest, fingerprint, make, read_range
-from cluster.runtime.host import HostError
+from chaos.machines.agent.host import HostError
 
 
 class Sector(NamedTuple):

@@ -5,8 +5,8 @@ from __future__ import annotations
 from blackstart.change import Step, step
 from blackstart.fault import NoOptions
 from chaos.faults.node.broken_disk import BrokenDisk
+from chaos.machines.agent.host import Host, HostError
 from chaos.machines.linux import Victim
-from cluster.runtime.host import Host, HostError
 
 
 class DiskReadOnly(BrokenDisk[NoOptions]):

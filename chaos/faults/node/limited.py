@@ -1,4 +1,4 @@
-"""Faults that set a limit on the target's control group (:mod:`cluster.runtime.victimops.limits`)."""
+"""Faults that set a limit on the target's control group (:mod:`chaos.machines.agent.targetops.limits`)."""
 
 from __future__ import annotations
 

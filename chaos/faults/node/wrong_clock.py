@@ -1,4 +1,4 @@
-"""Faults of a target's wall clock (:mod:`cluster.runtime.victimops.clocks`). Monotonic clocks stay right."""
+"""Faults of a target's wall clock (:mod:`chaos.machines.agent.targetops.clocks`). Monotonic clocks stay right."""
 
 from __future__ import annotations
 

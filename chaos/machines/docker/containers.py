@@ -16,14 +16,15 @@ from typing import Any
 import docker.errors
 from msgspec.structs import replace
 
-from blackstart.machine import HealthCheck, Machine
-from chaos.machines.docker import own_disk
+from blackstart.machine import POLL_S, HealthCheck, Machine
+from chaos.machines.agent import processes
+from chaos.machines.agent.processes import Process
+from chaos.machines.agent.targetops.inside import pids
+from chaos.machines.docker import engine, own_disk
+from chaos.machines.docker.engine import STOPPED_TIMEOUT_S
 from chaos.machines.docker.sharing import Inspected, mounting
+from chaos.machines.errors import RuntimeFailed
 from chaos.machines.record import TargetRecord
-from cluster.runtime import engine, processes
-from cluster.runtime.base import POLL_S, Process, RuntimeFailed
-from cluster.runtime.engine import STOPPED_TIMEOUT_S
-from cluster.runtime.victimops.inside import pids
 
 LOG_LINES = 2000
 NO_DISK = "its data has no file system of its own"

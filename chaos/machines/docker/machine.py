@@ -15,16 +15,15 @@ from blackstart.change import Change, Lease, Step, step
 from blackstart.errors import FaultRefused, PlatformError
 from blackstart.machine import Resource
 from blackstart.nodes import Pair
+from chaos.machines import state_dir
+from chaos.machines.agent import processes
+from chaos.machines.agent.host import DirectHost, Host, is_root
 from chaos.machines.bridge import DEATH_TIMEOUT_S, Bridged
-from chaos.machines.docker import own_disk
+from chaos.machines.docker import engine, helper, own_disk
 from chaos.machines.docker.bystanders import refuse_bystanders
 from chaos.machines.docker.containers import Containers
 from chaos.machines.linux import Victim
 from chaos.machines.record import TargetRecord
-from cluster.runtime import engine, helper, processes, state
-from cluster.runtime.docker import DockerRuntime
-from cluster.runtime.host import DirectHost, Host, is_root
-from cluster.runtime.image import Images
 
 
 def _building(what: str, done: int, total: int) -> None:
@@ -34,8 +33,8 @@ def _building(what: str, done: int, total: int) -> None:
 
 def helper_for(api: Any, owner: str, directory: Path | None = None) -> Host:
     """The privileged agent: this process for root, else a container that is started if needed."""
-    state.clusters().mkdir(parents=True, exist_ok=True, mode=0o700)
-    return helper.host_for(api, owner, lambda: Images(api, _building).ensure("helper"), directory)
+    state_dir.clusters().mkdir(parents=True, exist_ok=True, mode=0o700)
+    return helper.host_for(api, owner, directory, _building)
 
 
 @contextmanager
@@ -47,7 +46,7 @@ def temporary_helper() -> Iterator[Host]:
             with closing(helper_for(api, owner)) as host:
                 yield host
         finally:
-            DockerRuntime(api).remove(owner)
+            helper.remove(api, owner)
 
 
 class DockerMachine(Containers, Bridged):
@@ -67,7 +66,7 @@ class DockerMachine(Containers, Bridged):
 
     def clean_up(self) -> None:
         if not is_root():
-            DockerRuntime(self.api).remove(self.id)  # only the helper has this id as its label
+            helper.remove(self.api, self.id)
 
     def host_of(self, node: str) -> Host:
         return self._host

@@ -25,7 +25,7 @@ from cryptography.hazmat.primitives.serialization import (
 from paramiko.agent import AgentSSH
 from paramiko.pkey import UnknownKeyType
 
-from cluster.runtime.base import RuntimeUnusable
+from chaos.machines.errors import RuntimeUnusable
 
 CONNECT_TIMEOUT_S = 10.0
 TOO_SLOW = "it did not answer in time (ConnectTimeout in the ssh configuration allows more)"

@@ -13,14 +13,15 @@ from blackstart.capabilities import CutMode, Link
 from blackstart.change import Change, Effect, Lease, Step, step
 from blackstart.nodes import Pair
 from chaos.machines import nft
+from chaos.machines.agent.host import HostError
+from chaos.machines.agent.hostops import EXT4_GOING_FLAGS_NOLOGFLUSH
+from chaos.machines.agent.processes import Process
+from chaos.machines.agent.targetops.units import STOP_TIMEOUT_S
+from chaos.machines.errors import RuntimeFailed
 from chaos.machines.linux import CLOSED_PORT, MARK, Victim, for_each
 from chaos.machines.record import TargetRecord
 from chaos.machines.remote import DROP, Remote, unsynced_lost
 from chaos.machines.ssh.session import SshHost
-from cluster.runtime.base import Process, RuntimeFailed
-from cluster.runtime.host import HostError
-from cluster.runtime.hostops import EXT4_GOING_FLAGS_NOLOGFLUSH
-from cluster.runtime.victimops.units import STOP_TIMEOUT_S
 
 CUT_RULES: dict[CutMode, dict[str, list[str]]] = {
     "drop": {"input": [DROP]},  # at the receiver, because the sender's kernel would report the drop

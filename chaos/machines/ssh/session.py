@@ -1,4 +1,5 @@
-"""Privileged operations on a host, by the agent (:mod:`cluster.runtime.victimops.agent`) at the end of a connection."""
+"""Privileged operations on a host, by the agent (:mod:`chaos.machines.agent.targetops.agent`) at the end of a
+connection."""
 
 from __future__ import annotations
 
@@ -11,10 +12,10 @@ from typing import Any
 
 import paramiko
 
+from chaos.machines.agent.targetops.programs import BOOTSTRAP, first_line
+from chaos.machines.errors import RuntimeUnusable
 from chaos.machines.session import AgentHost, AgentSession
 from chaos.machines.ssh.connection import TOO_SLOW, SshSettings, connect
-from cluster.runtime.base import RuntimeUnusable
-from cluster.runtime.victimops.programs import BOOTSTRAP, first_line
 
 AS_ROOT = '[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@" blackstart-agent "$SSH_CONNECTION"'
 AGENT = f"exec {shlex.join(['sh', '-c', AS_ROOT, 'sh', 'python3', '-I', '-S', '-c', BOOTSTRAP])}"

@@ -5,9 +5,12 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
 from chaos.engine.ad_hoc import LEDGER, AdHocFault, inject_ad_hoc, plan_ad_hoc, unrecorded
 from chaos.engine.corruption import CorruptionLedger
+from chaos.machines import claims
+from chaos.machines.docker.engine import at_once
 from chaos.machines.registry import connect
 from chaos.nemesis import reaper
 from chaos.nemesis.healing import Healed, heal_all
@@ -18,9 +21,6 @@ from chaos.systems.external import file
 from chaos.systems.external.health import TargetHealth
 from chaos.systems.external.locks import occupied, records
 from chaos.systems.external.resolve import find, nodes_of, refuse_impossible, system_on
-from cluster.documents.variables import Variables
-from cluster.runtime import claims
-from cluster.runtime.engine import at_once
 
 
 def inject_on_targets(path: Path, playbook: Playbook, seed: int) -> AdHocFault:

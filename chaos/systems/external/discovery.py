@@ -11,14 +11,14 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from blackstart._shared.documents.problems import suggest
 from blackstart.errors import InputError
 from blackstart.machine import MachineNode
+from chaos.machines.docker import engine
 from chaos.machines.docker.containers import disk_of, networks_of
 from chaos.machines.docker.sharing import NAMESPACES, PROJECT, SERVICE, Inspected
 from chaos.machines.record import TargetRecord
 from chaos.systems.external.file import NODES_MAX, WORD_PATTERN, TargetFile, TargetNode
-from cluster.documents.problems import suggest
-from cluster.runtime import engine
 
 ONE_OFF = "com.docker.compose.oneoff"
 PLACES = ("az", "rack", "role")

@@ -11,6 +11,10 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, WithJsonSchema, field_validator, model_validator
 
+from blackstart._shared.documents import source
+from blackstart._shared.documents.check import DocumentKind
+from blackstart._shared.documents.problems import in_order, nearest, suggest
+from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
 from blackstart.machine import MachineNode
 from blackstart.nodes import CLIENT
@@ -21,10 +25,6 @@ from chaos.faults.fields import Duration, Selectors
 from chaos.kubernetes.settings import Kubernetes
 from chaos.playbook.load import SELECTOR
 from chaos.playbook.questions import ADDRESS, Question, Url, Words
-from cluster.documents import source
-from cluster.documents.check import DocumentKind
-from cluster.documents.problems import in_order, nearest, suggest
-from cluster.documents.variables import Variables
 from loadgen.clients import PASSWORD_VARIABLE, SHIPPED
 from reports.checkers.promises.losses import TRACEABLE
 from reports.checkers.workloads.model import Model

@@ -9,11 +9,11 @@ from msgspec.structs import replace
 
 from blackstart.errors import InputError
 from blackstart.machine import MachineNode
+from chaos.machines.agent.host import HostError
 from chaos.machines.linux import for_each
 from chaos.machines.record import TargetRecord
 from chaos.machines.ssh.machine import SshMachine
 from chaos.systems.external.file import TargetFile, TargetNode
-from cluster.runtime.host import HostError
 
 IS_PROGRAM = ("sh", "-c", 'test -x "$(command -v -- "$1")"', "sh")
 LOOK_S = 10.0

@@ -30,13 +30,13 @@ from chaos.engine.canary import RealCanaries
 from chaos.engine.load_window import within
 from chaos.engine.probes.asking import execute_here
 from chaos.engine.system import Line, RunRecords
+from chaos.machines.errors import RuntimeFailed, tail
 from chaos.machines.linux import for_each
+from chaos.machines.state_dir import write_private
 from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec, LoadSpec
 from chaos.playbook.questions import ADDRESS
 from chaos.systems.external.file import OwnLoad
-from cluster.runtime.base import RuntimeFailed, tail
-from cluster.runtime.state import write_private
 from loadgen.clients import PASSWORD_VARIABLE
 from loadgen.custom import urls
 from loadgen.custom.driver import FINAL_READS, SWEPT, final_reads

@@ -8,10 +8,10 @@ from pathlib import Path
 
 from blackstart.errors import InputError
 from blackstart.machine import Machine
+from chaos.machines import claims, state_dir
 from chaos.machines.record import TargetRecord, known_ids, load
 from chaos.machines.registry import connect, release
 from chaos.nemesis.journal import Journal
-from cluster.runtime import claims, state
 
 
 def records(source: Path | None = None) -> list[TargetRecord]:
@@ -35,7 +35,7 @@ def refuse_taken(wanted: TargetRecord) -> None:
 @contextlib.contextmanager
 def occupied(record: TargetRecord, what: str, run: str = "") -> Iterator[Machine]:
     """Lock the nodes for the block. The record is kept afterwards only if a fault is active, for the reaper."""
-    with state.lock():
+    with state_dir.lock():
         refuse_taken(record)
         record.save()
         use = claims.Use(record.directory, what, run)

@@ -11,6 +11,8 @@ from pathlib import Path
 
 import msgspec
 
+from blackstart._shared.documents.source import name_of
+from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError
 from blackstart.fault import Spec
 from blackstart.machine import Machine
@@ -19,7 +21,6 @@ from blackstart.plugins import choose, plug_ins
 from blackstart.system import System
 from chaos.errors import FileProblems
 from chaos.faults.registry import faults
-from chaos.machines.database import Database
 from chaos.machines.record import TargetRecord
 from chaos.machines.registry import connect, release
 from chaos.nemesis.availability import clash
@@ -35,8 +36,7 @@ from chaos.systems.external.discovery import discover
 from chaos.systems.external.health import groups_of
 from chaos.systems.external.load import check_load
 from chaos.systems.external.promises import promises_of
-from cluster.documents.source import name_of
-from cluster.documents.variables import Variables, settings
+from cluster.gameday.machines.database import Database
 
 FEWER = "Choose fewer targets, or say 'safety: {unsafe: true}' in the playbook."
 

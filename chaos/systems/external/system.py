@@ -15,6 +15,8 @@ from chaos.engine.host_sampler import Unmarked
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import About, Canaries, InstrumentedSystem, Parts, Targets
+from chaos.machines.claims import GAME_DAY
+from chaos.machines.docker import engine
 from chaos.machines.docker.containers import Containers
 from chaos.machines.record import KIND
 from chaos.nemesis import reaper
@@ -29,8 +31,6 @@ from chaos.systems.external.locks import occupied, refuse_taken
 from chaos.systems.external.plug_in import call
 from chaos.systems.external.promises import history_checks, promises_of
 from chaos.systems.external.resolve import ResolvedTargets, system_on
-from cluster.runtime import engine
-from cluster.runtime.claims import GAME_DAY
 from reports.rundir import CHECKS, CheckResult, Leftovers, read_events, read_history
 
 FIRST_ANSWERS_S = 3.0

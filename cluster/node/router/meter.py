@@ -12,9 +12,9 @@ from collections.abc import Iterator, Mapping
 from itertools import accumulate
 from typing import Final
 
+from blackstart._shared.prometheus import MetricFamily, MetricSample, number
 from cluster.api import OPERATIONS, STREAM_OPERATIONS
 from cluster.wire.http import Request
-from cluster.wire.prometheus import MetricFamily, MetricSample, number
 
 TABLES_MAX: Final = 200
 """Tables with series of their own; later ones count as requests that name no table."""

@@ -1,9 +1,8 @@
-# Three images from one file: `node` (the database and its archive, lean), `load` (load drivers and canaries), `helper`
-# (privileged host operations for users who are not root). cluster/runtime/image.py builds them, by local.Dockerfile
-# where BASE cannot be pulled.
+# Two images from one file: `node` (the database and its archive, lean) and `load` (load drivers and canaries).
+# cluster/runtime/image.py says what goes into them.
 # By hand: docker build -f cluster/runtime/recipe/Dockerfile --target node -t blackstart-node .
-# Pip's settings come as ftp_proxy, which no image remembers (cluster/runtime/build_settings.py), and live in /dev/shm,
-# which is no part of one.
+# Pip's settings come as ftp_proxy, which no image remembers (chaos/machines/docker/images/build_settings.py),
+# and live in /dev/shm, which is no part of one.
 ARG BASE=python:3.11-slim-bookworm
 
 FROM ${BASE} AS deps-node
@@ -42,11 +41,3 @@ FROM deps-load AS load
 ARG LOAD_CODE=.
 COPY ${LOAD_CODE} /opt/blackstart/
 RUN ["python", "-m", "compileall", "-q", "/opt/blackstart"]
-
-FROM deps-node AS helper
-RUN apt-get update && \
-    apt-get install -y --no-install-recommends nftables iproute2 iptables e2fsprogs util-linux && \
-    rm -rf /var/lib/apt/lists/*
-ARG HELPER_CODE=cluster/runtime
-COPY ${HELPER_CODE}/hostops.py /opt/blackstart/cluster/runtime/
-COPY ${HELPER_CODE}/victimops /opt/blackstart/cluster/runtime/victimops

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.runtime.state import write_private
+from chaos.machines.state_dir import write_private
 
 VARIABLE = "BLACKSTART_RELEASE"
 """In the environment of a node's process: the name of its release."""
@@ -22,8 +22,8 @@ ORIGINAL = "original"
 
 
 class Release(msgspec.Struct, frozen=True):
-    """A version of the node software; ``reads`` is its newest format. ``code`` is a directory with the package
-    ``cluster``, which in a container replaces the ``image``'s. Simulated ones have neither, but may have a ``flaw``."""
+    """A version of the node software; ``reads`` is its newest format. ``code`` is a directory with the nodes'
+    packages, which in a container replaces the ``image``'s. Simulated ones have neither, but may have a ``flaw``."""
 
     name: str
     reads: int

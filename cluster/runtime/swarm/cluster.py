@@ -7,13 +7,16 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from cluster.runtime.base import PEER_PORT, READY_TIMEOUT_S, ClientProgram, Cluster, Process, Progress, RuntimeFailed
-from cluster.runtime.engine import LABEL, at_once, remove
-from cluster.runtime.host import Host, Several
+from chaos.machines.agent.host import Host, Several
+from chaos.machines.agent.outpost import FILES
+from chaos.machines.agent.processes import Process
+from chaos.machines.docker.engine import LABEL, at_once, remove
+from chaos.machines.docker.images.builder import Progress
+from chaos.machines.errors import RuntimeFailed
+from cluster.runtime.base import PEER_PORT, READY_TIMEOUT_S, ClientProgram, Cluster
 from cluster.runtime.state import ClusterState
 from cluster.runtime.swarm import link
 from cluster.runtime.swarm.dial import connect, naming
-from cluster.runtime.swarm.outpost import FILES
 from cluster.runtime.swarm.share import OutpostHost, Share
 
 

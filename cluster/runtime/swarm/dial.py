@@ -16,9 +16,9 @@ import requests
 from urllib3 import HTTPConnectionPool
 from urllib3.connection import HTTPConnection
 
-from cluster.runtime.base import RuntimeFailed
-from cluster.runtime.docker_api import Engine
-from cluster.runtime.engine import TIMEOUT_S, WORKERS
+from chaos.machines.docker.docker_api import Engine
+from chaos.machines.docker.engine import TIMEOUT_S, WORKERS
+from chaos.machines.errors import RuntimeFailed
 
 GREETING_S = 30
 

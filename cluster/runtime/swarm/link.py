@@ -20,13 +20,17 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 from pathlib import Path
 
+from chaos.machines import state_dir
+from chaos.machines.agent import mirror, outpost, processes
+from chaos.machines.agent.host import HostError, SocketHost
+from chaos.machines.agent.processes import Process
+from chaos.machines.errors import RuntimeFailed, tail
 from cluster.node.metrics import METRICS_PORT
-from cluster.runtime import processes, state
-from cluster.runtime.base import HTTP_PORT, PEER_PORT, POLL_S, Process, RuntimeFailed, tail
+from cluster.runtime import state
+from cluster.runtime.base import HTTP_PORT, PEER_PORT, POLL_S
 from cluster.runtime.docker import container_of
-from cluster.runtime.host import HostError, SocketHost
 from cluster.runtime.state import ARCHIVE_PORT, ClusterState, NodeRecord
-from cluster.runtime.swarm import mirror, outpost, tunnel
+from cluster.runtime.swarm import tunnel
 from cluster.runtime.swarm.dial import docker_at
 
 OUTPOST = "outpost"
@@ -74,7 +78,7 @@ def end(record: ClusterState) -> None:
 def announce(record: ClusterState) -> None:
     """Say that this process is the cluster's proxy, and listens."""
     me = os.getpid()
-    state.write_private(record.directory / PROCESS, json.dumps([me, processes.start_time(me)]).encode())
+    state_dir.write_private(record.directory / PROCESS, json.dumps([me, processes.start_time(me)]).encode())
 
 
 def forwards(record: ClusterState, nodes: Iterable[NodeRecord]) -> Iterator[tuple[tuple[str, int], str]]:

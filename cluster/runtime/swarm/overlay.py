@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from cluster.runtime.base import RuntimeUnusable
-from cluster.runtime.engine import LABEL
+from chaos.machines.docker.engine import LABEL
+from chaos.machines.errors import RuntimeUnusable
 from cluster.runtime.swarm.dial import docker_at
 
 PREFIX = "198.19.255"

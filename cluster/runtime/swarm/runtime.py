@@ -10,14 +10,18 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from cluster.runtime import engine, helper, processes, state
-from cluster.runtime.base import NEEDS_LINUX, NoSuchCluster, Progress, Runtime, RuntimeFailed, RuntimeUnusable
+from chaos.machines.agent import outpost
+from chaos.machines.docker import engine, helper
+from chaos.machines.docker.engine import at_once
+from chaos.machines.docker.images.builder import Images, Progress, archive
+from chaos.machines.docker.images.native import CODE
+from chaos.machines.errors import NEEDS_LINUX, RuntimeFailed, RuntimeUnusable
+from cluster.runtime import state
+from cluster.runtime.base import NoSuchCluster, Runtime
 from cluster.runtime.docker import DATA, container_of, write_configs
-from cluster.runtime.engine import at_once
-from cluster.runtime.image import ROOT, Images, archive
-from cluster.runtime.native import CODE
+from cluster.runtime.image import ROOT, load_image
 from cluster.runtime.state import ClusterState
-from cluster.runtime.swarm import link, outpost, overlay, tunnel
+from cluster.runtime.swarm import link, overlay, tunnel
 from cluster.runtime.swarm.cluster import SwarmCluster, things_of
 from cluster.runtime.swarm.dial import connect, naming
 from cluster.runtime.swarm.share import VOLUME
@@ -91,8 +95,8 @@ def _build(record: ClusterState, network: str, progress: Progress) -> SwarmClust
     def prepare(place: str) -> str:
         images = Images(engines[place], lambda what, done, total: progress(f"{what} on {place}", done, total))
         with naming(place):
-            _start_outpost(record, place, engines[place], images.ensure("helper"), network)
-            return images.ensure("load")  # it has the nodes' code too, which spares each engine a build
+            _start_outpost(record, place, engines[place], images.ensure(helper.helper_image()), network)
+            return images.ensure(load_image())  # it has the nodes' code too, which spares each engine a build
 
     def make_disk(name: str) -> Any:
         return made.host_of(name).call("hold_disk", name=name, size=sizes[name], owner=(os.getuid(), os.getgid()))
@@ -128,6 +132,6 @@ def _start_outpost(record: ClusterState, place: str, api: Any, image: str, netwo
         host_config=helper.privileges(api, {volume: outpost.FILES}, network_mode=network, tmpfs={"/run": ""}),
         networking_config=api.create_networking_config({network: api.create_endpoint_config(ipv4_address=address)}),
     )
-    sources = [Path(str(module.__file__)).resolve() for module in (processes, outpost, tunnel)]
-    api.put_archive(name, CODE, archive({str(it.relative_to(ROOT)): it.read_bytes() for it in sources}))
+    source = Path(tunnel.__file__).resolve()
+    api.put_archive(name, CODE, archive({str(source.relative_to(ROOT)): source.read_bytes()}))
     api.start(name)

@@ -10,15 +10,17 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from cluster.runtime import engine, state
-from cluster.runtime.base import ClientProgram, Process
+from chaos.machines import state_dir
+from chaos.machines.agent.host import HostError, SocketHost
+from chaos.machines.agent.mirror import PAUSE_S, ClientFiles, Mirror, offset_of
+from chaos.machines.agent.outpost import FILES
+from chaos.machines.agent.processes import Process
+from chaos.machines.docker import engine
+from cluster.runtime.base import ClientProgram
 from cluster.runtime.docker import DockerClient, DockerCluster, container_of, pid_of
-from cluster.runtime.host import HostError, SocketHost
 from cluster.runtime.state import ClusterState
 from cluster.runtime.swarm import link
 from cluster.runtime.swarm.dial import naming
-from cluster.runtime.swarm.mirror import PAUSE_S, ClientFiles, Mirror, offset_of
-from cluster.runtime.swarm.outpost import FILES
 
 VOLUME = "files"
 
@@ -98,7 +100,7 @@ class Share(DockerCluster):
         files = ClientFiles(self.host, FILES + own, paths, output)
         environment = {**(env or {}), **offset_of(self.host).environment()}
         with naming(self.place):
-            with state.lock():
+            with state_dir.lock():
                 name, address = self._free_client(az, canary)
                 binds = {f"{own}{path}": {"bind": str(path), "mode": "rw"} for path in paths}
                 self._create_client(az, name, address, argv, output, binds, environment)

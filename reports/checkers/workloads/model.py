@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from blackstart._shared.documents.units import parse_duration
 from blackstart.errors import InputError
-from cluster.documents.units import parse_duration
 from reports.histories.calls import Call
 from reports.rundir.history import NEVER_NS
 

@@ -7,7 +7,7 @@ import io
 import sysconfig
 from pathlib import Path
 
-from cluster.runtime import engine
+from chaos.machines.docker import engine
 from tests.e2e.systems.images import files_in, image_of, postgresql_files
 
 HERE = Path(__file__).parent

@@ -6,8 +6,8 @@ import socket
 
 import pytest
 
+from chaos.machines.docker import engine
 from chaos.nemesis.leftovers import OwnerMarks, collect
-from cluster.runtime import engine
 from tests.helpers.blackstart import wait_until
 from tests.helpers.programs import needs
 

@@ -13,8 +13,8 @@ from chaos.audit.copy import removal
 from chaos.audit.copy.document import Copy, boot_mark
 from chaos.audit.copy.project import Project, normalized
 from chaos.audit.copy.sandbox import private_copy
+from chaos.machines.docker import engine
 from chaos.machines.docker.sharing import PROJECT
-from cluster.runtime import engine
 from tests.e2e.systems.images import image_of
 from tests.helpers.programs import needs
 

@@ -14,7 +14,7 @@ import msgspec
 import pytest
 
 from chaos.machines import registry
-from cluster.runtime.base import Process
+from chaos.machines.agent.processes import Process
 from cluster.runtime.swarm import link
 from reports.rundir.clock import Offset
 from tests.helpers.blackstart import Blackstart, wait_until

@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from cluster.runtime import engine, hostops
+from chaos.machines.agent import hostops
+from chaos.machines.docker import engine
 from tests.e2e.systems.images import image_of
 from tests.helpers.blackstart import Blackstart, wait_until
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.runtime import engine
-from cluster.runtime.local_base import import_image, pack_programs
+from chaos.machines.docker import engine
+from chaos.machines.docker.images.local_base import import_image, pack_programs
 
 
 def image_of(programs: Iterable[str], others: Mapping[str, Path]) -> Iterator[str]:

@@ -10,17 +10,17 @@ from types import SimpleNamespace
 from typing import Any
 
 from blackstart.nodes import NodeRef
-from chaos.commands.scrub import judge
-from chaos.systems.dynamo.evidence.scrub import ScrubTarget, partitions, scrub_one
-from chaos.systems.dynamo.releases.decide import Observation
-from chaos.systems.dynamo.releases.deployer import Deployer, Surroundings
-from chaos.systems.dynamo.releases.health import Health
-from chaos.systems.dynamo.releases.ledger import Ledger
-from chaos.systems.dynamo.releases.plan import Deployment, RollbackLimits, waves_of
-from chaos.systems.dynamo.releases.watchers import Watchers, announce
-from chaos.systems.dynamo.simulated.scrub import SimCalls, SimReader
-from chaos.systems.dynamo.watch import placement
 from cluster.core.formats import NEWEST
+from cluster.gameday.commands.scrub import judge
+from cluster.gameday.evidence.scrub import ScrubTarget, partitions, scrub_one
+from cluster.gameday.releases.decide import Observation
+from cluster.gameday.releases.deployer import Deployer, Surroundings
+from cluster.gameday.releases.health import Health
+from cluster.gameday.releases.ledger import Ledger
+from cluster.gameday.releases.plan import Deployment, RollbackLimits, waves_of
+from cluster.gameday.releases.watchers import Watchers, announce
+from cluster.gameday.simulated.scrub import SimCalls, SimReader
+from cluster.gameday.watch import placement
 from cluster.node.storage.scrub_service import ScrubService
 from cluster.runtime.releases import Release
 from cluster.sim.deploy import peers

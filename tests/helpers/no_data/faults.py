@@ -27,12 +27,12 @@ from chaos.engine.view import EMPTY
 from chaos.faults.node.outage import Outage
 from chaos.faults.per_node import PerNode, _Target
 from chaos.faults.registry import faults
+from chaos.machines.agent.host import HostError
+from chaos.machines.agent.processes import Process
 from chaos.machines.linux import Victim
 from chaos.machines.registry import machine_types
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
 from chaos.planning.planned import Planned
-from cluster.runtime.base import Process
-from cluster.runtime.host import HostError
 from cluster.sim.simulation import Simulation
 from tests.helpers.platform.machines import simulate
 

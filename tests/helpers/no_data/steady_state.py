@@ -11,7 +11,7 @@ from chaos.engine.probes.asking import ProbeTarget
 from chaos.engine.probes.outside import OutsideProbes
 from chaos.playbook.model import DataPromise, Expect, RecoveryPromises
 from chaos.playbook.probes import Query, SteadyStateProbe
-from reports.dynamo import throttling
+from cluster.gameday.reports import throttling
 from reports.expectations import Measurements, grade
 from reports.rundir import CheckResult, Plan, Recovery
 from tests.helpers.in_process.monitoring import Monitored, second

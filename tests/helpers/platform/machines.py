@@ -9,8 +9,8 @@ from blackstart.fault import Spec
 from blackstart.machine import Machine, MachineNode
 from blackstart.nodes import NodeRef
 from chaos.faults.registry import faults
-from chaos.machines.simulated import SimulatedMachine
 from chaos.nemesis.nemesis import Nemesis
+from cluster.gameday.machines.simulated import SimulatedMachine
 
 PORTABLE = [
     name

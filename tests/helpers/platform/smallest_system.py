@@ -17,9 +17,9 @@ from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import About, InstrumentedSystem, Parts, RunOptions, Targets
 from chaos.engine.view import EMPTY, View
-from chaos.machines.simulated import SimulatedMachine
 from chaos.planning.prepare import prepare
-from chaos.systems.dynamo.simulated.clock import HostClock, VirtualTime
+from cluster.gameday.machines.simulated import SimulatedMachine
+from cluster.gameday.simulated.clock import HostClock, VirtualTime
 from cluster.sim.simulation import Simulation
 from reports.rundir import CHECKS, HistoryWriter, RunDir
 

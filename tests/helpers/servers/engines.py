@@ -19,8 +19,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster.runtime.engine import at_once
-from cluster.runtime.image import Images
+from chaos.machines.docker.engine import at_once
+from chaos.machines.docker.helper import helper_image
+from chaos.machines.docker.images.builder import Images
+from cluster.runtime.image import load_image
 from cluster.runtime.swarm.dial import connect
 from tests.helpers.blackstart import wait_until
 
@@ -115,7 +117,7 @@ def _machine(number: int, keys: Path) -> Iterator[Machine]:
 def share_images(first: Machine, *others: Machine) -> None:
     """Each would build them for itself, on the same few cores."""
     with contextlib.closing(connect(first.url)) as api, tempfile.TemporaryDirectory() as aside:
-        first.docker("save", "--output", f"{aside}/image", *at_once(Images(api).ensure, ("load", "helper")))
+        first.docker("save", "--output", f"{aside}/image", *at_once(Images(api).ensure, (load_image(), helper_image())))
         at_once(lambda other: other.docker("load", "--input", f"{aside}/image"), others)
 
 

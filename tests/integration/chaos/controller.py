@@ -13,11 +13,12 @@ from typing import Any
 
 from blackstart.fault import Spec
 from chaos.faults.network import cuts
-from chaos.machines.cluster import ClusterMachine
+from chaos.machines.agent import hostops
 from chaos.nemesis import reaper
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.targets import node_refs
-from cluster.runtime import attach, hostops
+from cluster.gameday.machines.cluster import ClusterMachine
+from cluster.runtime import attach
 
 
 def die(*_: Any, **__: Any) -> Any:

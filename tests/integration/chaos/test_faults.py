@@ -17,12 +17,12 @@ from blackstart.errors import FaultRefused, TargetChanged
 from blackstart.fault import Spec
 from chaos.faults.damage import fingerprint
 from chaos.faults.network import cuts
-from chaos.machines.cluster import ClusterMachine
 from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, collect, difference
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
 from chaos.planning.targets import node_refs
+from cluster.gameday.machines.cluster import ClusterMachine
 from cluster.runtime import Cluster
 from cluster.store.files import RealLogDirectory
 from cluster.store.wal import Wal

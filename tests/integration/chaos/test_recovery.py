@@ -12,8 +12,8 @@ from typing import Any
 import boto3
 import pytest
 
-from chaos.systems.dynamo.evidence.scrub import reader_of
 from cluster import runtime
+from cluster.gameday.evidence.scrub import reader_of
 from cluster.runtime import Cluster, NodeFailed
 from cluster.runtime.control import Control
 from tests.helpers.blackstart import Blackstart

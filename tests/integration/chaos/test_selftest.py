@@ -9,10 +9,10 @@ import pytest
 
 from blackstart.fault import Spec
 from chaos import cli
-from chaos.machines.cluster import ClusterMachine
+from chaos.machines.agent.targetops.inside import wait_until
 from chaos.nemesis.leftovers import OwnerMarks, collect
 from chaos.nemesis.nemesis import Nemesis
-from cluster.runtime.victimops.inside import wait_until
+from cluster.gameday.machines.cluster import ClusterMachine
 from tests.unit.faults.plug_in import with_plug_in
 
 pytestmark = [pytest.mark.root, pytest.mark.long, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]

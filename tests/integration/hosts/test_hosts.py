@@ -15,19 +15,19 @@ from pathlib import Path
 
 import pytest
 
+from blackstart._shared.documents.variables import Variables
 from blackstart.change import Change
 from blackstart.fault import Spec
 from chaos import cli
 from chaos.faults.network.rules import Filter
 from chaos.faults.registry import faults
+from chaos.machines.agent.targetops.inside import in_network, wait_until
+from chaos.machines.errors import RuntimeUnusable
 from chaos.machines.linux import Route
 from chaos.machines.registry import connect, release
 from chaos.machines.ssh.machine import CUT_RULES, SshMachine
 from chaos.machines.ssh.session import SshHost
 from chaos.systems.external.resolve import find
-from cluster.documents.variables import Variables
-from cluster.runtime.base import RuntimeUnusable
-from cluster.runtime.victimops.inside import in_network, wait_until
 from tests.helpers.platform import clients, machines
 from tests.helpers.programs import slow_except, three_times
 

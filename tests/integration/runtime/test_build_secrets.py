@@ -7,8 +7,11 @@ import json
 
 import pytest
 
-from cluster.runtime import build_settings, engine, trial
-from cluster.runtime.image import Images, on_base
+from chaos.machines.docker import engine
+from chaos.machines.docker.images import build_settings
+from chaos.machines.docker.images.builder import Images, on_base
+from cluster.runtime import trial
+from cluster.runtime.image import node_image
 
 BASE, TAG = "blackstart-trial:secrets-base", "blackstart-trial:secrets"
 RECIPE = b"""\
@@ -28,7 +31,7 @@ def test_no_password_stays_in_an_image(monkeypatch: pytest.MonkeyPatch) -> None:
     api = engine.connect()
     trial.import_image(api, BASE)
     try:
-        Images(api)._build_by(on_base(BASE, "node"), {"Dockerfile": RECIPE}, TAG)
+        Images(api)._build_by(on_base(BASE, node_image()), {"Dockerfile": RECIPE}, TAG)
         left = json.dumps([api.history(TAG), api.inspect_image(TAG)])
         assert "echo reached" in left
         assert "hunter2" not in left

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from chaos.machines import state_dir
 from cluster import runtime
 from cluster.runtime import Cluster, NodeFailed, RuntimeFailed, state
 from tests.helpers.places import ROOT
@@ -165,7 +166,7 @@ def test_a_killed_controller_leaves_nothing_that_remove_does_not_find(
         assert done.returncode == -signal.SIGKILL
         assert traces("bs00feed", tmp_path) != []
         if not state_survives:
-            (state.clusters() / "bs00feed" / state.RECORD).unlink()
+            (state_dir.clusters() / "bs00feed" / state.RECORD).unlink()
     finally:
         runtime.remove("bs00feed")
     assert traces("bs00feed", tmp_path) == []

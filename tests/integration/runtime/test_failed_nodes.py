@@ -2,8 +2,8 @@
 
 import pytest
 
-from chaos.keeper.process import LOG, directory_of, keeper_of
 from cluster import runtime
+from cluster.gameday.supervisor.process import LOG, directory_of, keeper_of
 from tests.helpers.blackstart import Blackstart, wait_until
 from tests.helpers.places import ROOT
 

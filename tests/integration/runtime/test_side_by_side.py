@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from chaos.cli import run
+from chaos.machines import claims, state_dir
 from cluster import runtime
-from cluster.runtime import Cluster, claims, state
+from cluster.runtime import Cluster
 from tests.helpers.small_cluster import PROGRAMS, TINY, command, say, traces
 
 
@@ -43,7 +44,7 @@ def test_commands_without_an_id_leave_game_days_alone(tmp_path: Path, monkeypatc
     if missing is not None:
         pytest.skip(missing)
     # Whatever else runs on this machine is not there for this test, should a guard be missing.
-    monkeypatch.setattr(runtime, "list_clusters", lambda: dict.fromkeys(state.known_ids(), "local"))
+    monkeypatch.setattr(runtime, "list_clusters", lambda: dict.fromkeys(state_dir.known_ids(), "local"))
     made: list[Cluster] = []
 
     def up(labels: dict[str, str]) -> Cluster:

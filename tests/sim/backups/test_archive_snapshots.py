@@ -5,11 +5,11 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from chaos.explore import recovering
-from chaos.explore.recovering import CONTROL, STORAGE
-from chaos.systems.dynamo.evidence.scrub import ScrubTarget, partitions, rebuild_at, scrub_one
-from chaos.systems.dynamo.simulated.scrub import SimCalls, SimReader
-from chaos.systems.dynamo.watch import placement
+from cluster.gameday.evidence.scrub import ScrubTarget, partitions, rebuild_at, scrub_one
+from cluster.gameday.explore import recovering
+from cluster.gameday.explore.recovering import CONTROL, STORAGE
+from cluster.gameday.simulated.scrub import SimCalls, SimReader
+from cluster.gameday.watch import placement
 from cluster.node.archive.reference import Reference, place_of
 from cluster.node.storage.backups import archived_log, sorting
 from tests.helpers.accounts import index

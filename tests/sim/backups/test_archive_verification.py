@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaos.commands.cluster.status import checks_of
+from cluster.gameday.commands.cluster.status import checks_of
 from cluster.node.config import Limits, ScrubConfig
 from cluster.node.metrics import NodeMetrics, scraped
 from tests.helpers.backups import ArchivedScene

@@ -9,11 +9,20 @@ from typing import Any
 import pytest
 
 from blackstart.errors import InputError
-from chaos.explore import recovering
-from chaos.explore.recovering import ArchiveDisk, Inspection, begin, finish, generation_of, inspect, inventory, lose
-from chaos.systems.dynamo import recovery
-from chaos.systems.dynamo.recovery import CONTROL, REFUSE, STORAGE
 from cluster.core import archive
+from cluster.gameday import recovery
+from cluster.gameday.explore import recovering
+from cluster.gameday.explore.recovering import (
+    ArchiveDisk,
+    Inspection,
+    begin,
+    finish,
+    generation_of,
+    inspect,
+    inventory,
+    lose,
+)
+from cluster.gameday.recovery import CONTROL, REFUSE, STORAGE
 from cluster.node.archive import holes
 from cluster.node.inventory import NothingArchived
 from tests.helpers.backups import ArchivedScene

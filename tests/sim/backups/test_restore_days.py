@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from chaos import cli
-from chaos.explore.plants import planted, scenario_of
-from chaos.explore.play import play
+from cluster.gameday.explore.plants import planted, scenario_of
+from cluster.gameday.explore.play import play
 
 pytestmark = pytest.mark.long
 

@@ -12,9 +12,9 @@ import pytest
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import prepare
-from chaos.systems.dynamo.simulated.day import SimulatedDay
 from cluster.api import failures
 from cluster.core.api_faults import ActiveApiFault
+from cluster.gameday.simulated.day import SimulatedDay
 from cluster.node.router.bad_answers import AcceptedRequest, BadAnswers
 from loadgen import retries
 from reports.rundir import Verdict

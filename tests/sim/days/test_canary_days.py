@@ -7,7 +7,7 @@ from pathlib import Path
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import prepare
-from chaos.systems.dynamo.simulated.day import SimulatedDay
+from cluster.gameday.simulated.day import SimulatedDay
 
 PLAYBOOK = """
 version: 1

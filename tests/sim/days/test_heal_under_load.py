@@ -5,8 +5,8 @@ import pytest
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import prepare
-from chaos.systems.dynamo.simulated.day import SimulatedDay
 from cluster.core.partition.retention import SnapshotHolds
+from cluster.gameday.simulated.day import SimulatedDay
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from chaos import cli
-from chaos.systems.dynamo.simulated.clock import START_BOOT_S
+from cluster.gameday.simulated.clock import START_BOOT_S
 from reports.checkers.evidence import History
 from reports.metrics import is_good
 from reports.rundir import read_probes

@@ -6,13 +6,13 @@ from contextlib import closing
 
 import pytest
 
-from chaos.explore.companions.api import STEPS, ApiWorkload
-from chaos.explore.database import SimulatedDatabase
 from cluster.api import OPERATIONS, batch_write_item
 from cluster.api.operation import ControlOperation
 from cluster.api.selection import Pages
 from cluster.core.capacity.limits import Capacity
 from cluster.core.errors import ApiError, invalid
+from cluster.gameday.explore.companions.api import STEPS, ApiWorkload
+from cluster.gameday.explore.database import SimulatedDatabase
 from cluster.node.process import Node
 from cluster.node.router.dispatch import may_have_happened, unavailable
 from cluster.node.router.transaction_coordinator import ItemAction, TransactionCoordinator

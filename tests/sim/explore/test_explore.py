@@ -14,16 +14,17 @@ import msgspec
 import pytest
 
 from blackstart.errors import InputError
-from chaos import cli, plants
-from chaos.explore import coverage, workers
-from chaos.explore.cluster import ExploredCluster
-from chaos.explore.faults import ExploredFaults
-from chaos.explore.generator import generate
-from chaos.explore.picture import draw
-from chaos.explore.plants import catalogue, planted
-from chaos.explore.play import PROPERTIES, _judge, play
-from chaos.explore.scenario import ARCHIVE, FAULTS, LEADER, NODES_MAX, Action, Scenario, from_yaml, to_yaml
-from chaos.explore.shrink import shrink
+from chaos import cli
+from cluster.gameday import plants
+from cluster.gameday.explore import coverage, workers
+from cluster.gameday.explore.cluster import ExploredCluster
+from cluster.gameday.explore.faults import ExploredFaults
+from cluster.gameday.explore.generator import generate
+from cluster.gameday.explore.picture import draw
+from cluster.gameday.explore.plants import catalogue, planted
+from cluster.gameday.explore.play import PROPERTIES, _judge, play
+from cluster.gameday.explore.scenario import ARCHIVE, FAULTS, LEADER, NODES_MAX, Action, Scenario, from_yaml, to_yaml
+from cluster.gameday.explore.shrink import shrink
 from cluster.node.replicas.host import ReplicaHost
 from cluster.sim import invariants
 from cluster.sim.simulation import Simulation

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from chaos.explore.cluster import ExploredCluster
-from chaos.explore.faults import ExploredFaults
-from chaos.explore.play import ScenarioOutcome, play
-from chaos.explore.scenario import LEADER, Action, Scenario
+from cluster.gameday.explore.cluster import ExploredCluster
+from cluster.gameday.explore.faults import ExploredFaults
+from cluster.gameday.explore.play import ScenarioOutcome, play
+from cluster.gameday.explore.scenario import LEADER, Action, Scenario
 from cluster.store.memory import MemoryDisk
 from cluster.world import DiskFailed
 

@@ -4,9 +4,9 @@ import msgspec
 import pytest
 
 from blackstart.errors import InputError
-from chaos.explore.generator import generate
-from chaos.explore.play import play
-from chaos.explore.scenario import ANY_FAULT, Scenario, extra_faults, from_yaml, to_yaml
+from cluster.gameday.explore.generator import generate
+from cluster.gameday.explore.play import play
+from cluster.gameday.explore.scenario import ANY_FAULT, Scenario, extra_faults, from_yaml, to_yaml
 
 
 def only(fault):

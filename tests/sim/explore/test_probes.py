@@ -13,14 +13,14 @@ from msgspec.structs import replace
 from blackstart.errors import InputError
 from chaos import cli
 from chaos.commands import explore as command
-from chaos.explore import workers
-from chaos.explore.faults import ExploredFaults
-from chaos.explore.feedback import Corpus
-from chaos.explore.generator import generate
-from chaos.explore.play import Finding, play
-from chaos.explore.scenario import HIT, Action, Scenario, Trigger, from_yaml, to_yaml
-from chaos.explore.subjects.knobs import KNOBS
 from cluster.core import probes
+from cluster.gameday.explore import workers
+from cluster.gameday.explore.faults import ExploredFaults
+from cluster.gameday.explore.feedback import Corpus
+from cluster.gameday.explore.generator import generate
+from cluster.gameday.explore.play import Finding, play
+from cluster.gameday.explore.scenario import HIT, Action, Scenario, Trigger, from_yaml, to_yaml
+from cluster.gameday.explore.subjects.knobs import KNOBS
 from cluster.node.config import Limits
 from cluster.node.control.state import ControlState, NotActing
 from cluster.sim.probes import DISTURBANCES_MAX, MESSAGE_DELAYS_S, Buggify

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from chaos.explore.plants import planted
-from chaos.explore.play import play
-from chaos.explore.scenario import ARCHIVE, HIT, Action, Scenario, Trigger
+from cluster.gameday.explore.plants import planted
+from cluster.gameday.explore.play import play
+from cluster.gameday.explore.scenario import ARCHIVE, HIT, Action, Scenario, Trigger
 from cluster.node.replicas.transfer import Transfer
 
 CALM = Scenario(seed=3, clients=1, rate=10.0, safety_s=3.0, preloaded=True)

@@ -7,14 +7,14 @@ from typing import Any
 import apsw
 import pytest
 
-from chaos.plants import DIRECTORY, catalogue, load_plant
-from chaos.systems.dynamo.evidence.scrub import DAMAGE_TOLD, ScrubTarget, partitions, scrub_one
-from chaos.systems.dynamo.simulated.scrub import SCRUB_S, SimCalls, SimReader
-from chaos.systems.dynamo.watch import placement
+from cluster.gameday.checks import archive_agrees, replicas_agree
+from cluster.gameday.evidence.scrub import DAMAGE_TOLD, ScrubTarget, partitions, scrub_one
+from cluster.gameday.plants import DIRECTORY, catalogue, load_plant
+from cluster.gameday.simulated.scrub import SCRUB_S, SimCalls, SimReader
+from cluster.gameday.watch import placement
 from cluster.sim.deploy import peers
 from cluster.store.scratch import ScratchRows
 from reports.checkers import CheckResult
-from reports.checkers.dynamo import archive_agrees, replicas_agree
 from reports.rundir import Scrub
 from tests.helpers.database import SimDatabase
 from tests.helpers.programs import slow_except
@@ -23,7 +23,7 @@ OURS = ("archive-uncommitted", "drop-segment", "heal-from-damaged", "scrub-skips
 
 
 class Controller:
-    """The controller's way of calling, as :func:`chaos.systems.dynamo.watch.placement` wants it."""
+    """The controller's way of calling, as :func:`cluster.gameday.watch.placement` wants it."""
 
     def __init__(self, db: SimDatabase) -> None:
         self.db = db

@@ -9,8 +9,8 @@ from contextlib import suppress
 
 import pytest
 
-from chaos.plants import DIRECTORY
 from cluster.core.paxos.errors import ProtocolBroken
+from cluster.gameday.plants import DIRECTORY
 from cluster.node.config import LeaseTiming, NodeConfig
 from cluster.node.process import Node
 from cluster.sim.invariants import Invariants

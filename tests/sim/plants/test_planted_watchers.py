@@ -9,8 +9,8 @@ import pytest
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import prepare
-from chaos.plants import Plant, catalogue
-from chaos.systems.dynamo.simulated.day import SimulatedDay
+from cluster.gameday.plants import Plant, catalogue
+from cluster.gameday.simulated.day import SimulatedDay
 from reports.rundir import Verdict
 
 WATCHERS = ("canaries", "alarms")

@@ -8,7 +8,7 @@ from importlib import import_module
 
 import pytest
 
-from chaos.plants import DIRECTORY
+from cluster.gameday.plants import DIRECTORY
 from cluster.node.process import Node
 from tests.helpers.plants import plant
 

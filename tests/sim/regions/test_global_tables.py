@@ -10,11 +10,11 @@ from typing import Any
 import msgspec
 import pytest
 
-from chaos.systems.dynamo.evidence.compare_regions import RegionScrub
 from cluster.core.capacity import scaling
 from cluster.core.items import pack_image
 from cluster.core.keys import encode_hash
 from cluster.core.regions.versions import DELETED, TOMBSTONE_GRACE_S, VERSION
+from cluster.gameday.evidence.compare_regions import RegionScrub
 from cluster.node.config import Limits, Region, ScrubConfig
 from cluster.node.process import Node
 from cluster.node.storage.regions import sweep

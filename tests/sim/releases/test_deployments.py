@@ -13,12 +13,12 @@ from canaries.dashboard.view import releases
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import prepare
-from chaos.plants import DIRECTORY
 from chaos.playbook.load import PLAYBOOKS
-from chaos.systems.dynamo.simulated.day import SimulatedDay
 from cluster.core.formats import NEWEST
+from cluster.gameday.plants import DIRECTORY
+from cluster.gameday.reports.deployments import Story, stories
+from cluster.gameday.simulated.day import SimulatedDay
 from cluster.sim.releases.pins import RELEASES
-from reports.dynamo.deployments import Story, stories
 from reports.judge import gather
 from reports.rundir import Verdict
 

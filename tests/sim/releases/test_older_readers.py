@@ -7,11 +7,11 @@ from types import ModuleType
 import msgspec
 import pytest
 
-from chaos.explore.cluster import ExploredCluster
-from chaos.explore.features import widen
-from chaos.explore.play import play
-from chaos.explore.scenario import Action, Scenario
-from chaos.plants import Planted
+from cluster.gameday.explore.cluster import ExploredCluster
+from cluster.gameday.explore.features import widen
+from cluster.gameday.explore.play import play
+from cluster.gameday.explore.scenario import Action, Scenario
+from cluster.gameday.plants import Planted
 from cluster.node.replicas import codec
 from cluster.sim.releases.older import UNREADABLE, read_only_up_to
 from cluster.sim.releases.pins import RELEASES, pin_of
@@ -21,7 +21,7 @@ from tests.helpers.programs import slow_except
 @pytest.mark.long
 @pytest.mark.parametrize("format", slow_except(RELEASES.values(), max(RELEASES.values())))
 def test_a_release_reads_all_that_is_said_at_its_format(format: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaos.explore.settled._format", lambda cluster: "")  # it is never activated
+    monkeypatch.setattr("cluster.gameday.explore.settled._format", lambda cluster: "")  # it is never activated
     older = ModuleType("older")
     older.install = lambda node: read_only_up_to(node, format)  # type: ignore[attr-defined]
     method = [Action("power-off", 1.0, 4.0, ["storage-b1"], {"unsynced": "lose"}),

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from chaos.explore.cluster import ExploredCluster
-from chaos.explore.plants import planted
-from chaos.explore.scenario import Scenario
-from chaos.plants import Planted
-from chaos.systems.dynamo.watch import Memory
+from cluster.gameday.explore.cluster import ExploredCluster
+from cluster.gameday.explore.plants import planted
+from cluster.gameday.explore.scenario import Scenario
+from cluster.gameday.plants import Planted
+from cluster.gameday.watch import Memory
 from cluster.node.replicas.groups import SUCCESSOR_SHOWN_S
 from cluster.node.replicas.hand_over import SETTLED_WITHIN_S
 from cluster.node.replicas.replica import Replica

@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from chaos.systems.dynamo.faults.drain import STUCK_S, Draining
-from chaos.systems.dynamo.simulated.scrub import SimCalls
+from cluster.gameday.faults.drain import STUCK_S, Draining
+from cluster.gameday.simulated.scrub import SimCalls
 from cluster.node.config import Limits
 from cluster.node.replicas.pacing import Pacer
 from cluster.node.replicas.transfer import CALL_TIMEOUT_S, SESSIONS_MAX

@@ -2,11 +2,11 @@
 
 import pytest
 
-from chaos.explore.cluster import ExploredCluster
-from chaos.explore.faults import ExploredFaults
-from chaos.explore.injections import INJECTIONS
-from chaos.explore.scenario import Action, Scenario
 from cluster.core.control.moves import REPAIRS_MAX
+from cluster.gameday.explore.cluster import ExploredCluster
+from cluster.gameday.explore.faults import ExploredFaults
+from cluster.gameday.explore.injections import INJECTIONS
+from cluster.gameday.explore.scenario import Action, Scenario
 from cluster.node.control.state import ControlState
 from cluster.node.replicas.groups import GroupServices
 

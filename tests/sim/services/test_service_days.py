@@ -9,9 +9,9 @@ import pytest
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import prepare
-from chaos.plants import DIRECTORY, Plant, catalogue
-from chaos.systems.dynamo.simulated.day import SimulatedDay
-from reports.checkers.dynamo.dependencies import NAME
+from cluster.gameday.checks.dependencies import NAME
+from cluster.gameday.plants import DIRECTORY, Plant, catalogue
+from cluster.gameday.simulated.day import SimulatedDay
 from reports.rundir import Verdict
 
 pytestmark = pytest.mark.slow

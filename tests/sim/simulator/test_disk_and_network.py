@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from chaos.machines.database import LOG, PAGES
-from chaos.machines.simulated import SimFiles
+from cluster.gameday.machines.database import LOG, PAGES
+from cluster.gameday.machines.simulated import SimFiles
 from cluster.sim.client import NoAnswer, SimClient
 from cluster.sim.deploy import configs, peers, zone_of
 from cluster.sim.network import LinkProfile

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from chaos.explore.cluster import ExploredCluster
-from chaos.explore.generator import generate
-from chaos.explore.plants import planted, scenario_of
-from chaos.explore.play import play
-from chaos.explore.scenario import LEADER, Action, Scenario
-from chaos.plants import Planted
 from cluster.core.paxos.quorum import Quorum
+from cluster.gameday.explore.cluster import ExploredCluster
+from cluster.gameday.explore.generator import generate
+from cluster.gameday.explore.plants import planted, scenario_of
+from cluster.gameday.explore.play import play
+from cluster.gameday.explore.scenario import LEADER, Action, Scenario
+from cluster.gameday.plants import Planted
 from cluster.sim import invariants
 from cluster.sim.invariants import PROPERTIES
 from tests.helpers.plants import seeds_for

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from chaos.explore.database import TABLE
-from chaos.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
-from chaos.systems.dynamo.evidence.scrub import ScrubTarget, partitions, scrub_one
-from chaos.systems.dynamo.simulated.scrub import SimCalls, SimReader
-from chaos.systems.dynamo.watch import placement
+from cluster.gameday.evidence.scrub import ScrubTarget, partitions, scrub_one
+from cluster.gameday.explore.database import TABLE
+from cluster.gameday.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
+from cluster.gameday.simulated.scrub import SimCalls, SimReader
+from cluster.gameday.watch import placement
 from cluster.node.archive.holes import LACKING_MAX_S, Holes
 from cluster.node.config import ScrubConfig
 from cluster.node.replicas.replica import Replica

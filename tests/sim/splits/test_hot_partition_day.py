@@ -8,10 +8,10 @@ import pytest
 
 from canaries.dashboard.state import PageState
 from chaos import cli
-from chaos.commands.cluster.status import partition_rows, who_leads
-from chaos.systems.dynamo.evidence.scrub import PlacedGroup, through_splits
+from cluster.gameday.commands.cluster.status import partition_rows, who_leads
+from cluster.gameday.evidence.scrub import PlacedGroup, through_splits
+from cluster.gameday.reports.partitions import place_finder, places
 from cluster.node.control.splits.planner import SplitPlanner
-from reports.dynamo.partitions import place_finder, places
 from reports.rundir import ScrubGroup, read_events
 from tests.helpers.database import SimDatabase
 from tests.helpers.splitting import acting, split

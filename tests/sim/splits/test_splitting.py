@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from chaos.explore.database import TABLE
 from cluster.core.formats import SPLITS
 from cluster.core.paxos.messages import DATA
 from cluster.core.side import TXN, is_side
 from cluster.core.transactions import Pending, pack_pending, record, record_key
+from cluster.gameday.explore.database import TABLE
 from cluster.node.config import Limits
 from cluster.node.control.repair import GIVEN_UP_AFTER_S
 from cluster.node.replicas import payload

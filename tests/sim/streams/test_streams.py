@@ -8,14 +8,14 @@ from typing import Any
 import msgspec
 import pytest
 
-from chaos.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
-from chaos.systems.dynamo.simulated.stream_reading import calls_by
+from cluster.gameday.checks import stream
+from cluster.gameday.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
+from cluster.gameday.simulated.stream_reading import calls_by
 from cluster.node.config import Limits
 from cluster.sim.client import ErrorAnswer, SimClient
 from cluster.sim.deploy import ARCHIVE, peers
 from loadgen.streams.consumer import TARGET, CallRefused, Consumer
 from loadgen.streams.recording import Recording
-from reports.checkers.dynamo import stream
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult
 from tests.helpers.database import Install, SimDatabase

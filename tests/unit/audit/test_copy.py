@@ -11,7 +11,7 @@ from chaos.audit.copy.document import Copy, boot_mark
 from chaos.audit.copy.project import Port, Project, load, normalized
 from chaos.audit.copy.sandbox import refuse_unsafe
 from chaos.audit.copy.storage import Storage
-from cluster.runtime.victimops.volumes import copy_tree, survey_tree
+from chaos.machines.agent.targetops.volumes import copy_tree, survey_tree
 from tests.helpers.programs import needs
 
 

@@ -5,6 +5,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from blackstart._shared.documents.variables import Variables
 from chaos import playbook
 from chaos.audit import scaffold
 from chaos.audit.analysis import Analysis, can_hang
@@ -12,7 +13,6 @@ from chaos.audit.model import Traffic
 from chaos.audit.series import Experiment
 from chaos.audit.stores import Login, kind_by_image, logins, safe_command
 from chaos.systems.external import file
-from cluster.documents.variables import Variables
 from reports.audit.render import publish
 from reports.audit.result import Writes
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audited, seen

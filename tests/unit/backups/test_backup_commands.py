@@ -12,9 +12,9 @@ import pytest
 
 from blackstart.errors import InputError, PlatformError
 from chaos import cli
-from chaos.commands.backups.client import ApiClient, moment, when
-from chaos.commands.backups.import_table import define
-from chaos.commands.backups.places import LocalFiles
+from cluster.gameday.commands.backups.client import ApiClient, moment, when
+from cluster.gameday.commands.backups.import_table import define
+from cluster.gameday.commands.backups.places import LocalFiles
 from tests.helpers.embedded import client_of, serving
 
 pytestmark = pytest.mark.long

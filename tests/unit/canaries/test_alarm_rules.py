@@ -11,6 +11,7 @@ import pytest
 import yaml
 
 from benchmarks.alarm_rules import through_the_rules
+from blackstart._shared.documents.problems import DocumentError
 from canaries.alarm_board import AlarmBoard, own_alarm_of
 from canaries.alarms import Alarm, AlarmChange, Rule, alarms_for, rules_for
 from canaries.availability import Sample, Window
@@ -21,7 +22,6 @@ from canaries.rules.file import EXAMPLE, KIND, load, parse
 from canaries.rules.trial import tried
 from canaries.stretch import Stretch
 from chaos.playbook import json_schema
-from cluster.documents.problems import DocumentError
 from reports.checkers import alarms as checker
 from reports.rundir import Probe
 from tests.helpers.places import DOCS

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from blackstart._shared.documents.problems import DocumentError
 from canaries.availability import Window
 from canaries.rules.applied import applied
 from canaries.rules.budget import SERIES, budgets, store_objectives
@@ -18,7 +19,6 @@ from canaries.rules.file import EXAMPLE, parse
 from canaries.rules.objective import Objective
 from canaries.series import Series
 from chaos import cli
-from cluster.documents.problems import DocumentError
 
 RULE = "rules: [{alert: x, availability: {threshold: 90%}}]"
 

@@ -11,8 +11,8 @@ import msgspec
 import pytest
 
 from chaos.monitoring.canary_run import CanaryRun
-from chaos.monitoring.cluster_observer import ClusterObserver, cluster_target
 from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
+from cluster.gameday.monitoring.cluster_observer import ClusterObserver, cluster_target
 from reports.rundir import UNSEEN, read_events
 
 

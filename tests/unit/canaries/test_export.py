@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
+from blackstart._shared.documents.problems import DocumentError
 from canaries.alarms import alarms_for
 from canaries.availability import Window
 from canaries.metrics.cases import WHO, promtool_tests, series_of
@@ -17,7 +18,6 @@ from canaries.metrics.promql import duration, one_of
 from canaries.rules.applied import applied
 from canaries.rules.file import EXAMPLE, load, parse
 from canaries.rules.trial import windows_of
-from cluster.documents.problems import DocumentError
 from tests.helpers.programs import needs
 
 needs_promtool = needs("promtool")

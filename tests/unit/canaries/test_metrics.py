@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from blackstart._shared.prometheus import MetricFamily, MetricSample, exposition
 from blackstart.errors import InputError
 from canaries.availability import Window
 from canaries.dashboard.metrics import FollowedMetrics
@@ -23,7 +24,6 @@ from canaries.metrics.meter import OTHERS, PLACES_MAX, AlarmSeen, Meter
 from canaries.metrics.server import MetricsServer, names_loopback
 from chaos.commands.watching.dashboard import bound
 from chaos.commands.watching.metrics import listening
-from cluster.wire.prometheus import MetricFamily, MetricSample, exposition
 from reports.rundir import Probe
 from reports.rundir.clock import boot_s
 from tests.helpers.programs import needs

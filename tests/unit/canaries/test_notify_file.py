@@ -9,9 +9,9 @@ import jsonschema
 import pytest
 import yaml
 
+from blackstart._shared.documents.problems import DocumentError
 from canaries.notify.file import EXAMPLE, KIND, load
 from chaos.playbook import json_schema
-from cluster.documents.problems import DocumentError
 
 SECRET = "xoxb-hunter2-" + "9" * 80
 

@@ -17,7 +17,7 @@ from chaos.nemesis.journal import Journal
 from chaos.nemesis.one_fault import one_action_playbook
 from chaos.planning.guard import BeyondBudget
 from chaos.playbook import parse
-from chaos.systems.dynamo.ad_hoc import inject_on_cluster
+from cluster.gameday.ad_hoc import inject_on_cluster
 from reports.rundir.clock import boot_s
 from tests.helpers.platform.machines import paper_node
 

@@ -21,11 +21,11 @@ from blackstart.nodes import ALL, NOTHING, Disturbance, GroupView, Hurt, NodeRef
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.view import EMPTY
 from chaos.faults.damage import DamageRequest, fingerprint
-from chaos.machines.database import LOG
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.playbook.model import Budget
-from chaos.systems.dynamo.ad_hoc import catch_up
-from chaos.systems.dynamo.faults.bit_rot import choose
+from cluster.gameday.ad_hoc import catch_up
+from cluster.gameday.faults.bit_rot import choose
+from cluster.gameday.machines.database import LOG
 from cluster.store.btree import Pool, Tree
 from cluster.store.memory import MemoryDisk
 from cluster.store.recovery import segment_name

@@ -20,7 +20,7 @@ from chaos.planning.prepare import prepare
 from chaos.playbook import parse
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.model import AlarmPromise, CanarySpec
-from chaos.systems.dynamo.watch import Watcher
+from cluster.gameday.watch import Watcher
 from reports.rundir import Probe
 from reports.rundir.clock import boot_s
 

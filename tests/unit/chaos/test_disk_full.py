@@ -10,10 +10,10 @@ import pytest
 
 from blackstart.errors import FaultRefused
 from blackstart.fault import Spec
-from chaos.machines.cluster import ClusterMachine
+from chaos.machines.agent import hostops
+from chaos.machines.agent.host import HostError
 from chaos.nemesis.nemesis import Nemesis
-from cluster.runtime import hostops
-from cluster.runtime.host import HostError
+from cluster.gameday.machines.cluster import ClusterMachine
 from tests.helpers.platform.machines import paper_node
 
 DISK_BYTES = 200 << 20

@@ -27,11 +27,11 @@ from chaos.engine.system import Parts, Targets
 from chaos.engine.view import EMPTY, View
 from chaos.nemesis.leftovers import OwnerMarks, collect, difference, set_apart
 from chaos.planning.prepare import prepare
-from chaos.plants import catalogue, find_plant
 from chaos.playbook import parse
 from chaos.playbook.probes import holds
-from chaos.systems.dynamo.evidence.scrub import scrub
-from chaos.systems.dynamo.watch import CREATION_ROUNDS, ROUNDS, Memory, Watcher, tell
+from cluster.gameday.evidence.scrub import scrub
+from cluster.gameday.plants import catalogue, find_plant
+from cluster.gameday.watch import CREATION_ROUNDS, ROUNDS, Memory, Watcher, tell
 from tests.helpers.in_process.monitoring import second
 
 ROLES = {"storage-a1": "storage", "storage-b1": "storage", "storage-c1": "storage", "autoadmin-a": "autoadmin"}
@@ -404,7 +404,7 @@ def test_a_replica_that_cannot_be_scrubbed_is_in_the_result() -> None:
 
 
 def test_a_group_without_a_leader_has_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaos.systems.dynamo.evidence.scrub.RETRY_S", 0.0)
+    monkeypatch.setattr("cluster.gameday.evidence.scrub.RETRY_S", 0.0)
     assert scrubbed(Nodes(leader=False)).error == "no leader"
 
 
@@ -461,8 +461,8 @@ def test_a_scrub_that_is_stopped_begins_no_further_groups() -> None:
 
 
 def test_the_shipped_catalogue_is_true() -> None:
-    from chaos.plants import DIRECTORY
     from chaos.playbook import load
+    from cluster.gameday.plants import DIRECTORY
     from reports.checkers import CHECKERS
 
     for plant in catalogue():

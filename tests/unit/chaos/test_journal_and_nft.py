@@ -19,12 +19,12 @@ from blackstart.fault import Spec
 from chaos.faults.network.connection_refused import ConnectionRefused
 from chaos.faults.registry import faults
 from chaos.machines import nft
-from chaos.machines.cluster import ClusterMachine
+from chaos.machines.agent.processes import Process
 from chaos.machines.linux import Victim
 from chaos.nemesis import reaper
 from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
-from cluster.runtime.base import Process
+from cluster.gameday.machines.cluster import ClusterMachine
 from reports.rundir.clock import boot_s
 from tests.helpers.platform.machines import paper_node
 

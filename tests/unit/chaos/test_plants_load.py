@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from chaos.plants import DIRECTORY, catalogue, module_of
+from cluster.gameday.plants import DIRECTORY, catalogue, module_of
 
 
 @pytest.mark.parametrize("name", [plant.name for plant in catalogue()])

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from chaos.systems.dynamo.actions.drill import Clocks, Drill
+from cluster.gameday.actions.drill import Clocks, Drill
 
 
 def after_a_stall(*, told: bool) -> Clocks:

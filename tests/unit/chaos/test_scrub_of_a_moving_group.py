@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from chaos.systems.dynamo.evidence.scrub import PlacedGroup, ScrubTarget, scrub_one
+from cluster.gameday.evidence.scrub import PlacedGroup, ScrubTarget, scrub_one
 from cluster.node import calls
 from cluster.node.rpc import RpcError
 

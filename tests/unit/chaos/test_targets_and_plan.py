@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from blackstart._shared.documents.problems import DocumentError
 from blackstart.errors import InputError
 from blackstart.nodes import Disturbance, GroupView, NodeRef, matches, select, zones_within
 from chaos.planning.guard import assess, enforce, over_budget
@@ -14,7 +15,6 @@ from chaos.planning.prepare import prepare
 from chaos.planning.targets import resolve
 from chaos.playbook import parse
 from chaos.playbook.model import Budget, TargetSpec
-from cluster.documents.problems import DocumentError
 from cluster.topology import DIRECTORY
 
 NODES = [

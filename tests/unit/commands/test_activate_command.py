@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from chaos.cli import run
-from chaos.commands import ownership
-from chaos.commands.cluster.formats import describe_format, format_of
 from cluster.core.formats import NEWEST, OLDEST
+from cluster.gameday.commands import ownership
+from cluster.gameday.commands.cluster.formats import describe_format, format_of
 from cluster.runtime.control import RemoteError, Unreachable
 
 ADMINS = ("autoadmin-a", "autoadmin-b")
@@ -80,9 +80,9 @@ def activate(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
             nodes={n: SimpleNamespace(name=n, role="autoadmin") for n in ADMINS},
         )
         monkeypatch.setattr(ownership, "attach_to_change", lambda asked, force: made)
-        monkeypatch.setattr("chaos.commands.cluster.formats.Control", lambda *args: Nodes(**said))
-        monkeypatch.setattr("chaos.commands.cluster.leader.RETRY_S", 0.0)
-        monkeypatch.setattr("chaos.commands.cluster.leader.ELECTION_TIMEOUT_S", 0.05)
+        monkeypatch.setattr("cluster.gameday.commands.cluster.formats.Control", lambda *args: Nodes(**said))
+        monkeypatch.setattr("cluster.gameday.commands.cluster.leader.RETRY_S", 0.0)
+        monkeypatch.setattr("cluster.gameday.commands.cluster.leader.ELECTION_TIMEOUT_S", 0.05)
         return run(["cluster", "activate", *flags])
 
     return play

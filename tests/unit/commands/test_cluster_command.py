@@ -12,10 +12,10 @@ import pytest
 from rich.console import Console
 
 from chaos import cli
-from chaos.commands.cluster import up as cluster_up
-from chaos.commands.cluster.reach import SNIPPET
-from chaos.commands.cluster.status import partition_rows, range_of, show_status, who_leads
 from cluster import runtime
+from cluster.gameday.commands.cluster import up as cluster_up
+from cluster.gameday.commands.cluster.reach import SNIPPET
+from cluster.gameday.commands.cluster.status import partition_rows, range_of, show_status, who_leads
 from tests.helpers.in_process import endpoint as in_process
 
 

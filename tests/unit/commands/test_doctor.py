@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from chaos import cli
-from cluster.runtime import engine
+from chaos.machines.docker import engine
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="elsewhere doctor has one thing to say")
 

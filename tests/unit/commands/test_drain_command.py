@@ -12,9 +12,9 @@ from rich.console import Console
 
 import cluster.runtime.control
 from chaos.cli import run
-from chaos.commands import ownership
-from chaos.commands.cluster.status import show_status
-from chaos.systems.dynamo.faults import drain
+from cluster.gameday.commands import ownership
+from cluster.gameday.commands.cluster.status import show_status
+from cluster.gameday.faults import drain
 from cluster.runtime.control import RemoteError, Unreachable
 from cluster.topology import load
 from tests.helpers.platform.machines import paper_node

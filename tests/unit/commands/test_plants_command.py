@@ -7,9 +7,9 @@ import json
 import pytest
 
 from chaos.cli import run
-from chaos.explore.plain_words import PLAIN_WORDS
-from chaos.explore.play import PROPERTIES
-from chaos.explore.workers import CRASHED
+from cluster.gameday.explore.plain_words import PLAIN_WORDS
+from cluster.gameday.explore.play import PROPERTIES
+from cluster.gameday.explore.workers import CRASHED
 from cluster.sim.invariants import PROPERTIES as INVARIANTS
 
 

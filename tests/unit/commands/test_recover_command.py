@@ -12,9 +12,6 @@ import pytest
 from rich.console import Console
 
 from blackstart.errors import InputError, Interrupted, PlatformError
-from chaos.commands.cluster import recover
-from chaos.systems.dynamo import recovery
-from chaos.systems.dynamo.recovery import CONTROL, STORAGE
 from cluster.core.archive import ORIGIN, ChainOwner, seal
 from cluster.core.cut_short import Torn
 from cluster.core.paxos.ballot import Ballot
@@ -22,6 +19,9 @@ from cluster.core.paxos.configuration import Configuration, Member, log_replica_
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.remains import Gap, Remains
 from cluster.core.transactions import TablePart
+from cluster.gameday import recovery
+from cluster.gameday.commands.cluster import recover
+from cluster.gameday.recovery import CONTROL, STORAGE
 from cluster.node.inventory import FoundGroup, Inventory
 from cluster.runtime import RuntimeFailed
 

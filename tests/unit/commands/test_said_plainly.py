@@ -9,7 +9,7 @@ import pytest
 from chaos import cli
 from chaos.engine.view import View
 from chaos.playbook.load import find
-from chaos.systems.dynamo import ad_hoc
+from cluster.gameday import ad_hoc
 from reports.judge import gather, judge
 from tests.helpers.report_runs import Shape, make_run
 

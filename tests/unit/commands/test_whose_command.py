@@ -15,10 +15,11 @@ from chaos.engine.realtime import RealClock
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Parts
+from chaos.machines import claims, state_dir
+from chaos.machines.agent.processes import command_line, start_time
 from chaos.playbook import parse
 from cluster import runtime, topology
-from cluster.runtime import claims, state
-from cluster.runtime.processes import command_line, start_time
+from cluster.runtime import state
 
 SMALL = topology.load("small")
 ENDED = "1/1"
@@ -69,7 +70,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
     monkeypatch.chdir(tmp_path)
     for name in ("AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_DYNAMODB"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(runtime, "list_clusters", lambda: dict.fromkeys(state.known_ids(), "local"))
+    monkeypatch.setattr(runtime, "list_clusters", lambda: dict.fromkeys(state_dir.known_ids(), "local"))
     monkeypatch.setattr(runtime, "attach", made.reach)
     monkeypatch.setattr(runtime, "remove", made.reach)
     return made
@@ -141,7 +142,7 @@ def test_a_cluster_that_another_user_works_with_is_left_alone(
     mine = machine.by_hand()
     with monkeypatch.context() as patch:
         patch.setattr(claims, "current_user", lambda: "somebody-else")
-        use = claims.Use(state.clusters() / mine, "load")
+        use = claims.Use(state_dir.clusters() / mine, "load")
     with use:
         assert run(named("inject", mine)) == 2
     assert run(named("inject", mine)) == Reached.exit_code
@@ -174,7 +175,7 @@ def test_at_the_terminal_somebody_is_asked(
     machine: Machine, monkeypatch: pytest.MonkeyPatch, answer: bool, code: int
 ) -> None:
     theirs = machine.game_day("one")
-    monkeypatch.setattr("chaos.commands.ownership.at_terminal", lambda: True)
+    monkeypatch.setattr("chaos.commands.terminal.at_terminal", lambda: True)
     monkeypatch.setattr("typer.confirm", lambda text, err: answer)
     assert run(["cluster", "down", theirs]) == code
     assert machine.touched == [theirs] * answer
@@ -184,7 +185,7 @@ def test_down_without_an_id_spares_a_cluster_that_is_in_use(
     machine: Machine, capsys: pytest.CaptureFixture[str]
 ) -> None:
     mine = machine.by_hand()
-    with claims.Use(state.clusters() / mine, "load") as load:
+    with claims.Use(state_dir.clusters() / mine, "load") as load:
         assert run(["cluster", "down"]) == 2
         assert f"cluster {mine}: load (user" in capsys.readouterr().err
         assert (machine.touched, load.told()) == ([], None)
@@ -229,7 +230,7 @@ def test_all_means_what_nobody_else_has(
 
 def test_list_tells_whose_each_is_and_who_uses_it(machine: Machine, capsys: pytest.CaptureFixture[str]) -> None:
     theirs, mine = machine.game_day("one"), machine.by_hand()
-    with claims.Use(state.clusters() / mine, "canaries"):
+    with claims.Use(state_dir.clusters() / mine, "canaries"):
         assert run(["cluster", "list"]) == 0
         lines = dict(line.split("  ", 1) for line in capsys.readouterr().out.splitlines())
         assert "game day one (user" in lines[theirs]
@@ -256,7 +257,7 @@ def test_a_program_s_cluster_is_listed_with_its_command_line(
 
 def test_records_of_earlier_versions_tell_game_days_from_others(machine: Machine) -> None:
     def as_before(cluster_id: str, labels: dict[str, str]) -> str:
-        path = state.clusters() / cluster_id / state.RECORD
+        path = state_dir.clusters() / cluster_id / state.RECORD
         path.write_text(json.dumps(json.loads(path.read_text()) | {"labels": labels}))
         return cluster_id
 

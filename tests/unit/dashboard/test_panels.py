@@ -20,7 +20,7 @@ from canaries.dashboard.state import PageState
 from canaries.series import Series
 from canaries.sources import store
 from canaries.sources.counts import Counts, Labels, Requests, SourceReading
-from chaos.systems.dynamo import watch
+from cluster.gameday import watch
 from reports.rundir import NodeInfo, Plan, PlannedFault, Probe
 
 NODES = [NodeInfo(name=f"{role}-{az}", role=role, az=az) for az in "abc" for role in ("router", "storage", "memds")]

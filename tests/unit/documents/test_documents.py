@@ -10,13 +10,13 @@ from typing import Any, Literal
 import pytest
 from pydantic import BaseModel, ConfigDict, Field
 
-from cluster.documents import tree
-from cluster.documents.check import DocumentKind
-from cluster.documents.problems import DocumentError
-from cluster.documents.source import BYTES_MAX, decode, find, read_text
-from cluster.documents.tree import PythonLoader
-from cluster.documents.units import format_duration, parse_duration, parse_size
-from cluster.documents.variables import Variables, escape, settings
+from blackstart._shared.documents import tree
+from blackstart._shared.documents.check import DocumentKind
+from blackstart._shared.documents.problems import DocumentError
+from blackstart._shared.documents.source import BYTES_MAX, decode, find, read_text
+from blackstart._shared.documents.tree import PythonLoader
+from blackstart._shared.documents.units import format_duration, parse_duration, parse_size
+from blackstart._shared.documents.variables import Variables, escape, settings
 
 
 class Part(BaseModel):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.systems.dynamo.evidence.scrub import reader_of
+from cluster.gameday.evidence.scrub import reader_of
 from cluster.runtime import embedded
 from cluster.runtime.embedded import EmbeddedCluster
 from cluster.runtime.state import archive_of

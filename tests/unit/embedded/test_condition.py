@@ -9,8 +9,8 @@ from dataclasses import replace
 import pytest
 
 from blackstart.errors import PlatformError
-from chaos.embedded.ad_hoc import FaultRequest
-from chaos.embedded.service import Service, Wishes
+from cluster.gameday.serve.ad_hoc import FaultRequest
+from cluster.gameday.serve.service import Service, Wishes
 from cluster.node.replicas.replica import Replica
 from cluster.runtime import embedded
 from cluster.sim.client import ErrorAnswer, NoAnswer, SimClient

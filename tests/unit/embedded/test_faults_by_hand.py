@@ -10,7 +10,7 @@ import pytest
 
 from chaos.cli import run
 from chaos.monitoring.canary_run import CanaryRun
-from chaos.monitoring.cluster_observer import ClusterObserver, cluster_target
+from cluster.gameday.monitoring.cluster_observer import ClusterObserver, cluster_target
 from cluster.runtime.embedded import EmbeddedCluster
 from reports.rundir import read_events
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from blackstart.errors import InputError
-from chaos.embedded.kept import Kept
 from cluster.embedded.kept import KeptFiles
+from cluster.gameday.serve.kept import Kept
 from cluster.runtime import embedded
 from cluster.store.memory import MemoryDisk
 from cluster.topology import load

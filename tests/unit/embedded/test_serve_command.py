@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from chaos.cli import load_command, run
-from chaos.commands import serving
+from cluster.gameday.commands import serving
 from cluster.topology import DIRECTORY, LEAN, load
 
 
@@ -44,7 +44,7 @@ def test_it_starts_without_what_only_faults_verdicts_and_other_runtimes_need() -
     assert "cluster.node.router.node" in imported
     libraries = {"cryptography", "docker", "html", "http.client", "jinja2", "obstore", "rich", "uvloop"}
     libraries |= {"pydantic", "typer", "yaml"}
-    ours = {"canaries", "chaos.faults", "chaos.playbook", "cluster.runtime.hostops", "loadgen", "reports"}
+    ours = {"canaries", "chaos.faults", "chaos.playbook", "chaos.machines.agent.hostops", "loadgen", "reports"}
     assert not imported & (libraries | ours)
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.runtime import claims, state
+from chaos.machines import claims, state_dir
 from tests.helpers.embedded import serving
 from tests.helpers.places import ROOT
 
@@ -44,7 +44,7 @@ def test_a_cluster_that_is_taken_down_ends_the_work_on_it(
         )  # fmt: skip
         try:
             at_work(tmp_path / "runs", file)
-            claims.tell(state.clusters() / cluster.id, f"cluster {cluster.id} was taken down by user ada")
+            claims.tell(state_dir.clusters() / cluster.id, f"cluster {cluster.id} was taken down by user ada")
             _, said = process.communicate(timeout=30)
         finally:
             process.kill()

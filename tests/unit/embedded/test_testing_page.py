@@ -12,10 +12,10 @@ import msgspec
 import pytest
 import yaml
 
-from chaos.embedded.ad_hoc import FaultRequest, InForce
-from chaos.embedded.answers import COUNTS, ActiveAnswers, WantedAnswer
-from chaos.embedded.witness import WitnessVerdict
 from cluster.core.api_faults import KINDS
+from cluster.gameday.serve.ad_hoc import FaultRequest, InForce
+from cluster.gameday.serve.answers import COUNTS, ActiveAnswers, WantedAnswer
+from cluster.gameday.serve.witness import WitnessVerdict
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 BLOCKS = re.findall(r"```python\n# (\S+)[^\n]*\n(.*?)```", (DOCS / "testing-your-application.md").read_text(), re.S)

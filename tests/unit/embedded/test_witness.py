@@ -9,7 +9,7 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from blackstart.testing import Database, NotChecked, NotRight, Server
-from chaos.plants import DIRECTORY, load_plant
+from cluster.gameday.plants import DIRECTORY, load_plant
 from cluster.sim.disk import SimDisk
 from tests.helpers.embedded import KEYED, client_of, serving
 

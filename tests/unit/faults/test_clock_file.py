@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.runtime.hostops import start_time
-from cluster.runtime.victimops.clocks import set_clock, write_offset
+from chaos.machines.agent.hostops import start_time
+from chaos.machines.agent.targetops.clocks import set_clock, write_offset
 
 
 def test_a_victim_never_finds_its_file_empty(tmp_path: Path) -> None:

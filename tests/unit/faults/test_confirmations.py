@@ -14,7 +14,7 @@ from chaos.machines.record import TargetRecord
 from chaos.machines.ssh.machine import SshMachine
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget
-from chaos.systems.dynamo.faults.drain import Draining, in_progress
+from cluster.gameday.faults.drain import Draining, in_progress
 from cluster.sim.simulation import Simulation
 from tests.helpers.platform import smallest_system
 from tests.helpers.platform.machines import simulated

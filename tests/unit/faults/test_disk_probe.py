@@ -7,8 +7,8 @@ from unittest.mock import patch
 
 import pytest
 
-from cluster.runtime.hostops import make_disks, release_disks
-from cluster.runtime.victimops.disks import limit_loop, loop_status, while_mounted, write_and_sync
+from chaos.machines.agent.hostops import make_disks, release_disks
+from chaos.machines.agent.targetops.disks import limit_loop, loop_status, while_mounted, write_and_sync
 
 pytestmark = [pytest.mark.root, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

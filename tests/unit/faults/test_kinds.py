@@ -10,12 +10,12 @@ import pytest
 
 from chaos import cli
 from chaos.faults.registry import faults
+from chaos.machines.agent import hostops
 from chaos.nemesis.availability import listed
-from chaos.planning.playable import lacking
 from chaos.playbook.actions import ACTIONS
 from chaos.playbook.load import PLAYBOOKS
 from chaos.systems.external.file import load
-from cluster.runtime import hostops
+from cluster.gameday.planning.playable import lacking
 from tests.helpers.places import DOCS
 from tests.unit.faults.plug_in import with_plug_in
 

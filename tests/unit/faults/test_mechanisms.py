@@ -15,11 +15,11 @@ import pytest
 from blackstart.errors import FaultRefused
 from blackstart.fault import Spec
 from chaos.faults.registry import faults
+from chaos.machines.agent.host import DirectHost
+from chaos.machines.agent.hostops import OPS, OpFailed, start_time
+from chaos.machines.agent.targetops import disks, inside, limits, programs, services
+from chaos.machines.agent.targetops.queue import ShapedLink
 from chaos.machines.linux import Victim, carry_out
-from cluster.runtime.host import DirectHost
-from cluster.runtime.hostops import OPS, OpFailed, start_time
-from cluster.runtime.victimops import disks, inside, limits, programs, services
-from cluster.runtime.victimops.queue import ShapedLink
 from cluster.sim.network import SimEndpoint
 from cluster.sim.simulation import Simulation
 from tests.helpers.platform.machines import simulate
@@ -98,7 +98,7 @@ def test_a_unit_is_started_once(monkeypatch):
         return f"{ME[0] if 'start' in asked else 0}\n"
 
     monkeypatch.setattr(services, "command", systemctl)
-    monkeypatch.setattr("cluster.runtime.victimops.units.command", systemctl)
+    monkeypatch.setattr("chaos.machines.agent.targetops.units.command", systemctl)
     for _ in range(2):
         services.revive({"unit": "db"})
     assert [verb for verb in asked if verb != "show"] == ["reset-failed", "start"]

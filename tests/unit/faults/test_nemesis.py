@@ -12,15 +12,15 @@ from blackstart.errors import FaultRefused, PlatformError, TargetChanged
 from blackstart.fault import Spec
 from blackstart.machine import OPERATIONS
 from chaos.faults.registry import faults
-from chaos.machines.cluster import ClusterMachine
-from chaos.machines.database import Database
 from chaos.machines.docker.machine import DockerMachine
-from chaos.machines.simulated import SimulatedMachine
 from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.legacy import legacy_steps
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget
+from cluster.gameday.machines.cluster import ClusterMachine
+from cluster.gameday.machines.database import Database
+from cluster.gameday.machines.simulated import SimulatedMachine
 from cluster.sim.simulation import Simulation
 from tests.helpers.platform.machines import PaperMachine, inject, keeps_the_contract, simulated
 

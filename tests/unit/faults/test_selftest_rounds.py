@@ -5,7 +5,7 @@ from unittest.mock import MagicMock
 import pytest
 
 from blackstart.errors import PlatformError
-from chaos.nemesis import selftest
+from cluster.gameday import selftest
 
 
 @pytest.fixture

@@ -12,9 +12,9 @@ from blackstart.fault import Spec
 from chaos import cli
 from chaos.commands import stop
 from chaos.commands.stop import other_homes
+from chaos.machines import claims, state_dir
 from chaos.nemesis import lockout
 from chaos.nemesis.nemesis import Nemesis
-from cluster.runtime import claims, state
 from tests.helpers.platform.machines import PaperMachine
 
 
@@ -23,7 +23,7 @@ def cluster(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr(lockout, "EVERYONE", tmp_path / "everyone")
     monkeypatch.setattr(stop, "other_homes", list)
-    made = PaperMachine(state.clusters() / "bs123456")
+    made = PaperMachine(state_dir.clusters() / "bs123456")
     made.state_dir.mkdir(parents=True)
     monkeypatch.setattr(stop.registry, "attach", lambda _: made)
     return made
@@ -84,7 +84,7 @@ def test_others_are_found_by_their_homes_and_by_their_reapers(tmp_path, monkeypa
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 def test_only_everyone_reads_the_journals_of_others_and_says_whose_they_are(cluster, tmp_path, monkeypatch, capsys):
     bring_in(cluster)
-    theirs = state.home()
+    theirs = state_dir.home()
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "mine"))
     monkeypatch.setattr(stop, "other_homes", lambda: [theirs])
     assert cli.run(["stop", "--json"]) == 0

@@ -12,7 +12,7 @@ from blackstart.errors import InputError
 from chaos.kubernetes import credentials
 from chaos.kubernetes.api import Api, ApiError
 from chaos.kubernetes.settings import Kubernetes
-from cluster.runtime.victimops.inside import start_time
+from chaos.machines.agent.targetops.inside import start_time
 from tests.helpers.blackstart import wait_until
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.kubernetes import api_server

@@ -15,12 +15,12 @@ from chaos.kubernetes.api import Api, ApiError
 from chaos.kubernetes.machine import PodsWithAgents, with_clients
 from chaos.kubernetes.pods import ZONE, Pod, selects
 from chaos.kubernetes.settings import Kubernetes
+from chaos.machines.agent.host import HostError
 from chaos.machines.registry import connect
 from chaos.nemesis.nemesis import Nemesis
 from chaos.playbook.questions import Question
 from chaos.systems.external.file import TargetFile
 from chaos.systems.external.health import TargetHealth, probe_target
-from cluster.runtime.host import HostError
 from tests.helpers.blackstart import wait_until
 
 SELECTOR = {"matchLabels": {"app": "web"}}

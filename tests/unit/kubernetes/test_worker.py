@@ -5,7 +5,7 @@ from contextlib import nullcontext
 import pytest
 
 from chaos.kubernetes import worker
-from cluster.runtime.hostops import OpFailed
+from chaos.machines.agent.hostops import OpFailed
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.runtime.swarm.clock_offset import Measurement, measure
+from chaos.machines.agent.clock_offset import Measurement, measure
 from loadgen.fleet import Credentials, LoadFleet, Zone, on_this_host
 from reports.checkers import durability, linearizability
 from reports.checkers.evidence import History

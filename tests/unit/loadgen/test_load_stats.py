@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from chaos.commands.load import _shown
+from cluster.gameday.commands.load import _shown
 from loadgen.distributed import Merger
 from loadgen.stats import LoadSecond, OutcomeName, bucket_ms, bucket_of, percentile_ms
 from loadgen.translate import RecordedOutcome

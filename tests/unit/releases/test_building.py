@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from blackstart.errors import InputError
-from chaos.systems.dynamo.releases.build import FORMATS, IN_WHEEL, PROCESS, build
+from cluster.gameday.releases.build import FORMATS, IN_WHEEL, PROCESS, build
 from cluster.runtime import releases
 from loadgen.address import Diversions
 

@@ -10,11 +10,11 @@ import pytest
 from blackstart.nodes import NodeRef
 from chaos.errors import FileProblems
 from chaos.playbook.load import parse
-from chaos.systems.dynamo.releases.decide import Observation, begin, decide, finish, take_over
-from chaos.systems.dynamo.releases.health import Health
-from chaos.systems.dynamo.releases.ledger import Ledger, Superseded
-from chaos.systems.dynamo.releases.plan import Deployment, RollbackLimits, waves_of
-from chaos.systems.dynamo.releases.signals import WINDOW_S, Signals
+from cluster.gameday.releases.decide import Observation, begin, decide, finish, take_over
+from cluster.gameday.releases.health import Health
+from cluster.gameday.releases.ledger import Ledger, Superseded
+from cluster.gameday.releases.plan import Deployment, RollbackLimits, waves_of
+from cluster.gameday.releases.signals import WINDOW_S, Signals
 from cluster.runtime.releases import Release
 
 NODES = [NodeRef(f"{role}-{az}", role, az, f"{az}1", "") for az in "abc" for role in ("router", "storage")]

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from blackstart.errors import InputError
-from chaos.systems.dynamo.releases.build import build
+from cluster.gameday.releases.build import build
 from cluster.sim.releases.pins import RELEASES
 from cluster.store import lost_votes
 from tests.helpers.places import ROOT

@@ -4,8 +4,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from chaos.systems.dynamo.releases.health import Health
-from chaos.systems.dynamo.releases.restart import OLD_ROUTER_SETTLE_S, SETTLE_S, Restarts
+from cluster.gameday.releases.health import Health
+from cluster.gameday.releases.restart import OLD_ROUTER_SETTLE_S, SETTLE_S, Restarts
 
 
 @pytest.mark.parametrize(("reads", "wait_s"), [(3, OLD_ROUTER_SETTLE_S), (4, SETTLE_S)])

@@ -6,10 +6,10 @@ from pathlib import Path
 from typing import Any
 
 from cluster.core.keys import KeyAttribute, KeySchema, encode_key
+from cluster.gameday.checks import archive_agrees, replicas_agree
+from cluster.gameday.reports.keys import key_in_words
+from cluster.gameday.reports.scrubbed import scrubbed
 from reports import wording
-from reports.checkers.dynamo import archive_agrees, replicas_agree
-from reports.dynamo.keys import key_in_words
-from reports.render.scrubbed import scrubbed
 from reports.rundir import NodeInfo, RunDir, Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubReplica
 
 

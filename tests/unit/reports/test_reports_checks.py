@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from cluster.gameday.checks import replicas_agree
 from reports.checkers import CHECKERS, check_safely, eventual_reads, leftovers, run_checks
-from reports.checkers.dynamo import replicas_agree
 from reports.checkers.evidence import FINDINGS_MAX, History
 from reports.rundir import CheckResult, Leftovers, Operation, RunDir, Scrub, ScrubGroup, ScrubReplica
 from reports.rundir.records import CHECKS, ON_REQUEST

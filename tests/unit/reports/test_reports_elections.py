@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from cluster.core.paxos import causes
-from reports.dynamo.elections import by_cause, elections, in_words
-from reports.dynamo.partitions import PartitionRange
-from reports.dynamo.replacements import replacements
+from cluster.gameday.reports.elections import by_cause, elections, in_words
+from cluster.gameday.reports.partitions import PartitionRange
+from cluster.gameday.reports.replacements import replacements
 from reports.rundir import Election, Event, FaultRecord, Recovery, read_node_events
 
 DARK = FaultRecord(name="dark", kind="power-off", targets=["b1"], injected_s=10.0, healed_s=30.0)

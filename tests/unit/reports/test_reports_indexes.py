@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from reports.checkers.dynamo import indexes
+from cluster.gameday.checks import indexes
 from reports.rundir import IndexDump, IndexRows, TableDump
 
 

@@ -12,8 +12,7 @@ from typing import Any
 
 import pytest
 
-from reports.checkers import History, corruption
-from reports.checkers.dynamo import (
+from cluster.gameday.checks import (
     archive_agrees,
     dependencies,
     deployments,
@@ -24,6 +23,7 @@ from reports.checkers.dynamo import (
     restores,
     stream,
 )
+from reports.checkers import History, corruption
 from reports.rundir import Operation, RunDir
 from tests.helpers.report_synth import operation
 

@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.keys import encode_hash
+from cluster.gameday.reports.partitions import KEPT, NEVER, UNKNOWN, with_chains
 from reports import metrics, wording
 from reports.conclude import conclude
-from reports.dynamo.partitions import KEPT, NEVER, UNKNOWN, with_chains
 from reports.expectations import Measurements, grade
 from reports.phrases import seconds
 from reports.rundir import Event, FaultRecord, Operation, Plan, PlannedFault, Recovery, Step, Verdict

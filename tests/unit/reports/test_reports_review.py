@@ -9,10 +9,10 @@ from typing import Any
 import msgspec
 import pytest
 
+from cluster.gameday.reports.failover import failovers
+from cluster.gameday.reports.partitions import PartitionRange
 from reports.canaries import grade
 from reports.conclude import stored_verdict
-from reports.dynamo.failover import failovers
-from reports.dynamo.partitions import PartitionRange
 from reports.judge import gather, judge
 from reports.metrics import timeline
 from reports.render.chain import pictures

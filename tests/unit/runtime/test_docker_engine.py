@@ -11,11 +11,13 @@ import docker.errors
 import pytest
 import requests.exceptions
 
+from chaos.machines.agent.processes import Process
+from chaos.machines.docker.docker_api import Engine
+from chaos.machines.errors import RuntimeFailed
 from cluster import topology
 from cluster.runtime import state
-from cluster.runtime.base import NetworkKept, NodeFailed, Process, RuntimeFailed
+from cluster.runtime.base import NetworkKept, NodeFailed
 from cluster.runtime.docker import DockerCluster, DockerRuntime, container_of
-from cluster.runtime.docker_api import Engine
 
 
 @pytest.fixture
@@ -65,7 +67,7 @@ class Miscounting:
 
 @pytest.fixture
 def hasty(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    monkeypatch.setattr("cluster.runtime.engine.STOPPED_TIMEOUT_S", 0.0)
+    monkeypatch.setattr("chaos.machines.docker.engine.STOPPED_TIMEOUT_S", 0.0)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
 
 

@@ -10,12 +10,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaos.commands import ownership
+from chaos.machines import claims
+from chaos.machines.docker.engine import LABEL
 from cluster import runtime, topology
-from cluster.runtime import claims, local, state
+from cluster.gameday.commands import ownership
+from cluster.runtime import local, state
 from cluster.runtime.docker import DockerRuntime
 from cluster.runtime.elsewhere import Trace
-from cluster.runtime.engine import LABEL
 
 NODE = "import time; print(flush=True); time.sleep(60)"
 

@@ -14,10 +14,11 @@ from typing import Any
 
 import pytest
 
+from chaos.machines.docker import engine
+from chaos.machines.docker.docker_api import Engine
+from chaos.machines.errors import NEEDS_LINUX
 from cluster import runtime, topology
-from cluster.runtime import RuntimeUnusable, engine, state
-from cluster.runtime.base import NEEDS_LINUX
-from cluster.runtime.docker_api import Engine
+from cluster.runtime import RuntimeUnusable, state
 
 DOCKER = {
     "ApiVersion": "1.41",

@@ -13,8 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.runtime import base, hostops, processes
-from cluster.runtime.host import DirectHost, Host, HostError, SocketHost, connect_unix
+from chaos.machines.agent import hostops, processes
+from chaos.machines.agent.host import DirectHost, Host, HostError, SocketHost, connect_unix
+from cluster.runtime import base
 
 
 @pytest.fixture

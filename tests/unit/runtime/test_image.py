@@ -11,19 +11,22 @@ from pathlib import Path
 
 import pytest
 
-from cluster.runtime import engine, image, local_base
-from cluster.runtime.base import RuntimeFailed
+from chaos.machines.docker import engine
+from chaos.machines.docker.helper import helper_image
+from chaos.machines.docker.images import builder, local_base
+from chaos.machines.errors import RuntimeFailed
+from cluster.runtime import image
 from cluster.runtime.requirements import requirements
 
 
 def test_a_node_carries_what_a_node_needs_and_no_more() -> None:
-    names = set(image.context_files("node"))
+    names = set(image.node_image().files)
     assert "code/cluster/node/__main__.py" in names
     assert not [
         n for n in names if n.startswith(("code/cluster/runtime", "code/cluster/sim", "code/chaos", "code/tests"))
     ]
     assert not [n for n in names if "__pycache__" in n or n.startswith("code/loadgen")]
-    assert "code/loadgen/driver.py" in image.context_files("load")
+    assert "code/loadgen/driver.py" in image.load_image().files
     assert {r.name for r in requirements("node")} >= {"msgspec", "httptools", "apsw"}
     assert not {r.name for r in requirements("node")} & {"docker", "locust", "pydantic"}
     assert "locust" in {r.name for r in requirements("load")}
@@ -31,10 +34,15 @@ def test_a_node_carries_what_a_node_needs_and_no_more() -> None:
 
 @pytest.mark.parametrize(
     ("target", "program"),
-    [("node", "cluster.node.__main__"), ("load", "loadgen.driver"), ("load", "canaries.driver")],
+    [
+        (image.node_image, "cluster.real.launch, cluster.node.router.node"),
+        (image.load_image, "loadgen.driver"),
+        (image.load_image, "canaries.driver"),
+        (helper_image, "chaos.machines.agent.outpost"),
+    ],
 )
 def test_an_image_has_all_our_modules_that_its_programs_import(target, program, tmp_path):
-    for name, content in image.context_files(target).items():
+    for name, content in target().files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_bytes(content)
     # Without 'site', the link of an editable install to the checkout is not followed.
@@ -46,30 +54,30 @@ def test_an_image_has_all_our_modules_that_its_programs_import(target, program, 
 
 def test_any_change_of_code_changes_the_tag_and_the_certificates_do_not() -> None:
     files = {"a.py": b"1", "b.py": b"2"}
-    tag = image.digest("node", files)
-    assert tag == image.digest("node", dict(reversed(files.items())))
-    assert tag == image.digest("node", files | {"ca-bundle.crt": b"x"})
-    assert tag != image.digest("load", files)
-    assert tag != image.digest("node", files | {"b.py": b"3"})
-    assert tag != image.digest("node", {"a.py": b"12", "b.py": b""})
-    assert tag != image.digest("node", {"a.py": b"1", "c.py": b"2"})
+    tag = builder.digest("node", files)
+    assert tag == builder.digest("node", dict(reversed(files.items())))
+    assert tag == builder.digest("node", files | {"ca-bundle.crt": b"x"})
+    assert tag != builder.digest("load", files)
+    assert tag != builder.digest("node", files | {"b.py": b"3"})
+    assert tag != builder.digest("node", {"a.py": b"12", "b.py": b""})
+    assert tag != builder.digest("node", {"a.py": b"1", "c.py": b"2"})
 
 
 def test_the_same_files_make_the_same_context() -> None:
     files = {"a.py": b"1", "d/b.py": b"2"}
-    archive = image.archive(files)
-    assert archive.getvalue() == image.archive(dict(reversed(files.items()))).getvalue()
+    archive = builder.archive(files)
+    assert archive.getvalue() == builder.archive(dict(reversed(files.items()))).getvalue()
     with tarfile.open(fileobj=archive) as tar:
         assert tar.getnames() == ["a.py", "d/b.py"]
 
 
 def test_requirements_are_followed_to_the_end() -> None:
-    node = {d.name.lower().replace("_", "-") for d in local_base.distributions("node")}
-    load = {d.name.lower().replace("_", "-") for d in local_base.distributions("load")}
+    node = {d.name.lower().replace("_", "-") for d in local_base.distributions(image.node_image().base)}
+    load = {d.name.lower().replace("_", "-") for d in local_base.distributions(image.load_image().base)}
     assert node >= {"msgspec", "apsw", "uvloop", "httptools", "google-crc32c"}
     assert load >= node | {"locust", "gevent", "greenlet", "flask"}
     assert not node & {"locust", "pydantic", "docker", "pytest"}
-    assert local_base.tag("node") != local_base.tag("load")
+    assert local_base.tag(image.node_image().base) != local_base.tag(image.load_image().base)
 
 
 def test_programs_have_the_same_variables_on_either_base() -> None:

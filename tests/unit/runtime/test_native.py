@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from cluster.runtime import native
+from chaos.machines.docker.images import native
 from cluster.runtime.image import LOCAL_RECIPE, RECIPE
 
 

@@ -10,10 +10,11 @@ from typing import Any
 
 import pytest
 
+from chaos.machines.docker.engine import labels
+from chaos.machines.docker.images import native
 from cluster import runtime, topology
-from cluster.runtime import native, state
+from cluster.runtime import state
 from cluster.runtime.docker import DATA, DockerCluster, DockerRuntime
-from cluster.runtime.engine import labels
 
 
 class Engine:

@@ -9,10 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from chaos.machines import state_dir
+from chaos.machines.state_dir import StateError
 from cluster import runtime, topology
 from cluster.node.config import load as load_config
 from cluster.runtime import state
-from cluster.runtime.state import StateError
 
 SMALL = topology.load("small")
 
@@ -33,7 +34,7 @@ def test_a_record_reads_back_as_it_was_written(home: Path) -> None:
     disk = again.nodes["storage-a1"].disk
     assert disk is not None
     assert disk.device == "/dev/loop7"
-    assert state.known_ids() == [made.id]
+    assert state_dir.known_ids() == [made.id]
     assert state.kind_of(made.id) == "docker"
     assert stat.S_IMODE((home / made.id / state.RECORD).stat().st_mode) == 0o600
     assert made.secret_key not in repr(made)
@@ -149,7 +150,7 @@ def test_a_user_who_can_keep_nothing_has_no_clusters_and_is_told_when_he_starts_
 ) -> None:
     (tmp_path / "file").touch()
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "file" / "below"))
-    assert state.known_ids() == []
+    assert state_dir.known_ids() == []
     assert state.load("bs00feed") is None
     with pytest.raises(StateError, match=r"cannot save cluster state in .*/file/below/blackstart: .*XDG_STATE_HOME"):
         state.create("local", SMALL)

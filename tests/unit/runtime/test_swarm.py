@@ -14,12 +14,13 @@ from unittest.mock import Mock
 import pytest
 
 from blackstart.change import Lease
-from chaos.machines.swarm import SwarmMachine
+from chaos.machines.agent import outpost
+from chaos.machines.agent.host import DirectHost, HostError
+from chaos.machines.agent.mirror import EventMirror, Mirror
 from cluster import topology
+from cluster.gameday.machines.swarm import SwarmMachine
 from cluster.runtime import RuntimeUnusable, choose
-from cluster.runtime.host import DirectHost, HostError
-from cluster.runtime.swarm import outpost, overlay, tunnel
-from cluster.runtime.swarm.mirror import EventMirror, Mirror
+from cluster.runtime.swarm import overlay, tunnel
 from cluster.topology import Topology
 
 ZONES = {az: {f"{az}1": {"storage": 1}} for az in "ab"}

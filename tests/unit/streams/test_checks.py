@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from reports.checkers.dynamo import regions, stream
+from cluster.gameday.checks import regions, stream
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult, Operation
 from reports.rundir.regions import RegionItems

@@ -15,6 +15,7 @@ from blackstart.fault import Spec
 from blackstart.machine import Machine, MachineNode
 from chaos import cli
 from chaos.engine import game
+from chaos.machines.agent.processes import Process
 from chaos.machines.docker.containers import Containers
 from chaos.machines.record import TargetRecord
 from chaos.machines.ssh.machine import SshMachine
@@ -23,7 +24,6 @@ from chaos.playbook.questions import Question
 from chaos.systems.external import locks, resolve, system
 from chaos.systems.external.file import TargetRole
 from chaos.systems.external.health import TargetHealth
-from cluster.runtime.base import Process
 
 LOCUSTFILE = """
 from locust import HttpUser, constant, task

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaos.machines.agent import hostops
 from chaos.machines.docker.own_disk import Volume, mounts_in, objection
-from cluster.runtime import hostops
 
 POINT = "/var/lib/docker/volumes/v/_data"
 VOLUME = Volume(POINT, mounted_by_engine=True)

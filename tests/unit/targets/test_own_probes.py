@@ -13,8 +13,8 @@ from chaos.engine.realtime import RealClock
 from chaos.engine.steady import Monitor
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Parts, Targets
-from chaos.planning.playable import refuse_unprobeable
 from chaos.playbook import Playbook, parse
+from cluster.gameday.planning.playable import refuse_unprobeable
 from loadgen.stats import LoadSecond
 from tests.helpers.blackstart import wait_until
 

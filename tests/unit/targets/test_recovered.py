@@ -7,11 +7,11 @@ from datetime import UTC, datetime
 import pytest
 
 from blackstart.machine import MachineNode
+from chaos.machines.agent.processes import Process
 from chaos.machines.docker.containers import Containers
 from chaos.machines.record import TargetRecord
 from chaos.systems.external.aftermath import recovered, still_failing
 from chaos.systems.external.health import TargetHealth
-from cluster.runtime.base import Process
 from tests.helpers.report_synth import operation
 
 CHECK = {"Test": ["CMD", "true"], "Interval": 10**9, "StartPeriod": 120 * 10**9}

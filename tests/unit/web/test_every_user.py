@@ -17,13 +17,14 @@ import pytest
 from canaries.notify.delivery import request
 from canaries.sources.counts import UnreadableSource
 from canaries.sources.prometheus import Prometheus
-from chaos.commands.cluster import up
 from chaos.engine.probes.asking import ProbeTarget, objection
-from chaos.keeper import observers
 from chaos.kubernetes import worker
+from chaos.machines.docker import engine
+from chaos.machines.errors import RuntimeFailed
 from chaos.playbook.questions import Question
-from cluster.runtime import bucket, embedded, engine
-from cluster.runtime.base import RuntimeFailed
+from cluster.gameday.commands.cluster import up
+from cluster.gameday.supervisor import observers
+from cluster.runtime import bucket, embedded
 from loadgen import table
 from loadgen.address import Address, Timeouts
 from loadgen.client import LoadClient, MaybeSent, signers_for

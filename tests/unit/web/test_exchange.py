@@ -18,9 +18,9 @@ from typing import Any
 
 import pytest
 
-from cluster.web.client import ExchangeFailed, TooLong, exchange
-from cluster.web.compression import PIECE_BYTES, decompressed
-from cluster.web.network import connect_tcp
+from blackstart._shared.web.client import ExchangeFailed, TooLong, exchange
+from blackstart._shared.web.compression import PIECE_BYTES, decompressed
+from blackstart._shared.web.network import connect_tcp
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.misbehaving import BODY, DRIP_S, WAYS, endless, play, read_request, serving, whole
 

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from blackstart._shared.web.responses import BODY_BYTES_MAX, BadResponse, ResponseParser
 from cluster.wire import http
-from cluster.wire.http_client import BODY_BYTES_MAX, BadResponse, ResponseParser
 
 FIXED = http.dynamodb_response(200, b'{"a":1}', "R" * 52)
 CHUNKED = (

@@ -7,9 +7,9 @@ import zlib
 
 import pytest
 
+from blackstart._shared.web.responses import Response, ResponseParser
 from cluster.core.errors import ApiError
 from cluster.wire.http import Request, date_line
-from cluster.wire.http_client import Response, ResponseParser
 from cluster.wire.protocol import answer, answer_outsider, first_refusal
 
 JSON = {"content-type": "application/x-amz-json-1.0"}

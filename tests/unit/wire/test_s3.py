@@ -10,7 +10,8 @@ from urllib.parse import unquote
 
 import pytest
 
-from cluster.wire import s3, sigv4
+from blackstart._shared.aws import signing
+from cluster.wire import s3
 from cluster.wire.http import Request
 from cluster.wire.s3 import Listing, S3Refusal, S3Request
 from cluster.world import StoredObject
@@ -25,7 +26,7 @@ def request(method: str, target: str, body: bytes = b"", **headers: str) -> Requ
 
 
 def signed(plain: Request, *, access_key: str = KEYS[0], secret_key: str = KEYS[1], service: str = "s3") -> Request:
-    headers = sigv4.sign(
+    headers = signing.sign(
         *(plain.method, plain.target, plain.headers, plain.body),
         access_key=access_key, secret_key=secret_key, region="eu-west-1", now=NOW, service=service,
     )  # fmt: skip

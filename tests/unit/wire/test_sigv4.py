@@ -13,6 +13,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from hypothesis import given
 
+from blackstart._shared.aws import signing
 from cluster.core.errors import ApiError
 from cluster.wire import sigv4
 from cluster.wire.http import HttpConnection
@@ -49,7 +50,7 @@ def test_what_botocore_signs_is_accepted(path: str, spaced: str) -> None:
 
 def test_our_two_signers_agree_with_the_verifier() -> None:
     now = 1_700_000_000.5
-    headers = sigv4.sign(
+    headers = signing.sign(
         "POST",
         "/",
         {"host": "h:1", "x-amz-target": "t"},
@@ -60,7 +61,7 @@ def test_our_two_signers_agree_with_the_verifier() -> None:
         now=now,
     )
     assert verify(headers, now) == KEY
-    raw = sigv4.Signer(KEY, SECRET, REGION, "h:1").request("PutItem", BODY, now)
+    raw = signing.Signer(KEY, SECRET, REGION, "h:1").request("PutItem", BODY, now)
     (request,) = HttpConnection().feed(raw)
     assert request.target == "/"
     assert request.headers["x-amz-target"] == "DynamoDB_20120810.PutItem"
@@ -69,7 +70,7 @@ def test_our_two_signers_agree_with_the_verifier() -> None:
 
 def test_a_session_token_is_sent_and_signed() -> None:
     now = 1_700_000_000.5
-    raw = sigv4.Signer(KEY, SECRET, REGION, "h:1", session_token="of+an/hour==").request("PutItem", BODY, now)
+    raw = signing.Signer(KEY, SECRET, REGION, "h:1", session_token="of+an/hour==").request("PutItem", BODY, now)
     (request,) = HttpConnection().feed(raw)
     assert request.headers["x-amz-security-token"] == "of+an/hour=="
     assert sigv4.verify("POST", "/", request.headers, request.body, secret_of, now, region=REGION) == KEY
@@ -79,7 +80,7 @@ def test_a_session_token_is_sent_and_signed() -> None:
 
 
 def test_a_signer_follows_the_clock_over_midnight() -> None:
-    signer = sigv4.Signer(KEY, SECRET, REGION, "h:1")
+    signer = signing.Signer(KEY, SECRET, REGION, "h:1")
     for now in (1_700_006_399.9, 1_700_006_400.0, 1_700_006_400.9):
         (request,) = HttpConnection().feed(signer.request("GetItem", BODY, now))
         assert sigv4.verify("POST", "/", request.headers, request.body, secret_of, now) == KEY
@@ -92,7 +93,9 @@ def refusal(headers: dict[str, str], now: float, **more: Any) -> ApiError:
 
 
 def signed(now: float = 1_700_000_000.0, **changed: str) -> dict[str, str]:
-    headers = sigv4.sign("POST", "/", {"host": "h:1"}, BODY, access_key=KEY, secret_key=SECRET, region=REGION, now=now)
+    headers = signing.sign(
+        "POST", "/", {"host": "h:1"}, BODY, access_key=KEY, secret_key=SECRET, region=REGION, now=now
+    )
     return {**headers, **changed}
 
 
@@ -117,14 +120,14 @@ def test_every_missing_part_is_named() -> None:
 
 
 def test_an_unknown_key() -> None:
-    headers = sigv4.sign("POST", "/", {"host": "h"}, BODY, access_key="WHO", secret_key="x", region=REGION, now=NOW)
+    headers = signing.sign("POST", "/", {"host": "h"}, BODY, access_key="WHO", secret_key="x", region=REGION, now=NOW)
     error = refusal(headers, NOW)
     assert error.kind == "UnrecognizedClientException"
     assert error.message == "The security token included in the request is invalid."
 
 
 def test_another_secret_body_header_or_target_is_another_signature() -> None:
-    other = sigv4.sign("POST", "/", {"host": "h:1"}, BODY, access_key=KEY, secret_key="no", region=REGION, now=NOW)
+    other = signing.sign("POST", "/", {"host": "h:1"}, BODY, access_key=KEY, secret_key="no", region=REGION, now=NOW)
     for error in (
         refusal(other, NOW),
         refusal(signed(), NOW, body=BODY + b" "),
@@ -150,7 +153,7 @@ def test_dates_far_away() -> None:
 
 
 def test_a_credential_of_another_place() -> None:
-    headers = sigv4.sign(
+    headers = signing.sign(
         "POST", "/", {"host": "h"}, BODY, access_key=KEY, secret_key=SECRET, region="eu-x", service="s3", now=NOW
     )
     error = refusal(headers, NOW)
@@ -162,7 +165,7 @@ def test_a_credential_of_another_place() -> None:
 
 
 def test_the_host_must_be_signed() -> None:
-    headers = sigv4.sign("POST", "/", {"x": "y"}, BODY, access_key=KEY, secret_key=SECRET, region=REGION, now=NOW)
+    headers = signing.sign("POST", "/", {"x": "y"}, BODY, access_key=KEY, secret_key=SECRET, region=REGION, now=NOW)
     error = refusal({**headers, "host": "h"}, NOW)
     assert "must be a 'SignedHeader'" in error.message
 
@@ -213,14 +216,14 @@ def presigned(now_s: float = NOW, **changed: str) -> str:
     fields = {
         "X-Amz-Algorithm": "AWS4-HMAC-SHA256",
         "X-Amz-Credential": f"{KEY}%2F20231114%2F{REGION}%2Fdynamodb%2Faws4_request",
-        "X-Amz-Date": sigv4.amz_date(now_s),
+        "X-Amz-Date": signing.amz_date(now_s),
         "X-Amz-Expires": "60",
         "X-Amz-SignedHeaders": "host",
     }
     signer = SigV4Auth(Credentials(KEY, SECRET), "dynamodb", REGION)
     query = "&".join(f"{name}={value}" for name, value in sorted(fields.items()))
     request.url = f"http://h:1/?{query}"
-    request.context["timestamp"] = sigv4.amz_date(now_s)
+    request.context["timestamp"] = signing.amz_date(now_s)
     canonical = signer.canonical_request(request)
     signature = signer.signature(signer.string_to_sign(request, canonical), request)
     fields.update({"X-Amz-Signature": signature}, **changed)
@@ -264,7 +267,7 @@ def test_what_a_signature_in_the_query_lacks_is_named() -> None:
 
 
 def test_a_host_signed_without_its_port_is_that_host() -> None:
-    headers = sigv4.sign("POST", "/", {"host": "h"}, BODY, access_key=KEY, secret_key=SECRET, region=REGION, now=NOW)
+    headers = signing.sign("POST", "/", {"host": "h"}, BODY, access_key=KEY, secret_key=SECRET, region=REGION, now=NOW)
     assert verify({**headers, "host": "h:8000"}, NOW) == KEY
     for host in ("g:8000", "h:x", "g", ":8000"):
         assert refusal({**headers, "host": host}, NOW).kind == "InvalidSignatureException"
@@ -274,4 +277,4 @@ def test_a_host_signed_without_its_port_is_that_host() -> None:
 @pytest.mark.parametrize("text", [b"", b"x" * 55, b"x" * 200])
 def test_a_kept_state_gives_the_same_mac(key: bytes, text: bytes) -> None:
     expected = hmac.digest(key, text, "sha256").hex()
-    assert [sigv4._mac(key, text) for _ in range(2)] == [expected, expected]
+    assert [signing._mac(key, text) for _ in range(2)] == [expected, expected]

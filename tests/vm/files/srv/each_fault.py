@@ -8,14 +8,14 @@ from blackstart.__main__ import home
 
 
 def main():
+    from blackstart._shared.documents.variables import Variables
     from blackstart.errors import FaultRefused
     from blackstart.fault import Spec
     from chaos.faults.registry import faults
+    from chaos.machines.agent.targetops.inside import wait_until
     from chaos.nemesis.nemesis import Nemesis
     from chaos.systems.external.locks import occupied
     from chaos.systems.external.resolve import find
-    from cluster.documents.variables import Variables
-    from cluster.runtime.victimops.inside import wait_until
 
     with occupied(find(Path("/srv/targets.yaml"), Variables({})).record, "a test") as machine:
         nemesis = Nemesis(machine, 300)

@@ -1,0 +1,238 @@
+"""Parses YAML and JSON into plain values, recording the line number of each.
+
+A value is read by what its place wants: ``title: no`` is a text, ``enabled: no`` is not. The places come from the JSON
+Schema of the kind of file. Names of fields and choices may be written in any letter case, with dashes, underscores or
+neither. Only plain values: no tags that construct objects, no key twice, and a limit on everything, because aliases let
+a small file grow without end.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import yaml
+
+from blackstart._shared.documents.mistakes import diagnose
+from blackstart._shared.documents.problems import DocumentError, Path, dotted
+from blackstart._shared.documents.schema import Schema, Shape, fold, is_prose, kinds, spelled
+from blackstart._shared.documents.variables import MissingVariable, Variables
+
+VALUES_MAX = 50_000
+DEPTH_MAX = 32
+TOO_MANY = f"more than {VALUES_MAX:,} values, the limit (do aliases repeat one another?)"
+_TAG = "tag:yaml.org,2002:"
+MERGE, NULL = _TAG + "merge", _TAG + "null"
+_PLAIN = frozenset(_TAG + kind for kind in ("str", "int", "float", "bool", "null", "timestamp", "value", "merge"))
+_PAIR = re.compile(r"(?<!\\)((?:\\\\)*)\\u([dD][89abAB][0-9a-fA-F]{2})\\u([dD][c-fC-F][0-9a-fA-F]{2})")
+_IGNORED = re.compile(r"x-|\.|\$schema$")
+"""Fields at the top that are for other tools, or hold what merge keys and aliases share."""
+
+
+class PythonLoader(yaml.SafeLoader):
+    """Fallback YAML loader for PyYAML without libyaml. Like libyaml, it accepts tabs where YAML allows them."""
+
+    def scan_to_next_token(self) -> None:
+        super().scan_to_next_token()
+        while self.peek() == "\t" and (self.flow_level or not self.allow_simple_key):
+            self.forward()
+            super().scan_to_next_token()
+
+
+LOADER: Any = getattr(yaml, "CSafeLoader", PythonLoader)
+
+
+@dataclass(slots=True)
+class Document:
+    """A parsed file: its plain value, and the 1-based line of every path in it."""
+
+    name: str
+    value: Any = None
+    lines: dict[Path, int] = field(default_factory=dict)
+    problems: list[str] = field(default_factory=list)
+    lost: set[Path] = field(default_factory=set)
+    """Places whose value could not be read; what else is said of them would only follow from that."""
+    aliased: set[Path] = field(default_factory=set)
+    """Places of the mappings that an alias refers to."""
+
+    def line_of(self, path: Path) -> int:
+        """The line of the deepest part of ``path`` that exists.
+
+        Parts that are not in the file are skipped: a validator's path also names the variant it tried.
+        """
+        return self.lines.get(self.known(path), 1)
+
+    def known(self, path: Path) -> Path:
+        """``path`` without the parts that are not in the file."""
+        known: Path = ()
+        for part in path:
+            if (*known, part) in self.lines:
+                known = (*known, part)
+        return known
+
+    def where(self, path: Path) -> str:
+        """The prefix of an error message about the value at ``path``: its line number and dotted path."""
+        return f"line {self.line_of(path)}: {dotted(path)}"
+
+
+def read_tree(text: str, name: str, schema: Schema, variables: Variables | None = None) -> Document:
+    """Parse YAML or JSON. Errors in single values go to ``problems``; others raise :class:`DocumentError`."""
+    if text.lstrip("\ufeff \t\r\n").startswith("{"):
+        text = _PAIR.sub(_one_character, text)
+    document = Document(name)
+    try:
+        _measure(text, name)
+        roots = [node for node in yaml.compose_all(text, Loader=LOADER) if not _is_empty(node)]
+    except yaml.YAMLError as error:
+        raise DocumentError(name, [diagnose(text, error)]) from None
+    if not roots:
+        what = "has nothing but comments in it" if text.strip("\ufeff \t\r\n-") else "the file is empty"
+        raise DocumentError(name, [what])
+    if len(roots) > 1:
+        what = f"line {line(roots[1])}: a second document begins here; write each to a file of its own"
+        raise DocumentError(name, [what])
+    document.value = _Reader(document, schema, variables).read(roots[0], (), [schema.root])
+    return document
+
+
+def _measure(text: str, name: str) -> None:
+    """Reject YAML that is too large or too deeply nested before composing it, which recurses in C without a limit."""
+    depth = values = 0
+    for event in yaml.parse(text, Loader=LOADER):
+        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+        values += isinstance(event, yaml.NodeEvent)
+        if depth > DEPTH_MAX:
+            raise DocumentError(name, [_too_deep(line(event))])
+        if values > 2 * VALUES_MAX:  # names of fields are no values
+            raise DocumentError(name, [TOO_MANY])
+
+
+def _too_deep(number: int) -> str:
+    return f"line {number}: nested deeper than {DEPTH_MAX} levels, the limit"
+
+
+class _Reader:
+    def __init__(self, document: Document, schema: Schema, variables: Variables | None) -> None:
+        self.document = document
+        self.schema = schema
+        self.variables = variables
+        self.seen = 0
+        self.places: dict[yaml.Node, Path] = {}
+        self.resolver = yaml.SafeLoader("")
+
+    def read(self, node: yaml.Node, path: Path, shapes: Sequence[Shape]) -> Any:
+        """Convert a YAML node to a plain value, guided by ``shapes``, the subschemas allowed at its position."""
+        self.count(node, len(path))
+        self.document.lines.setdefault(path, line(node))
+        shapes = self.schema.alternatives(shapes)
+        items = [shape["items"] for shape in shapes if "items" in shape]
+        if kinds(shapes) == {"array"} and not isinstance(node, yaml.SequenceNode) and node.tag != NULL:
+            return [self.read(node, (*path, 0), items)]  # one entry may stand without its list
+        if isinstance(node, yaml.MappingNode):
+            return self.mapping(node, path, shapes)
+        if isinstance(node, yaml.SequenceNode):
+            return [self.read(child, (*path, index), items) for index, child in enumerate(node.value)]
+        return self.scalar(node, path, shapes)
+
+    def count(self, node: yaml.Node, depth: int) -> None:
+        self.seen += 1
+        if self.seen > VALUES_MAX:
+            raise DocumentError(self.document.name, [TOO_MANY])
+        if depth > DEPTH_MAX:
+            raise DocumentError(self.document.name, [_too_deep(line(node))])
+
+    def mapping(self, node: yaml.MappingNode, path: Path, shapes: Sequence[Shape]) -> dict[str, Any]:
+        pairs = list(self.merged(node, len(path)))
+        self.places.setdefault(node, path)
+        shapes = self.schema.tagged(shapes, [(key.value, value.value) for key, value in pairs])
+        names = {fold(name): name for shape in shapes for name in shape.get("properties", {})}
+        found: dict[str, Any] = {}
+        first: dict[str, int] = {}
+        brought = sum(1 for key, _ in node.value if isinstance(key, yaml.ScalarNode) and key.tag != MERGE)
+        for place, (key_node, value_node) in enumerate(pairs):
+            written = str(key_node.value)
+            key = names.get(fold(written), written)
+            if not path and key not in names.values() and _IGNORED.match(written):
+                continue
+            if written.startswith("-"):
+                self.problem(key_node, f"a dash needs a space after it: '- {written[1:]}'")
+                self.document.lost.add(path)
+                continue
+            if key in found:
+                if place < brought:
+                    self.problem(key_node, f"'{written}' is given twice (first on line {first[key]})")
+                continue
+            first[key] = self.document.lines[(*path, key)] = line(key_node)
+            found[key] = self.read(value_node, (*path, key), self.schema.below(shapes, key))
+        return found
+
+    def merged(self, node: yaml.MappingNode, depth: int) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]]:
+        """The pairs of a mapping, its own first, then those that ``<<`` brings in."""
+        if node in self.places:
+            self.document.aliased.add(self.places[node])
+        shared: list[yaml.Node] = []
+        for key, value in node.value:
+            if not isinstance(key, yaml.ScalarNode):
+                self.problem(key, "a key must be a plain word")
+            elif key.tag == MERGE:
+                shared += value.value if isinstance(value, yaml.SequenceNode) else [value]
+            else:
+                yield key, value
+        for other in shared:
+            self.count(other, depth)
+            if isinstance(other, yaml.MappingNode):
+                yield from self.merged(other, depth + 1)
+            else:
+                self.problem(other, "'<<' takes a mapping, or a list of them")
+
+    def scalar(self, node: yaml.Node, path: Path, shapes: Sequence[Shape]) -> Any:
+        text, tag = str(node.value), str(node.tag)
+        if tag not in _PLAIN:
+            return self.lose(path, f"the tag {tag.replace(_TAG, '!!')} is not understood: only plain values are")
+        if self.variables is not None and "${" in text:
+            try:
+                text, tag = self.variables.expand(text, prose=is_prose(shapes)), _TAG + "str"
+            except MissingVariable as missing:
+                return self.lose(path, str(missing))
+        wanted = kinds(shapes)
+        if wanted & {"integer", "number"} and re.fullmatch(r"[-+]?0[0-9]+", text):
+            return int(text)  # YAML 1.1 takes 010 for 8, and 08 for a word
+        if tag == _TAG + "str" and wanted and "string" not in wanted:
+            # Generators put numbers into quotation marks, and what a variable brings is text.
+            tag = str(self.resolver.resolve(yaml.ScalarNode, text, (True, False)))  # type: ignore[no-untyped-call]
+        kind = tag.removeprefix(_TAG)
+        if kind == "null":
+            return None
+        is_number = kind in ("int", "float") and ("string" not in wanted or wanted & {"integer", "number"})
+        if is_number or (kind == "bool" and (not wanted or "boolean" in wanted)):
+            try:
+                return self.resolver.construct_object(yaml.ScalarNode(tag, text))
+            except ValueError:
+                return text
+        return spelled(text, shapes)
+
+    def lose(self, path: Path, why: str) -> None:
+        self.document.problems.append(f"{self.document.where(path)}: {why}")
+        self.document.lost.add(path)
+
+    def problem(self, node: yaml.Node, why: str) -> None:
+        said = f"line {line(node)}: {why}"
+        if said not in self.document.problems:
+            self.document.problems.append(said)
+
+
+def line(node: Any) -> int:
+    """The 1-based line on which a node, or an event of the parser, starts."""
+    return int(node.start_mark.line) + 1
+
+
+def _is_empty(node: yaml.Node) -> bool:
+    """Whether a YAML document is empty, like the one after a trailing ``---`` separator."""
+    return isinstance(node, yaml.ScalarNode) and node.value == "" and node.tag == NULL
+
+
+def _one_character(match: re.Match[str]) -> str:
+    """Decode a JSON surrogate pair escape, which YAML does not support, into its single character."""
+    return match[1] + bytes.fromhex(match[2] + match[3]).decode("utf-16-be")

@@ -1,0 +1,81 @@
+"""Variable substitution in input files: ``${NAME}`` and ``${NAME:-default}``.
+
+They are put in after the file was parsed, so that a value is always text in the place where it stands: it can add no
+field and no action, whatever it contains. ``$${`` stands for ``${``. In prose, such as the instructions of a person, a
+name without a value is left as it is written: it may be a shell's.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+from blackstart._shared.documents.problems import DocumentError, suggest
+
+_NAME = r"[A-Za-z_][A-Za-z0-9_]*"
+_USE = re.compile(rf"\$\$\{{|\$\{{({_NAME})(?:(:-)([^}}]*))?(\}})?")
+
+
+class MissingVariable(Exception):
+    """A variable that has no value; the text says what to do."""
+
+
+@dataclass(slots=True)
+class Variables:
+    """Values for a file's variables: ``given`` on the command line, else the ``environment``, else the default."""
+
+    environment: Mapping[str, str] = field(default_factory=dict)
+    given: Mapping[str, str] = field(default_factory=dict)
+    used: dict[str, str] = field(default_factory=dict)
+    """Each variable that was asked for, and what it was."""
+    settable: bool = True
+    """The command has an option ``--set``."""
+
+    def expand(self, text: str, *, prose: bool = False) -> str:
+        """Substitute the variables in ``text``. Raises :class:`MissingVariable`, unless ``prose`` is set."""
+        return _USE.sub(self._value_or_name if prose else self._value, text)
+
+    def _value_or_name(self, use: re.Match[str]) -> str:
+        try:
+            return self._value(use)
+        except MissingVariable:
+            return use[0]
+
+    def _value(self, use: re.Match[str]) -> str:
+        name, has_default, default, closed = use.groups()
+        if name is None:
+            return "${"
+        if closed is None:
+            raise MissingVariable(f"'{use[0]}' is not understood: write ${{{name}}} or ${{{name}:-default}}")
+        value = self.given.get(name, self.environment.get(name))
+        if value is None or (value == "" and has_default):
+            value = default if has_default else None
+        if value is None:
+            way = f", or with --set {name}=..." if self.settable else ""
+            raise MissingVariable(f"{name} has no value: set it in the environment{way}")
+        self.used[name] = value
+        return value
+
+    def refuse_unused(self, file: str) -> None:
+        """Raise :class:`DocumentError` if ``--set`` gave a variable that the file never uses: a misspelt name."""
+        unused = [name for name in self.given if name not in self.used]
+        if unused:
+            there = suggest(unused[0], self.used) or "; it has no variables"
+            raise DocumentError(file, [f"there is no ${{{unused[0]}}}, which --set gives a value{there}"])
+
+
+def settings(pairs: Iterable[str]) -> dict[str, str]:
+    """Parse repeated ``--set NAME=VALUE`` options into a dict. Raises :class:`DocumentError`."""
+    found = {}
+    for pair in pairs:
+        name, equals, value = pair.partition("=")
+        if not equals or not re.fullmatch(_NAME, name):
+            raise DocumentError(f"--set {pair}", ["write NAME=VALUE; a name has letters, digits and _"])
+        found[name] = value
+    return found
+
+
+def escape(text: str) -> str:
+    """Escape ``${`` in ``text``, so that :meth:`Variables.expand` returns the original text."""
+    return text.replace("${", "$${")

@@ -1,6 +1,0 @@
-"""The supervisor process of a manually started cluster. It runs as long as the cluster exists.
-
-It replaces failed nodes (:mod:`~chaos.keeper.replacing`) and is the parent of the programs of ``cluster up --observe``
-(:mod:`~chaos.keeper.observers`). :mod:`~chaos.keeper.process` starts and stops it. A game day has no supervisor,
-because an unexpected node exit is a finding there.
-"""

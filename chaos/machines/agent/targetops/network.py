@@ -1,0 +1,192 @@
+"""nftables rules and connectivity probes in a target's network namespace. ``network`` is as in ``in_network``."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import json
+import math
+import os
+import select
+import socket
+import struct
+from collections.abc import Sequence
+from typing import Any
+
+from chaos.machines.agent.hostops import CLONE_NEWNET, OpFailed, boot_clock, command, op
+from chaos.machines.agent.targetops.inside import Process, alive, in_network, in_thread, libc, read_inside
+
+DISCARD_PORT = 9
+PROTOCOLS = (socket.IPPROTO_TCP, socket.IPPROTO_UDP, socket.IPPROTO_ICMP)
+"""Not ICMPv6: neighbour discovery needs it, for the controller's connection too."""
+TRIAL_RESOLVER = ("127.53.53.53", 53)
+
+
+@op
+def run_in(network: Process | None, argv: Sequence[str], stdin: str | None = None) -> str:
+    """Run one of the host's programs in the target's network namespace, and return its stdout."""
+    return in_network(network, lambda: command(argv, stdin=stdin))
+
+
+@op
+def undo_in(network: Process | None, argv: Sequence[str], stdin: str | None = None) -> None:
+    """Run an undo command in the target's network namespace, unless that has vanished with the target."""
+    if network is None or alive(network):
+        run_in(network, argv, stdin)
+
+
+@op
+def try_out(argv: Sequence[str], stdin: str | None = None) -> str | None:
+    """Run a program in a temporary, empty network namespace; return the reason for failure, or None."""
+
+    def attempt() -> None:
+        libc("unshare", CLONE_NEWNET)
+        command(argv, stdin=stdin)
+
+    try:
+        in_thread(attempt)
+    except (OpFailed, OSError) as error:
+        return str(error).splitlines()[0]
+    return None
+
+
+@op
+def renew_table(network: Process | None, table: str, lease_s: float) -> None:
+    """Renew an nftables table's ``lease`` set: its rules apply to those protocols until the kernel expires them."""
+    elements = ", ".join(f"{protocol} timeout {math.ceil(lease_s)}s" for protocol in PROTOCOLS)
+    text = f"flush set {table} lease\nadd element {table} lease {{ {elements} }}\n"
+    run_in(network, ["nft", "-f", "-"], text)
+
+
+@op
+def delete_table(network: Process | None, table: str) -> None:
+    """Delete an nftables table from the target's network, if it exists. ``table`` is family and name."""
+    undo_in(network, ["nft", "-f", "-"], f"add table {table}\ndelete table {table}\n")
+
+
+@op
+def counters(network: Process | None, table: str) -> dict[str, int]:
+    """The packets that each named counter of a table has seen."""
+    listing = json.loads(run_in(network, ["nft", "-j", "list", "table", *table.split()]))["nftables"]
+    return {item["counter"]["name"]: item["counter"]["packets"] for item in listing if "counter" in item}
+
+
+@op
+def gateways(network: Process) -> list[str]:
+    """This machine's own addresses among the gateways of a container."""
+    routes = json.loads(run_in(network, ["ip", "-j", "-4", "route"]))
+    own = {it["local"] for link in json.loads(command(["ip", "-j", "-4", "address"])) for it in link["addr_info"]}
+    return [route["gateway"] for route in routes if route.get("gateway") in own]
+
+
+def stream_to(address: str) -> socket.socket:
+    return socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET)
+
+
+@op
+def reach(
+    network: Process | None, address: str, port: int, timeout_s: float = 1.0, behind: int = 0, talk: bool = False
+) -> dict[str, Any]:
+    """Probe a TCP port from the target: ``result`` is connected, refused, reset or silent, after ``seconds``.
+
+    ``behind`` so many bytes to the discard port; ``talk`` sends an empty line and waits for what comes of it.
+    """
+
+    def attempt() -> dict[str, Any]:
+        begun = boot_clock()
+        with stream_to(address) as stream, socket.socket(stream.family, socket.SOCK_DGRAM) as datagrams:
+            stream.settimeout(timeout_s)
+            datagrams.settimeout(timeout_s)
+            try:
+                for _ in range(behind // 1000):
+                    datagrams.sendto(bytes(1000), (address, DISCARD_PORT))
+                stream.connect((address, port))
+                if talk:
+                    stream.send(b"\n")
+                    stream.recv(1)
+                result = "connected"
+            except OSError as error:
+                result = {errno.ECONNREFUSED: "refused", errno.ECONNRESET: "reset"}.get(error.errno or 0, "silent")
+        return {"result": result, "seconds": boot_clock() - begun}
+
+    return in_network(network, attempt)
+
+
+@op
+def knock(network: Process | None, address: str, times: int) -> None:
+    """Generate harmless two-way traffic from the target, with TCP connections that the peer's kernel refuses."""
+
+    def attempt() -> None:
+        for _ in range(times):
+            with stream_to(address) as stream:
+                stream.setblocking(False)
+                stream.connect_ex((address, DISCARD_PORT))
+
+    in_network(network, attempt)
+
+
+def question(name: str) -> bytes:
+    """A DNS query for the A records of a name."""
+    labels = b"".join(bytes([len(label)]) + label for label in name.encode().strip(b".").split(b"."))
+    return os.urandom(2) + struct.pack(">5H", 0x0100, 1, 0, 0, 0) + labels + struct.pack(">BHH", 0, 1, 1)
+
+
+def addresses_in(reply: bytes, query: bytes) -> list[str]:
+    """The A records of the reply to a query."""
+    found, at = [], len(query)
+    for _ in range(struct.unpack_from(">H", reply, 6)[0] if reply[:2] == query[:2] else 0):
+        while 0 < reply[at] < 0xC0:
+            at += reply[at] + 1
+        at += 2 if reply[at] else 1  # a name ends with a pointer, or with the empty label
+        kind, _, _, length = struct.unpack_from(">HHIH", reply, at)
+        at += 10 + length
+        if kind == 1:
+            found.append(socket.inet_ntoa(reply[at - length : at]))
+    return found
+
+
+@op
+def resolve(process: Process, network: Process | None, name: str) -> list[str]:
+    """The IPv4 addresses of a name by the victim's hosts file, else by its name servers.
+
+    Not with getaddrinfo: among the victim's files that would load the victim's libraries, and run them as root.
+    """
+
+    def lines(path: str) -> list[list[str]]:
+        return [words for line in read_inside(process, path).splitlines() if (words := line.partition("#")[0].split())]
+
+    def ask(server: str) -> list[str]:
+        query = question(name)
+        with contextlib.suppress(OSError, IndexError, struct.error), socket.socket(type=socket.SOCK_DGRAM) as client:
+            client.settimeout(2.0)
+            client.connect((server, 53))
+            client.send(query)
+            return addresses_in(client.recv(4096), query)
+        return []
+
+    if listed := [words[0] for words in lines("/etc/hosts") if name in words[1:] and ":" not in words[0]]:
+        return listed
+    servers = [words[-1] for words in lines("/etc/resolv.conf") if words[0] == "nameserver"]
+    return in_network(network, lambda: next(filter(None, map(ask, servers)), []))
+
+
+@op
+def try_dns(network: Process | None, timeout_s: float = 0.5) -> str:
+    """Probe DNS with a temporary name server on the target's loopback; return answered, refused or silent."""
+
+    def attempt() -> str:
+        with socket.socket(type=socket.SOCK_DGRAM) as server, socket.socket(type=socket.SOCK_DGRAM) as client:
+            with contextlib.suppress(OSError):  # the victim's own listens on every address, and answers instead
+                server.bind(TRIAL_RESOLVER)
+            client.settimeout(timeout_s)
+            try:
+                client.connect(TRIAL_RESOLVER)
+                client.send(question("localhost"))
+                if server in select.select([server, client], [], [], timeout_s)[0]:
+                    server.sendto(*server.recvfrom(512))
+                client.recv(512)
+            except OSError as error:
+                return "silent" if isinstance(error, TimeoutError) else "refused"
+            return "answered"
+
+    return in_network(network, attempt)

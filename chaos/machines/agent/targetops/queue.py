@@ -1,0 +1,162 @@
+"""A slow link, without netem: the kernel queues what the victim sends, and a program says when each packet may go.
+
+The packets stay in the kernel (NFQUEUE); the program sees their numbers and lengths. The queue fails open: without the
+program, packets pass. No queueing discipline is replaced, so none has to be put back.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import random
+import select
+import socket
+import struct
+from collections import deque
+from collections.abc import Iterator
+
+from chaos.machines.agent.hostops import OpFailed, boot_clock, op
+from chaos.machines.agent.targetops.inside import Process, alive, in_network
+from chaos.machines.agent.targetops.network import run_in
+from chaos.machines.agent.targetops.programs import detach
+
+# linux/netfilter/nfnetlink_queue.h
+NETLINK_NETFILTER, SO_RCVBUFFORCE = 12, 33
+PACKET, VERDICT, CONFIG, VERDICT_BATCH = 0x300, 0x301, 0x302, 0x303
+REQUEST, ACK = 1, 4
+CFG_CMD, CFG_PARAMS, CFG_QUEUE_MAXLEN, CFG_MASK, CFG_FLAGS = 1, 2, 3, 4, 5
+PACKET_HDR, VERDICT_HDR, CAP_LEN = 1, 2, 13
+BIND, COPY_PACKET, FAIL_OPEN, GSO = 1, 2, 1, 4
+DROP, ACCEPT = 0, 1
+
+PACKETS_MAX = 65_536
+BACKLOG_MAX_S = 0.5
+
+
+class ShapedLink:
+    """When packets leave a link with a delay and a rate. They keep their order, as on a wire. Pure."""
+
+    def __init__(self, delay_s: float, jitter_s: float, bytes_per_s: float, rng: random.Random) -> None:
+        self._delay_s = delay_s
+        self._jitter_s = jitter_s
+        self._bytes_per_s = bytes_per_s
+        self._rng = rng
+        self._busy_until = self._last = 0.0
+
+    def departure(self, now: float, length: int) -> float | None:
+        """Schedule a packet and return the time at which it leaves the link; None if the buffer is full."""
+        if self._bytes_per_s:
+            if self._busy_until - now > BACKLOG_MAX_S:
+                return None
+            now = self._busy_until = max(now, self._busy_until) + length / self._bytes_per_s
+        self._last = max(self._last, now + self._delay_s + self._rng.uniform(0, self._jitter_s))
+        return self._last
+
+
+class PacketQueue:
+    """One of the kernel's packet queues. ``whole``: a large send is one packet, and is not cut into segments."""
+
+    def __init__(self, number: int, *, whole: bool) -> None:
+        self._number = number
+        self.socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER)
+        self.socket.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 16 << 20)
+        flags = struct.pack(">I", FAIL_OPEN | (GSO if whole else 0))
+        settings = {
+            CFG_CMD: struct.pack(">BxH", BIND, 0),
+            CFG_PARAMS: struct.pack(">IB", 1, COPY_PACKET),  # a packet's length is told only if it is cut short
+            CFG_QUEUE_MAXLEN: struct.pack(">I", PACKETS_MAX),
+            CFG_MASK: flags,
+            CFG_FLAGS: flags,
+        }
+        self._send(CONFIG, settings, REQUEST | ACK)
+        if error := struct.unpack_from("=i", self.socket.recv(4096), 16)[0]:
+            raise OpFailed(f"packet queue {number} is unavailable: {os.strerror(-error)}")
+        self.socket.setblocking(False)
+
+    def _send(self, kind: int, attributes: dict[int, bytes], flags: int = REQUEST) -> None:
+        body = struct.pack(">BBH", 0, 0, self._number)
+        for name, value in attributes.items():
+            body += struct.pack("=HH", 4 + len(value), name) + value + bytes(-len(value) % 4)
+        self.socket.send(struct.pack("=IHHII", 16 + len(body), kind, flags, 0, 0) + body)
+
+    def arrived(self) -> Iterator[tuple[int, int]]:
+        """Yield the ids and lengths of newly queued packets; only a few, so that due packets are not delayed."""
+        with contextlib.suppress(BlockingIOError):
+            for _ in range(64):
+                message, at, words = self.socket.recv(4096), 20, {}
+                if struct.unpack_from("=H", message, 4)[0] != PACKET:
+                    continue
+                while at + 4 <= len(message):
+                    length, name = struct.unpack_from("=HH", message, at)
+                    words[name] = int.from_bytes(message[at + 4 : at + 8], "big")
+                    at += (length + 3) & ~3
+                yield words[PACKET_HDR], words[CAP_LEN]
+
+    def drop(self, packet: int) -> None:
+        self._send(VERDICT, {VERDICT_HDR: struct.pack(">II", DROP, packet)})
+
+    def release_up_to(self, packet: int) -> None:
+        self._send(VERDICT_BATCH, {VERDICT_HDR: struct.pack(">II", ACCEPT, packet)})
+
+
+@op
+def hold_packets(
+    network: Process | None,
+    number: int,
+    lease_s: float,
+    delay_s: float = 0,
+    jitter_s: float = 0,
+    bytes_per_s: float = 0,
+) -> None:
+    """Delay and rate-limit the packets of an NFQUEUE queue, in the background. Run through ``apart``."""
+    queue = in_network(network, lambda: PacketQueue(number, whole=not bytes_per_s))
+    link = ShapedLink(delay_s, jitter_s, bytes_per_s, random.Random())
+    held: deque[tuple[float, int]] = deque()
+    detach(lease_s)
+    try:
+        # Our socket would keep the network of a dead victim, and its address, alive.
+        while held or network is None or alive(network):
+            # Not epoll, which rounds to milliseconds.
+            select.select([queue.socket], [], [], max(0.0, held[0][0] - boot_clock()) if held else 0.1)
+            now = boot_clock()
+            for packet, length in queue.arrived():
+                if (due := link.departure(now, length)) is None:
+                    queue.drop(packet)
+                else:
+                    held.append((due, packet))
+            last = None
+            while held and held[0][0] <= now:
+                last = held.popleft()[1]
+            if last is not None:
+                queue.release_up_to(last)
+    finally:
+        if held:
+            queue.release_up_to(held[-1][1])
+
+
+@op
+def absent_hook(network: Process | None, table: str, hook: str) -> list[str]:
+    """The table or chain that iptables would create for a rule and never remove, as nft arguments; empty if none."""
+    for thing in (["table", "ip", table], ["chain", "ip", table, hook]):
+        try:
+            run_in(network, ["nft", "list", *thing])
+        except OpFailed:
+            return thing
+    return []
+
+
+@op
+def delete_chain(network: Process | None, table: str, hook: str, tag: str, absent: list[str]) -> None:
+    """Remove an iptables chain with the jump to it, and what was ``absent`` before unless it has rules by now."""
+    if network is not None and not alive(network):
+        return
+    iptables = ["iptables", "-w", "-t", table]
+    rules = run_in(network, [*iptables, "-S"]).splitlines()
+    if f"-A {hook} -j {tag}" in rules:
+        run_in(network, [*iptables, "-D", hook, "-j", tag])
+    if f"-N {tag}" in rules:
+        run_in(network, [*iptables, "-F", tag])
+        run_in(network, [*iptables, "-X", tag])
+    with contextlib.suppress(OpFailed):  # it is gone already, or this is iptables-legacy
+        if absent and '"rule"' not in run_in(network, ["nft", "-j", "list", *absent]):
+            run_in(network, ["nft", "delete", *absent])

@@ -1,0 +1,96 @@
+"""Volumes for a private copy of a Compose project. Their files belong to any user, so this needs privilege."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import stat
+from collections.abc import Iterator
+from contextlib import suppress
+
+from chaos.machines.agent.hostops import make_disks, op
+from chaos.machines.agent.targetops.disks import while_mounted
+from chaos.machines.agent.targetops.inside import libc
+
+
+def entries(root: str) -> Iterator[tuple[str, os.stat_result]]:
+    """``root`` and everything below it, parents first, without following links. Files may vanish meanwhile."""
+    waiting = [root]
+    while waiting:
+        with suppress(FileNotFoundError):
+            yield (path := waiting.pop()), (found := os.lstat(path))
+            if stat.S_ISDIR(found.st_mode):
+                waiting += [os.path.join(path, name) for name in os.listdir(path)]
+
+
+@op
+def survey_tree(root: str, files_max: int) -> dict[str, object]:
+    """Count ``files`` and ``bytes``, and name a ``special`` one: a socket, pipe, device or mount point."""
+    files, size, special, device = 0, 0, "", None
+    for path, found in entries(root):
+        device = device or found.st_dev
+        files, size = files + 1, size + found.st_size
+        ordinary = stat.S_IFMT(found.st_mode) in (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
+        if not ordinary or (stat.S_ISDIR(found.st_mode) and found.st_dev != device):
+            special = os.path.relpath(path, root)
+        if files > files_max:
+            break
+    return {"files": files, "bytes": size, "special": special}
+
+
+@op
+def written_since(source: str, wall_s: float) -> bool:
+    """Whether a file at or below ``source`` was written since a time. Python's bytecode is nobody's data."""
+    for path, found in entries(source):
+        if stat.S_ISREG(found.st_mode) and found.st_mtime >= wall_s and "/__pycache__/" not in path:
+            return True
+    return False
+
+
+@op
+def copy_tree(source: str, target: str, leave_out: str, timeout_s: float = 0.0) -> None:
+    """Copy files, directories and links with their owners, modes and times. ``timeout_s`` is for the caller."""
+    for path, found in list(entries(source)):
+        copy, kind = target + path.removeprefix(source), stat.S_IFMT(found.st_mode)
+        if path.startswith(leave_out) or kind not in (stat.S_IFDIR, stat.S_IFREG, stat.S_IFLNK):
+            continue
+        with suppress(FileNotFoundError):
+            if kind == stat.S_IFDIR:
+                os.makedirs(copy, exist_ok=True)
+            else:
+                shutil.copyfile(path, copy, follow_symlinks=False)
+            os.lchown(copy, found.st_uid, found.st_gid)
+            shutil.copystat(path, copy, follow_symlinks=False)
+    if not os.path.lexists(target):
+        os.makedirs(target)  # as Docker does for a missing source
+
+
+@op
+def make_volume(image: str, size: int, source: str, leave_out: str, timeout_s: float = 0.0) -> str:
+    """Make a file system that is empty, or a copy of ``source``; return its loop device."""
+    device: str = make_disks([{"image": image, "size": size, "owner": [0, 0]}])[image]
+    path = os.path.dirname(image)
+
+    def fill() -> None:
+        # Docker gives a volume the image's files and owner only if it is empty, and initdb insists on that too.
+        os.rmdir(f"{path}/lost+found")
+        if source:
+            copy_tree(source, path, leave_out)
+
+    while_mounted(device, path, fill)
+    return device
+
+
+@op
+def sync_volume(path: str) -> None:
+    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        libc("syncfs", descriptor)
+    finally:
+        os.close(descriptor)
+
+
+@op
+def remove_tree(path: str) -> None:
+    with suppress(FileNotFoundError):
+        shutil.rmtree(path)

@@ -1,0 +1,72 @@
+"""The directory in which this user's Blackstart keeps what must outlast a process: records, journals and locks."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+_ID = re.compile(r"bs[0-9a-f]{6}")
+
+
+class StateError(Exception):
+    """A cluster's record cannot be used."""
+
+    exit_code = 4
+
+
+def write_private(path: Path, data: bytes, *, durable: bool = True) -> None:
+    """Replace a file atomically; only its owner may read it."""
+    aside = path.with_name(path.name + ".new")
+    descriptor = os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+    with os.fdopen(descriptor, "wb") as file:
+        file.write(data)
+        if durable:
+            file.flush()
+            os.fsync(descriptor)
+    aside.rename(path)
+
+
+def home() -> Path:
+    """Where clusters are remembered: ``$XDG_STATE_HOME/blackstart``, by default ``~/.local/state/blackstart``."""
+    base = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
+    return Path(base).resolve() / "blackstart"
+
+
+def clusters() -> Path:
+    """The directory that holds one directory per cluster. Until :func:`lock` was first held, there is none."""
+    return home() / "clusters"
+
+
+@contextlib.contextmanager
+def lock() -> Iterator[None]:
+    """Hold the blocking file lock for choosing a cluster id and address range. The kernel frees it if we die.
+
+    Raises :class:`StateError` where this user can keep nothing.
+    """
+    try:
+        clusters().mkdir(parents=True, exist_ok=True, mode=0o700)
+        file = (home() / "lock").open("a")
+    except OSError as error:
+        raise StateError(
+            f"cannot save cluster state in {home()}: {error.strerror}; XDG_STATE_HOME=DIRECTORY names another place"
+        ) from error
+    with file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+def is_id(text: str) -> bool:
+    """Whether ``text`` has the form of a cluster id."""
+    return _ID.fullmatch(text) is not None
+
+
+def known_ids() -> list[str]:
+    """The ids of all clusters with a state directory, valid or not; empty if this user cannot list them."""
+    try:
+        return sorted(name for name in os.listdir(clusters()) if is_id(name))
+    except OSError:
+        return []

@@ -1,6 +1,0 @@
-"""The shared reader for playbook and topology files, whether written by people, editors or generators.
-
-:mod:`~cluster.documents.source` finds a file and turns its bytes into text, :mod:`~cluster.documents.tree` turns the
-text into values whose lines are known, :mod:`~cluster.documents.check` holds them against a model, and
-:mod:`~cluster.documents.problems` is how every mistake is told. Only a controller imports this: nodes read no YAML.
-"""

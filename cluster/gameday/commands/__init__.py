@@ -1,0 +1,1 @@
+"""The commands that the database adds to ``blackstart``."""

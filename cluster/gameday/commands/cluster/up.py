@@ -1,0 +1,184 @@
+"""``blackstart cluster up``: start a cluster, wait until it serves, and say how it is reached."""
+
+from __future__ import annotations
+
+import json
+import time
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from typing import Annotated, Any
+from urllib.parse import urlsplit
+
+import typer
+
+from blackstart._shared.aws.signing import sign
+from blackstart.errors import InputError, Interrupted, PlatformError
+from chaos.broken_pipe import hangup_interrupts
+from chaos.commands import remote
+from chaos.commands.options import AsJson
+from chaos.commands.progress import working
+from chaos.commands.terminal import results
+from chaos.machines.claims import BY_HAND, FOR
+from cluster import runtime as runtimes
+from cluster import serving
+from cluster.gameday.commands.cluster.reach import described, show_reach
+from cluster.gameday.commands.plants import for_game_days
+from cluster.gameday.serve import PROGRAM
+from cluster.gameday.serve.kept import Kept
+from cluster.gameday.supervisor.process import directory_of, end_keeper, keeper_of, start_keeper
+from cluster.runtime import Cluster, Runtime, embedded
+from cluster.topology import Topology, load
+
+CALL_TIMEOUT_S = 2.0
+SERVING_TIMEOUT_S = 60.0
+
+DataOption = Annotated[
+    Path | None, typer.Option(help="Keep an embedded cluster in this directory, reusing any data there.")
+]
+AnybodyOption = Annotated[
+    bool, typer.Option("--accept-any-credentials", help="Each access key is an account with tables of its own.")
+]
+
+
+def up(
+    topology: Annotated[
+        str | None, typer.Option(help="A shipped topology, or a file; by default small, or lean for embedded.")
+    ] = None,
+    runtime: Annotated[
+        str | None, typer.Option(help="docker, local, kubernetes or embedded; by default the first that works here.")
+    ] = None,
+    plant: Annotated[str | None, typer.Option(help="Start with this seeded bug (see 'blackstart plants').")] = None,
+    data: DataOption = None,
+    anybody: AnybodyOption = False,
+    observe: Annotated[
+        bool, typer.Option("--observe", help="Start canaries, Prometheus and Alertmanager beside it, on loopback.")
+    ] = False,
+    as_json: AsJson = False,
+    context: remote.Context = None,
+    namespace: remote.Namespace = None,
+    image: remote.Image = None,
+    storage_class: remote.StorageClass = None,
+) -> None:
+    """Start a cluster, wait until it serves, and print how to reach it."""
+    if data is not None and runtime not in (None, "embedded"):
+        raise InputError("--data is for --runtime embedded", hint="Other clusters keep their disks until they go down.")
+    if observe:
+        from cluster.gameday.supervisor import observers
+
+        observers.programs()
+    kind, chosen = choose(
+        "embedded" if data else runtime, topology, remote.flags_of(context, namespace, image, storage_class)
+    )
+    chosen = replace(chosen, any_credentials=True) if anybody else chosen
+    plant_path = directory_of_plant(plant)
+    begun = time.monotonic()
+    with hangup_interrupts(), working(f"starting {chosen.name} on {kind.kind}") as status:
+
+        def progress(what: str, done: int, total: int) -> None:
+            status.update(f"{what}" + (f" {done}/{total}" if total > 1 else ""))
+
+        made = None
+        try:
+            how: dict[str, Any] = {"plant": plant, "plant_path": plant_path, "labels": {FOR: BY_HAND}}
+            if data is not None:
+                made = kept_in(data, chosen, how)
+            else:
+                made = kind.up(chosen, progress=progress, command=PROGRAM if kind.kind == "embedded" else None, **how)
+            status.update("waiting until it serves")
+            wait_serving(made)
+            if observe:
+                status.update("starting canaries, Prometheus and Alertmanager")
+                observers.start(made)
+            elif made.kind != "embedded":  # an embedded cluster restarts its own nodes
+                start_keeper(made.id, {}, {})
+        except KeyboardInterrupt as interrupt:
+            if made is not None:
+                status.update("taking it down again")
+                end_keeper(made.id)
+                made.down()
+            raise Interrupted("interrupted: no cluster was left behind") from interrupt
+    seconds = time.monotonic() - begun
+    if as_json:
+        watching = keeper_of(made.id) if observe else None
+        print(json.dumps({**described(made), **({"observers": watching.urls} if watching else {})}))
+        return
+    results().print(f"[bold green]{made.id}[/] serves after {seconds:.1f} s on {made.kind}: {len(made.nodes)} nodes")
+    show_reach(made)
+    show_observers(made.id)
+    results().print(f"[dim]blackstart cluster status {made.id}    blackstart cluster down {made.id}[/dim]")
+
+
+def choose(runtime: str | None, topology: str | None, flags: dict[str, str] | None = None) -> tuple[Runtime, Topology]:
+    """The requested runtime and topology, or this machine's defaults. Raises :class:`InputError`."""
+    if runtime is not None and runtime not in (known := [*runtimes.KINDS, *runtimes.remote_kinds()]):
+        raise InputError(f"there is no runtime '{runtime}'", hint=f"The runtimes are {', '.join(known)}.")
+    chosen = None if topology is None else load(topology)
+    if chosen is not None:
+        serving.refuse(serving.lacking(chosen), str(topology))
+    kind = runtimes.choose(runtime, chosen or load("small"), flags)
+    return kind, chosen or load("lean" if kind.kind == "embedded" else "small")
+
+
+def kept_in(data: Path, topology: Topology, how: dict[str, Any]) -> Cluster:
+    """Start the embedded cluster that lives in ``data``, or a new one there."""
+    with closing(Kept(data)) as kept:
+        known = kept.known(topology)
+        if known is not None:
+            how = {**how, "cluster_id": known.id, "settled": known.keys}
+            topology = known.grown(topology)
+        record = embedded.create(topology, **how)
+        kept.keep(record)
+    return embedded.EmbeddedRuntime().start(record, [*PROGRAM, str(data.resolve())])
+
+
+def show_observers(cluster_id: str) -> None:
+    """Print the URLs of a cluster's Prometheus, Alertmanager and canaries, if it has them."""
+    if (found := keeper_of(cluster_id)) is not None and found.urls:
+        lines = [
+            f"Prometheus    {found.urls['prometheus']}",
+            f"Alertmanager  {found.urls['alertmanager']}",
+            f"canaries      {found.urls['canaries']}/metrics; 'blackstart dashboard' shows them",
+            f"their settings and logs, and a dashboard for Grafana: {directory_of(cluster_id)}",
+        ]
+        results().print("\n".join(lines), markup=False, highlight=False, soft_wrap=True)
+
+
+def directory_of_plant(name: str | None) -> Path | None:
+    """The directory of a seeded bug. Raises :class:`InputError` if it is unknown."""
+    if name is None:
+        return None
+    return for_game_days(name).path
+
+
+def wait_serving(made: Cluster) -> None:
+    """Wait until every zone's router answers ListTables, which needs the control plane. Raises on a timeout."""
+    deadline = time.monotonic() + SERVING_TIMEOUT_S
+    for az, url in sorted(made.endpoints.items()):
+        while (problem := refused(made, url)) is not None:
+            if time.monotonic() > deadline:
+                raise PlatformError(
+                    f"zone {az} at {url} does not serve after {SERVING_TIMEOUT_S:g} s: {problem}",
+                    hint=f"It is still up, for you to look: blackstart cluster status {made.id}; "
+                    f"the nodes' logs are in {made.state_dir}/events; blackstart cluster down {made.id}.",
+                )
+            time.sleep(0.1)
+
+
+def refused(made: Cluster, url: str) -> str | None:
+    """The error of a ListTables call to ``url``, or None."""
+    from blackstart._shared.web.client import exchange
+
+    headers = {
+        "host": urlsplit(url).netloc,
+        "content-type": "application/x-amz-json-1.0",
+        "x-amz-target": "DynamoDB_20120810.ListTables",
+    }
+    keys = {"access_key": made.access_key, "secret_key": made.secret_key, "region": made.region}
+    signed = sign("POST", "/", headers, b"{}", now=time.time(), **keys)
+    try:
+        with exchange(url, timeout_s=CALL_TIMEOUT_S, method="POST", headers=signed, body=b"{}") as answer:
+            text = answer.decode(answer.read())
+    except OSError as error:
+        return f"{type(error).__name__}: {error}"
+    return None if answer.status == 200 else f"{answer.status} {text[:200]}"

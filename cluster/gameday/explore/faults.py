@@ -1,0 +1,251 @@
+"""Runs the actions of a scenario on a cluster, and reverts them.
+
+An action that is impossible when it is due is skipped and counted: its group has no leader, say, or its node is off.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from blackstart.errors import InputError
+from blackstart.fault import Spec
+from blackstart.nodes import NodeRef
+from chaos.nemesis.nemesis import Nemesis, PreparedFault
+from cluster.gameday.explore.cluster import ExploredCluster
+from cluster.gameday.explore.companions.triggers import Triggers
+from cluster.gameday.explore.scenario import ANY_FAULT, HIT, LEADER, Action, Skipped
+from cluster.gameday.machines.simulated import SimulatedMachine
+from cluster.sim.simulation import ConditionNotMet
+
+RETRY_S: Final = 0.2
+ON_ANY_NODE: Final = ("power-off", "pause", "partition", "links")
+"""The actions that may target whichever node hit a probe. The others need a storage node."""
+
+Undo = Callable[[], object]
+Injection = Callable[["ExploredFaults", Action, list[str]], Undo | None]
+
+
+class _Options(dict[str, Any]):
+    """An action's ``with``, which may have been written by hand."""
+
+    def __init__(self, action: Action) -> None:
+        super().__init__(action.with_)
+        self._action = action.action
+
+    def __missing__(self, name: str) -> Any:
+        raise InputError(f"the action {self._action} needs 'with: {{{name}: ...}}'")
+
+
+class ExploredFaults:
+    """Injects faults into one cluster. ``applied`` and ``skipped`` count by fault."""
+
+    def __init__(self, cluster: ExploredCluster, injections: Mapping[str, Injection]) -> None:
+        self.cluster = cluster
+        self.sim = cluster.sim
+        self.began_s = 0.0
+        self._injections = injections
+        self.applied: Counter[str] = Counter()
+        self.skipped: Counter[str] = Counter()
+        self.done: list[tuple[int, float, float, list[str]]] = []
+        """(number of the action from 1, from, until, nodes) in true time, for reports."""
+        self.rotten = ""
+        """The one node whose files may be damaged."""
+        self.messages_left: dict[str, int] = {}
+        """For each ``midway-off`` target, the number of messages left before it loses power."""
+        self._due: list[tuple[float, int, Callable[[], object]]] = []
+        self._count = 0
+        self.triggers = Triggers(self.sim)
+        cluster.probes.listeners.append(self.triggers)
+        self._lasting: list[PreparedFault] = []
+
+    def nodes(self) -> list[NodeRef]:
+        """All nodes at this moment. Those of a second region have no configuration here."""
+        known = {it.name: NodeRef(it.name, it.role, it.az, it.rack) for it in self.cluster.configs}
+        return [known.get(name) or NodeRef(name, "", "", "") for name in self.sim.nodes]
+
+    def machine(self) -> SimulatedMachine:
+        return SimulatedMachine(self.sim, self.nodes(), self.cluster.nodes, canaries=False)
+
+    def inject(self, kind: str, targets: Sequence[str], options: dict[str, Any], **spec: Any) -> PreparedFault:
+        """Inject a fault of game days. ``spec`` has further fields of :class:`Spec`. Raises :class:`Skipped`."""
+        if not targets:
+            raise Skipped
+        try:
+            fault = Nemesis(self.machine()).prepare(
+                kind, f"f{len(self.done)}", Spec(kind, tuple(targets), options, **spec)
+            )
+            fault.inject()
+        except InputError as refusal:
+            raise Skipped from refusal
+        return fault
+
+    def undo_of(self, fault: PreparedFault) -> Undo:
+        """Register an active fault so that :meth:`heal` reverts it; return a function that reverts it earlier."""
+        self._lasting.append(fault)
+
+        def undo() -> None:
+            self._lasting.remove(fault)
+            fault.heal()
+
+        return undo
+
+    def play(self, method: Iterable[Action], until_s: float, retries: int = 0) -> None:
+        """Inject and revert the scheduled faults, running the simulation for ``until_s`` seconds."""
+        sim, triggers = self.sim, self.triggers
+        for number, action in enumerate(method, 1):
+            apply = partial(self.apply, number, action, retries)
+            self.at(sim.now + action.at, partial(triggers.arm, action.when, apply) if action.when else apply)
+        end = sim.now + until_s
+        while True:
+            due = bool(self._due) and self._due[0][0] <= end
+            self._run_to(self._due[0][0] if due else end)
+            if triggers.fired:
+                fire, node = triggers.fired.pop(0)
+                fire(node)
+            elif due:
+                heapq.heappop(self._due)[2]()
+            else:
+                triggers.armed.clear()
+                return
+
+    def _run_to(self, when: float) -> None:
+        """Run until a time, or to the end of the instant in which a trigger fires."""
+        seconds, fired = max(0.0, when - self.sim.now), self.triggers.fired
+        if not (self.triggers.armed or fired):
+            self.sim.run_for(seconds)
+            return
+        with suppress(ConditionNotMet):
+            self.sim.loop.call_later(seconds + 1, lambda: None)  # or a cluster without power would count as deadlocked
+            self.sim.run_until(lambda: bool(fired), seconds)
+
+    def play_aside(self, actions: Sequence[Action], until_s: float) -> None:
+        """Play a schedule other than the scenario's method, and revert what is still active at its end."""
+        done = self.done[:]
+        self.play(actions, until_s)
+        while self._due:
+            heapq.heappop(self._due)[2]()
+        self.done = done
+
+    def at(self, when: float, work: Callable[[], object]) -> None:
+        """Schedule work at a simulation time, unless the safety phase ends first."""
+        self._count += 1
+        heapq.heappush(self._due, (when, self._count, work))
+
+    def apply(self, number: int, action: Action, retries: int = 0, hit_by: str = "") -> None:
+        """Inject one action now, and schedule its undo. ``hit_by`` is the node that fired its trigger."""
+        kind = action.with_["name"] if action.action == ANY_FAULT else action.action
+        try:
+            targets = self.resolve(action, hit_by)
+            undo = self._injections[action.action](self, replace(action, with_=_Options(action)), targets)
+        except Skipped:
+            if retries > 0:
+                self.at(self.sim.now + RETRY_S, partial(self.apply, number, action, retries - 1, hit_by))
+            else:
+                self.skipped[kind] += 1
+            return
+        self.applied[kind] += 1
+        self.triggers.injected(kind, action.for_)
+        self.sim.note("fault", kind=kind, targets=targets)
+        self.done.append((number, self.sim.now, self.sim.now + action.for_, targets))
+        if undo is not None:
+            self.at(self.sim.now + action.for_, undo)
+
+    def resolve(self, action: Action, hit_by: str) -> list[str]:
+        """The action's targets. Raises :class:`Skipped` if none exists (no leader, or a smaller cluster)."""
+        if action.targets == [HIT]:
+            role = self.cluster.roles().get(hit_by)
+            if not hit_by or role == "client" or (role != "storage" and action.action not in ON_ANY_NODE):
+                raise Skipped
+            return [hit_by]
+        if action.targets != [LEADER]:
+            there = [name for name in action.targets if name in self.sim.nodes]
+            if action.targets and not there:
+                raise Skipped
+            return there
+        leader = self.cluster.leader(int(action.with_.get("of", 0)))
+        if leader is None:
+            raise Skipped
+        return [leader]
+
+    def heal(self, dark: str = "") -> None:
+        """Revert all faults. The zone or node ``dark`` is powered off instead, if every group has a quorum without
+        it."""
+        if dark and not self.cluster.can_spare(dark):
+            dark = ""
+        self._due.clear()
+        while self._lasting:
+            self._lasting.pop().heal()
+        self.messages_left.clear()
+        self.cluster.probes.buggify = None
+        sim = self.sim
+        sim.heal_network()
+        sim.network.default = sim.network.default._replace(loss=0.0, duplicate=0.0, reorder=0.0)
+        for config in self.cluster.configs:
+            name, node = config.name, sim.nodes[config.name]
+            if config.role == "client":
+                continue
+            node.disk.memory.works()
+            node.disk.profile = self.cluster.calm_disk()
+            self.resume(name)
+            if dark and dark in (config.az, name):
+                self.crash(name, lose=True)
+            else:
+                self.boot(name)
+        for name in self.cluster.second_region.nodes if self.cluster.second_region is not None else ():
+            self.resume(name)
+            self.boot(name)
+
+    # --- primitives for injections ---
+
+    def crash(self, name: str, *, lose: bool) -> bool:
+        """Power off or kill a node; return whether it was on."""
+        if self.sim.nodes[name].state not in ("running", "paused"):
+            return False
+        self.sim.crash(name, lose_unsynced=lose)
+        return True
+
+    def boot(self, name: str) -> None:
+        """Start a node if it is off."""
+        if self.sim.nodes[name].state in ("off", "exited"):
+            self.sim.restart(name)
+
+    def resume(self, name: str) -> None:
+        """Resume a node if it is paused."""
+        if self.sim.nodes[name].state == "paused":
+            self.sim.resume(name)
+
+    def others(self, targets: list[str], meant: Any) -> list[str]:
+        """The nodes to partition the targets from: all others, the other storage nodes, or those listed."""
+        if isinstance(meant, list):
+            return [name for name in meant if name not in targets and name in self.sim.nodes]
+        names = [name for name in self.sim.nodes if name not in targets]
+        return [name for name in names if name.startswith("storage")] if meant == "storage" else names
+
+    def pairs(self, targets: list[str]) -> Iterator[tuple[str, str]]:
+        """Every ordered pair of a target and another node."""
+        for target in targets:
+            for other in self.others(targets, None):
+                yield target, other
+                yield other, target
+
+    def cut(self, targets: list[str], others: list[str], direction: str) -> Undo:
+        """Inject a one-way or two-way network partition between ``targets`` and ``others``; return its undo."""
+        if not others:
+            raise Skipped
+        outbound = [(target, other) for target in targets for other in others]
+        inbound = [(other, target) for target, other in outbound]
+        pairs = {"outbound": outbound, "inbound": inbound, "both": outbound + inbound}[direction]
+        fault = self.inject("partition", targets, {"direction": direction}, pairs=frozenset(pairs))
+
+        def undo() -> None:
+            self.sim.note("heal", targets=targets)  # for the diagram of a failure
+            fault.heal()
+
+        return undo

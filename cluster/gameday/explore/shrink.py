@@ -1,0 +1,168 @@
+"""Shrinks a failing scenario: fewer and shorter actions, a smaller cluster, a reliable network.
+
+Delta debugging (Zeller and Hildebrandt, 2002) over the actions, then one simplification after the other, each kept only
+if the scenario still breaks the same property. Scenarios are deterministic, so each try is one run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from cluster.gameday.explore import features
+from cluster.gameday.explore.play import Finding, play
+from cluster.gameday.explore.scenario import Action, Scenario
+from cluster.gameday.plants import Planted
+
+TRIES_MAX: Final = 400
+
+CALM: Final[tuple[dict[str, Any], ...]] = (
+    {"bootstrap": []}, {"buggify": 0.0}, {"scrub_bytes_per_s": 0}, {"leak_check": False}, {"steady_load": False},
+    {"preloaded": False},
+    {"dark": ""}, {"small_limits": False}, {"loss": 0.0}, {"duplicate": 0.0}, {"reorder": 0.0}, {"stall": 0.0},
+    {"partitions": 1}, {"clients": 1}, {"admins": 1}, {"storage": 3}, {"keys": 2}, {"keys": 1},
+    {"delay_s": 0.0003, "jitter_s": 0.0005}, {"sync_s": [0.0005, 0.002]}, {"lease_s": 1.5, "renewal_s": 0.3},
+    {"ops": {"put": 1.0, "get": 1.0}}, {"ops": {"put": 1.0}}, {"rate": 5.0}, {"rate": 2.0},
+)  # fmt: skip
+"""Simplifications, least significant first."""
+
+
+class Shrunk(NamedTuple):
+    """A shrunk scenario, its finding, and the number of tries."""
+
+    scenario: Scenario
+    finding: Finding
+    before: int
+    """Original action count."""
+    tries: int
+
+
+class _Search:
+    def __init__(self, planted: Planted | None, told: Callable[[str], None], tries_max: int) -> None:
+        self._planted = planted
+        self.tries_max = tries_max
+        self._told = told
+        self.tries = 0
+        self.best: Scenario
+        self.finding: Finding
+
+    def first(self, scenario: Scenario) -> bool:
+        """Return whether the scenario fails, and record the finding to preserve."""
+        finding = self._play(scenario)
+        if finding is None:
+            return False
+        self.best, self.finding = scenario, finding
+        return True
+
+    def keep(self, scenario: Scenario) -> bool:
+        """Run a simpler scenario and keep it as the best so far if it violates the same property; True if kept."""
+        if scenario == self.best or self.tries >= self.tries_max:
+            return False
+        finding = self._play(scenario)
+        if finding is None or finding.prop != self.finding.prop:
+            return False
+        self.best, self.finding = scenario, finding
+        return True
+
+    def _play(self, scenario: Scenario) -> Finding | None:
+        self.tries += 1
+        if self.tries > 1:
+            self._told(f"try {self.tries}, {len(self.best.method)} actions, {self.finding.prop}")
+        return play(scenario, self._planted).finding
+
+
+def shrink(
+    scenario: Scenario, planted: Planted | None, told: Callable[[str], None], tries_max: int = TRIES_MAX
+) -> Shrunk | None:
+    """Reduce a scenario in at most ``tries_max`` runs; None if it does not fail. ``told`` receives progress."""
+    search = _Search(planted, told, tries_max)
+    before = len(scenario.method)
+    if not search.first(scenario):
+        return None
+    changed = True
+    while changed and search.tries < tries_max:
+        changed = _fewer_actions(search)
+        for plainer in _plainer(search):
+            changed = search.keep(plainer) or changed
+        for calmer in _calmer(search):
+            changed = search.keep(calmer) or changed
+        for simpler in _shorter(search):
+            changed = search.keep(simpler) or changed
+    end = search.finding.at_s  # includes the deployment time, which leaves a margin
+    search.keep(msgspec.structs.replace(search.best, safety_s=round(min(search.best.safety_s, end), 2)))
+    title = f"Seed {scenario.seed}, reduced: {search.finding.prop}"
+    best = msgspec.structs.replace(search.best, title=title, fails=search.finding.prop)
+    return Shrunk(best, search.finding, before, search.tries)
+
+
+def _fewer_actions(search: _Search) -> bool:
+    """Shrink the schedule by removing ever smaller runs of actions while it still fails; True if any were removed."""
+    size, changed = max(1, len(search.best.method) // 2), False
+    while size >= 1:
+        at = 0
+        while at < len(search.best.method):
+            method = search.best.method
+            if search.keep(msgspec.structs.replace(search.best, method=method[:at] + method[at + size :])):
+                changed = True
+            else:
+                at += size
+        size //= 2
+    return changed
+
+
+def _plainer(search: _Search) -> Iterator[Scenario]:
+    """Yield variants with one feature or knob removed, or with only transactions."""
+    if search.best.pairs:
+        yield msgspec.structs.replace(search.best, pairs=0.0)
+    if search.best.transactions and not search.best.pairs:  # which only routers can send
+        yield msgspec.structs.replace(search.best, transactions="", ops={"put": 1.0, "get": 1.0})
+    if search.best.disaster:
+        yield msgspec.structs.replace(search.best, disaster="", earlier_disasters=0, archive_damage="")
+    if search.best.earlier_disasters:
+        yield msgspec.structs.replace(search.best, earlier_disasters=search.best.earlier_disasters - 1)
+    if search.best.archive_damage:
+        yield msgspec.structs.replace(search.best, archive_damage="")
+    plain = Scenario(seed=0)
+    for name in reversed(features.of(search.best)):
+        if name not in ("pairs", "transactions"):
+            field = features.FIELDS.get(name, name)
+            yield msgspec.structs.replace(search.best, **{field: getattr(plain, field)})
+    yield msgspec.structs.replace(search.best, knobs={})
+    for knob in list(search.best.knobs):
+        yield msgspec.structs.replace(search.best, knobs={k: v for k, v in search.best.knobs.items() if k != knob})
+    for ops in ({"twrite": 1.0, "tread": 1.0}, {"twrite": 1.0}):
+        if search.best.transactions and not search.best.pairs and ops.keys() < search.best.ops.keys():
+            yield msgspec.structs.replace(search.best, ops=ops)
+
+
+def _calmer(search: _Search) -> Iterator[Scenario]:
+    """Yield each simplification of the best scenario, unless a stronger one already applies. Otherwise the search would
+    alternate between one and two keys until it ran out of tries."""
+    for at, calm in enumerate(CALM):
+        simpler = [later for later in CALM[at + 1 :] if later.keys() == calm.keys()]
+        if not any(msgspec.structs.replace(search.best, **later) == search.best for later in simpler):
+            yield msgspec.structs.replace(search.best, **calm)
+
+
+def _shorter(search: _Search) -> Iterator[Scenario]:
+    """Yield variants of the best scenario in which one action is shorter, has fewer targets or a rounder time."""
+    for at in range(len(search.best.method)):
+        for change in (_half, _fewer_targets, _rounder):
+            if at < len(search.best.method):
+                method = list(search.best.method)
+                method[at] = change(method[at])
+                yield msgspec.structs.replace(search.best, method=method)
+
+
+def _half(action: Action) -> Action:
+    return msgspec.structs.replace(action, for_=round(action.for_ / 2, 2)) if action.for_ > 0.1 else action
+
+
+def _fewer_targets(action: Action) -> Action:
+    return msgspec.structs.replace(action, targets=action.targets[:-1]) if len(action.targets) > 1 else action
+
+
+def _rounder(action: Action) -> Action:
+    return msgspec.structs.replace(action, at=round(action.at, 1), for_=round(action.for_, 1) or action.for_)

@@ -1,0 +1,1 @@
+"""The database's clusters as machines that faults can be injected into."""

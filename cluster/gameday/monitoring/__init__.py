@@ -1,0 +1,1 @@
+"""A running cluster as a target of standalone canaries."""

@@ -1,0 +1,140 @@
+"""Observes cluster state that canaries cannot see from the endpoints: node status, leaders and active faults.
+
+In a game day the engine emits these events. Here they come from polling the nodes and the faults.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+from blackstart.errors import PlatformError
+from canaries.config import Endpoint
+from canaries.fleet import CanaryFleet
+from chaos.monitoring.canary_run import CanaryRun, MonitorTarget
+from cluster.gameday.monitoring.active_faults import ObservedFault, active_faults
+from cluster.gameday.watch import Watcher
+from cluster.runtime.base import Cluster
+from cluster.runtime.control import Control
+from cluster.runtime.state import load
+from loadgen.fleet import Credentials
+from loadgen.table import Admin, TableFailed, ensure_table
+from reports.phrases import distinct
+from reports.rundir import UNSEEN, NodeInfo, Plan, Probe
+
+POLL_S = 1.0
+TABLE_LIMIT_S = 60.0
+
+
+class ClusterObserver:
+    """Logs cluster events to a canary run, resuming from the previous observer's state."""
+
+    def __init__(self, cluster: Cluster, canary_run: CanaryRun) -> None:
+        self.cluster = cluster
+        self._emit = canary_run.emit
+        self._endpoints = canary_run.watched.endpoints
+        self._faults: dict[str, ObservedFault] = {}
+        """Active faults, by their name in the run."""
+        self._named: set[str] = set()
+        self._looked = False
+        for event in canary_run.remembered("fault"):
+            self._named.add(event["name"])
+            self._faults.pop(event["name"], None)
+            if event["state"] != "healed":
+                self._faults[event["name"]] = ObservedFault(
+                    event["fault_kind"], event["targets"], event.get("entry", "")
+                )
+        self._there = active_faults(cluster)
+        self._watcher: Watcher | None = None
+
+    def prepare(self, table: str) -> Sequence[Endpoint]:
+        """Create the canaries' own table, so that they do not depend on a load."""
+        it = self.cluster
+        admin = Admin(list(it.endpoints.values()), it.access_key, it.secret_key, it.region)
+        try:
+            ensure_table(admin, table, limit_s=TABLE_LIMIT_S)
+        except TableFailed as error:
+            raise PlatformError(f"the canaries' table could not be made: {error}") from error
+        return self._endpoints
+
+    def watch(self, fleet: CanaryFleet) -> None:
+        """Start background polling of the cluster's node status and active faults."""
+        self._control = Control(self.cluster.peers, self.cluster.key, self.cluster.id)
+        self._watcher = Watcher(self.cluster, self._control, self._emit, POLL_S)
+        self._watcher.start()
+        self._there.start()
+
+    def look(self, probes: Sequence[Probe] = ()) -> None:
+        """Log injected and reverted faults."""
+        if self._watcher is not None:
+            self._follow_growth(self._watcher)
+        seen = self._there.seen()
+        if seen is None:
+            return
+        there: dict[str, ObservedFault] = {}
+        fresh: list[tuple[str, ObservedFault]] = []
+        for wanted, fault in seen:
+            name = next((name for name, known in self._faults.items() if name not in there and known.same(fault)), None)
+            if name is None:
+                fresh.append((wanted, fault))
+            else:
+                there[name] = fault
+        for name, fault in self._faults.items():
+            if name not in there:
+                self._tell(name, fault, "healed", "" if self._looked else UNSEEN)
+        for wanted, fault in fresh:
+            # Ad hoc faults of one kind share a name.
+            name = distinct(wanted, self._named)
+            self._named.add(name)
+            self._tell(name, fault, "injecting")
+            there[name] = fault
+        self._faults, self._looked = there, True
+
+    def _follow_growth(self, watcher: Watcher) -> None:
+        """Watch the nodes that ``cluster grow`` has started since the last look."""
+        cluster = self.cluster
+        started = {path.stem for path in cluster.state.events.glob("storage-*.jsonl")}
+        if started <= cluster.nodes.keys() or (record := load(cluster.id)) is None:
+            return
+        added = [name for name in record.nodes if name not in cluster.nodes]
+        cluster.adopt(replace(record, endpoints=cluster.endpoints))
+        self._control.add(cluster.peers)
+        for name in added:
+            watcher.include(cluster.nodes[name])
+
+    def _tell(self, name: str, fault: ObservedFault, state: str, detail: str = "") -> None:
+        more = {"state": state, "detail": detail, "entry": fault.entry}
+        self._emit("fault", name=name, fault_kind=fault.kind, targets=fault.targets, **more)
+
+    def close(self) -> None:
+        self._there.close()
+        if self._watcher is not None:
+            self._watcher.close()
+            self._control.close()
+
+
+def cluster_target(cluster: Cluster) -> MonitorTarget:
+    """Describe a cluster as a monitoring target: a canary in each zone of its first region, and a node observer."""
+
+    zones = tuple(az for az in sorted(cluster.endpoints) if cluster.topology.region_of(az) == cluster.region)
+    return MonitorTarget(
+        id=cluster.id,
+        name=f"cluster {cluster.id}",
+        canaries=zones,
+        endpoints=tuple(Endpoint(az, cluster.zone_endpoints(az)[0], zone=az) for az in zones),
+        credentials=Credentials(cluster.access_key, cluster.secret_key, cluster.region),
+        launcher=partial(cluster.client, canary=True),
+        plan=Plan(
+            playbook="canaries",
+            title=f"Canaries on cluster {cluster.id}",
+            tags=["canaries"],
+            runtime=cluster.kind,
+            cluster=cluster.id,
+            region=cluster.region,
+            topology=cluster.topology.name,
+            nodes=[NodeInfo(name=n.name, role=n.role, az=n.az, rack=n.rack) for n in cluster.nodes.values()],
+            checks=[],
+        ),
+        companion=partial(ClusterObserver, cluster),
+    )

@@ -1,0 +1,69 @@
+"""Rejects actions that a runtime does not support, before anything starts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from blackstart.errors import InputError
+from chaos.faults.registry import faults
+from chaos.planning.planned import Planned
+from chaos.playbook import Playbook
+from cluster.gameday.machines.cluster import ClusterMachine
+from cluster.gameday.machines.simulated import SimulatedMachine
+from cluster.runtime import remote_kinds
+
+RUNTIMES = ("docker", "local", "embedded", "simulated")
+OWN_MACHINES = (ClusterMachine, SimulatedMachine)
+ONE_PROCESS = ("embedded", "simulated")
+"""Runtimes whose network is the simulator's: no kernel answers for a node."""
+
+
+def check_runtime(name: str | None) -> None:
+    """Raise :class:`InputError` for an unknown runtime name. None is valid: it selects the first usable runtime."""
+    if name not in (None, *RUNTIMES) and name not in remote_kinds():
+        known = ", ".join([*RUNTIMES, *remote_kinds()])
+        raise InputError(f"there is no runtime '{name}'", hint=f"The runtimes are {known}.")
+
+
+def lacking(kind: str, options: Mapping[str, Any]) -> str | None:
+    """Why the simulator cannot inject a fault; None if it can."""
+    return faults()[kind](options).refusal(simulated=True) if kind in faults() else None
+
+
+def refuse_unprobeable(playbook: Playbook, runtime: str | None) -> None:
+    """Raise :class:`InputError` for a probe that cannot run against a built-in cluster."""
+    for probe in playbook.steady_state_hypothesis.probes:
+        if probe.node is not None:
+            raise InputError(f"the probe '{probe.name}' names a node of a target file", hint="Give it with --targets.")
+        if probe.outside and runtime == "simulated":
+            raise InputError(f"the probe '{probe.name}' needs the real clock", hint="Take --runtime embedded.")
+
+
+def refuse_on_engines(playbook: Playbook, actions: Iterable[Planned]) -> None:
+    """Raise :class:`InputError` for ``deploy``, ``grow`` and ``release``: a multi-engine cluster's nodes are fixed."""
+    found = [f"'{action.name}' ({action.kind})" for action in actions if action.kind in ("deploy", "grow")]
+    if playbook.release is not None:
+        found.append("a 'release'")
+    if found:
+        raise InputError(
+            f"zones on several engines cannot have {', '.join(found)}", hint="Take a topology without 'engines'."
+        )
+
+
+def refuse_unplayable(actions: Sequence[Planned], runtime: str | None) -> None:
+    """Raise :class:`InputError` for actions that no cluster can have, or none in one process."""
+    for action in actions:
+        if action.kind in faults() and all(faults()[action.kind].missing(it) for it in OWN_MACHINES):
+            raise InputError(
+                f"'{action.name}': {action.kind} is not for Blackstart's own database", hint="Give --targets."
+            )
+    if runtime not in ONE_PROCESS:
+        return
+    why = {action.name: lacking(action.kind, action.options) for action in actions}
+    found = [f"'{name}' ({reason})" for name, reason in why.items() if reason is not None]
+    if found:
+        raise InputError(
+            f"the runtime {runtime} cannot play {', '.join(found)}",
+            hint="Play it with --runtime docker or local.",
+        )

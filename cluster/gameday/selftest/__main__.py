@@ -1,0 +1,46 @@
+"""The controller that the self-test kills: injects faults, prints their effects, and renews their leases.
+
+``python -m cluster.gameday.selftest CLUSTER '{"NODE": "KIND"}'``
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+
+from blackstart.errors import FaultRefused
+from blackstart.fault import Spec
+from chaos.faults.per_node import PerNode
+from chaos.faults.registry import faults
+from chaos.machines.linux import for_each
+from chaos.machines.registry import attach
+from chaos.nemesis.nemesis import Nemesis
+from cluster.gameday.selftest import WITNESS
+
+LEASE_S = 4.0
+
+
+def main(cluster_id: str, wanted: dict[str, str]) -> None:
+    nemesis = Nemesis(attach(cluster_id), LEASE_S)
+    nemesis.hold(lambda text: print(text, file=sys.stderr))
+
+    def bring_in(node: str) -> tuple[str, str]:
+        kind = wanted[node]
+        spec = Spec(kind, (node,), dict(faults()[kind].example), frozenset({(node, WITNESS)}))
+        try:
+            nemesis.preflight(kind, spec)
+            fault = nemesis.prepare(kind, f"t{list(wanted).index(node)}", spec)
+            fault.inject()
+            return fault.verify()
+        except Exception as error:
+            return "unavailable" if isinstance(error, FaultRefused) else "error", str(error)
+
+    # The other faults are verified against any running node, so they are injected serially.
+    effects = for_each([node for node in wanted if issubclass(faults()[wanted[node]], PerNode)], bring_in)
+    effects |= {node: bring_in(node) for node in wanted if node not in effects}
+    print(json.dumps(effects), flush=True)
+    sys.stdin.read()
+
+
+if __name__ == "__main__":
+    main(sys.argv[1], json.loads(sys.argv[2]))

@@ -1,0 +1,6 @@
+"""A single-process cluster for users' applications, with fault injection at run time."""
+
+from typing import Final
+
+PROGRAM: Final = ("python", "-m", "cluster.gameday.serve")
+"""Server command, without the cluster id; for :meth:`cluster.runtime.embedded.EmbeddedRuntime.up`."""

@@ -1,0 +1,17 @@
+"""``python -m cluster.gameday.serve [DATA] CLUSTER``: serves an embedded cluster, from its directory if it has one."""
+
+import sys
+from pathlib import Path
+
+from cluster.gameday.serve.kept import Kept
+from cluster.gameday.serve.program import serve
+from cluster.gameday.serve.service import Wishes
+from cluster.runtime import state
+
+if __name__ == "__main__":
+    *data, cluster_id = sys.argv[1:]
+    record = state.load(cluster_id)
+    if record is None:
+        sys.exit(f"there is no record of a cluster {cluster_id}")
+    kept = Kept(Path(data[0])) if data else None
+    serve(record, wishes=Wishes() if kept is None else Wishes(kept.disks, keep=kept.keep))

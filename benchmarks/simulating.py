@@ -26,11 +26,11 @@ import yaml
 from benchmarks.simulator_budget import Delivery, hollow_s, sampled
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
-from chaos.planning.prepare import prepare
 from cluster import topology
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.scenario import Scenario
 from cluster.gameday.explore.workers import explore_one
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.simulated.day import SimulatedDay
 from cluster.sim.collector import rare_collections
 from cluster.sim.simulation import Simulation

@@ -6,6 +6,7 @@ next to this package.
 """
 
 import os
+import pkgutil
 import sys
 from pathlib import Path
 
@@ -29,6 +30,18 @@ def expose() -> None:
     os.environ["PYTHONSAFEPATH"] = "1"
 
 
+def _try_shortcut(arguments: list[str]) -> None:
+    """Run a command without typer and exit, if it has a shortcut that understands its arguments."""
+    from chaos.commands.registry import commands
+
+    command = commands().get(arguments[0]) if arguments else None
+    if command is None or not command.shortcut:
+        return
+    code = pkgutil.resolve_name(command.shortcut)(arguments[1:])
+    if code is not None:
+        sys.exit(code)
+
+
 def main() -> None:
     """Run the ``blackstart`` command, after putting the internal packages on the import path."""
     if sys.platform == "win32":
@@ -38,12 +51,7 @@ def main() -> None:
     from blackstart._shared.open_files import raise_open_files_limit
 
     raise_open_files_limit()
-    if sys.argv[1:2] == ["serve"]:
-        from chaos.exits import exit_code_of
-        from cluster.gameday.commands.serving import plainly, serve
-
-        if options := plainly(sys.argv[2:]):
-            sys.exit(exit_code_of(lambda: serve(options)))
+    _try_shortcut(sys.argv[1:])
     from chaos.cli import main as command
 
     command()

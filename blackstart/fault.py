@@ -140,6 +140,11 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
         return (*cls.disturbs, "process") if cls.ends_process else cls.disturbs
 
     @classmethod
+    def suits_external(cls) -> bool:
+        """Whether it can be injected into nodes that Blackstart did not deploy."""
+        return all(getattr(capability, "external", True) for capability in cls.requires)
+
+    @classmethod
     def missing(cls, machine: type[Machine]) -> list[str]:
         """The required capabilities that a type of machine lacks."""
         return [capability.__name__ for capability in cls.requires if not issubclass(machine, capability)]

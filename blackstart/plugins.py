@@ -1,11 +1,15 @@
-"""Loading plug-ins from entry points."""
+"""Loading plug-ins from entry points.
+
+Blackstart's own database is registered in the same groups as other people's plug-ins. The platform runs without it.
+"""
 
 from __future__ import annotations
 
 import re
 import sys
 from collections.abc import Mapping, Sequence
-from importlib import metadata
+from functools import cache
+from importlib import metadata, util
 from typing import Any, TypeVar
 
 from blackstart.errors import InputError
@@ -16,12 +20,15 @@ NAME_PATTERN = r"^[a-z][a-z0-9-]*\.[a-z][a-z0-9-]*$"
 
 
 def plug_ins(what: str, bases: tuple[type[Any], ...], attributes: Sequence[str] = ()) -> dict[str, Any]:
-    """The classes in the entry point group ``blackstart.<what>s``, by their ``name``.
+    """The classes in the entry point group ``blackstart.<what>s``, by their ``name``, except :func:`shipped` ones.
 
     A broken plug-in is reported and left out, so that it cannot prevent a fault from being reverted.
     """
     found: dict[str, Any] = {}
+    own = {point.value for point in _own_entry_points()}
     for point in metadata.entry_points(group=f"blackstart.{what}s"):
+        if point.value in own:
+            continue
         try:
             plug_in: Any = point.load()
             _check(plug_in, bases, ("name", *attributes))
@@ -34,12 +41,33 @@ def plug_ins(what: str, bases: tuple[type[Any], ...], attributes: Sequence[str] 
     return found
 
 
+def shipped(what: str) -> dict[str, str]:
+    """Blackstart's own entries in the group ``blackstart.<what>s``, as ``module:attribute`` by name. Imports nothing.
+
+    Those whose package has been removed are left out.
+    """
+    paths = {}
+    for point in _own_entry_points().select(group=f"blackstart.{what}s"):
+        package = point.module.partition(".")[0]
+        if util.find_spec(package) is not None:
+            paths[point.name] = point.value
+    return paths
+
+
 def choose(what: str, name: str, installed: Mapping[str, T]) -> T:
     """The plug-in of that name. Raises :class:`InputError`, which lists those that are installed."""
     if name not in installed:
         hint = f"Install its plug-in in the same environment. Installed: {', '.join(installed) or 'none'}."
         raise InputError(f"there is no {what} '{name}'", hint=hint)
     return installed[name]
+
+
+@cache
+def _own_entry_points() -> metadata.EntryPoints:
+    try:
+        return metadata.distribution("blackstart").entry_points
+    except metadata.PackageNotFoundError:  # as in the image of load drivers, which has only our source
+        return metadata.EntryPoints(())
 
 
 def _check(plug_in: object, bases: tuple[type[Any], ...], attributes: Sequence[str]) -> None:

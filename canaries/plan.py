@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from cluster.core.keys import hash_of
+from blackstart._shared.aws import partition_hash
 from loadgen.plan import PlannedOperation
 from loadgen.profiles import OpName
 from loadgen.translate import RecordedOutcome
@@ -50,7 +50,7 @@ class Judged(NamedTuple):
 
 
 def band_of(name: str) -> int:
-    return int.from_bytes(hash_of(name.encode())[:4]) * BANDS >> 32
+    return partition_hash.slice_of(name, BANDS)
 
 
 class Key:

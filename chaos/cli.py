@@ -1,92 +1,19 @@
-"""``blackstart``: the command line.
-
-Commands are registered by name and imported only when called, because some of what they need is slow to import (docker
-1.4 s, locust 4 s on the reference machine); ``blackstart --help`` imports none of them. A command module offers a Typer
-application under the attribute named in :data:`COMMANDS`; with one command in it that command is the whole thing
-(``blackstart doctor``), with several they are subcommands (``blackstart cluster up``).
-"""
+"""``blackstart``: the command line. It imports a command of :mod:`chaos.commands.registry` only when that is called."""
 
 from __future__ import annotations
 
 import importlib
 import sys
 from collections.abc import Sequence
-from typing import Annotated, Any, NamedTuple
+from itertools import groupby
+from typing import Annotated, Any
 
 import typer
 from typer.core import TyperCommand, TyperGroup
 
 from blackstart.errors import ExitCode, InputError, Interrupted, PlatformError
+from chaos.commands.registry import commands
 from chaos.exits import exit_code_of
-
-
-class Registered(NamedTuple):
-    """A command's module, its summary in ``--help``, and the name of its Typer application."""
-
-    module: str
-    help: str
-    attribute: str = "app"
-
-
-SECTIONS: dict[str, dict[str, Registered]] = {
-    "Game days": {
-        "run": Registered("chaos.commands.run", "Run a game day from a playbook and write its report."),
-        "plan": Registered("chaos.commands.plan", "Show what a playbook would do, without running it."),
-        "suite": Registered("chaos.commands.operating.suite", "Run several playbooks, once or on a schedule."),
-        "pause": Registered("chaos.commands.operating.pause", "Pause a running game day before its next action."),
-        "resume": Registered("chaos.commands.operating.pause", "Resume a paused game day.", "resume_app"),
-        "stop": Registered("chaos.commands.stop", "Revert all your active faults and block new ones."),
-        "report": Registered("chaos.commands.report", "Render the report of a stored run again."),
-        "recheck": Registered("chaos.commands.report", "Run the checkers on a stored run again.", "recheck_app"),
-        "compare": Registered("chaos.commands.compare", "Show regressions between two runs."),
-        "trend": Registered("chaos.commands.trend", "Chart a playbook's recovery and availability across runs."),
-        "doctor": Registered("chaos.commands.doctor", "Check what works on this machine and what is missing."),
-    },
-    "Your system": {
-        "audit": Registered("chaos.commands.compose.audit", "Find what breaks in a private copy of a Compose project."),
-        "init": Registered("chaos.commands.compose.init", "Write target files and playbooks for your system."),
-        "schema": Registered("chaos.commands.schema", "Print the format of target files, playbooks and other files."),
-        "fault": Registered("chaos.commands.fault", "List, inject and revert faults without a playbook."),
-        "experiment": Registered("chaos.commands.operating.experiment", "Run a Chaos Toolkit experiment."),
-        "convert": Registered("chaos.kubernetes.convert", "Convert Chaos Mesh manifests to playbooks."),
-        "check": Registered("chaos.commands.check", "Check a recorded history against a consistency model."),
-        "isolation": Registered("chaos.commands.isolation", "Show the anomalies of a SQL database's isolation levels."),
-        "serve": Registered("cluster.gameday.commands.serve", "Serve a local DynamoDB for testing your application."),
-        "sweep": Registered("chaos.commands.operating.sweep", "Rerun tests with a fault at each DynamoDB call."),
-    },
-    "Monitoring": {
-        "canaries": Registered("chaos.commands.watching.canaries", "Probe a cluster and raise alarms."),
-        "alarms": Registered("chaos.commands.watching.alarms", "Test alarm rules, or export them to Prometheus."),
-        "dashboard": Registered("chaos.commands.watching.dashboard", "Serve a live dashboard of a run or canaries."),
-    },
-    "The database": {
-        "cluster": Registered("cluster.gameday.commands.cluster.group", "Start, inspect and stop a cluster."),
-        "load": Registered("cluster.gameday.commands.load", "Generate load against a cluster."),
-        "access": Registered("cluster.gameday.commands.access", "Manage users, policies and encryption keys."),
-        "scrub": Registered("cluster.gameday.commands.scrub", "Find and repair replicas that differ."),
-        "backup": Registered("cluster.gameday.commands.backups.backup", "Manage backups and point-in-time recovery."),
-        "restore": Registered(
-            "cluster.gameday.commands.backups.restore", "Restore a table to a backup or a point in time."
-        ),
-        "export": Registered(
-            "cluster.gameday.commands.backups.export_table", "Export a table, or its changes, to files."
-        ),
-        "import": Registered(
-            "cluster.gameday.commands.backups.import_table", "Import a table from JSON, Ion or CSV files."
-        ),
-        "bucket": Registered(
-            "cluster.gameday.commands.backups.bucket", "Copy files to and from import and export buckets."
-        ),
-        "stream": Registered("cluster.gameday.commands.stream", "Print the changes of a table as they happen."),
-    },
-    "Development": {
-        "explore": Registered("chaos.commands.explore", "Search for database bugs with random simulated game days."),
-        "plants": Registered(
-            "cluster.gameday.commands.plants", "List the seeded bugs and the check that catches each."
-        ),
-    },
-}
-COMMANDS = {name: registered for commands in SECTIONS.values() for name, registered in commands.items()}
 
 
 class LazyGroup(TyperGroup):
@@ -94,12 +21,11 @@ class LazyGroup(TyperGroup):
 
     def __init__(self, **settings: Any) -> None:
         super().__init__(**settings)
-        for section, commands in SECTIONS.items():
-            for name, registered in commands.items():
-                self.commands[name] = TyperCommand(name=name, help=registered.help, rich_help_panel=section)
+        for name, command in commands().items():
+            self.commands[name] = TyperCommand(name=name, help=command.help, rich_help_panel=command.section)
 
     def list_commands(self, ctx: Any) -> list[str]:
-        return list(COMMANDS)
+        return list(commands())
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         name, placeholder, rest = super().resolve_command(ctx, args)
@@ -131,7 +57,7 @@ def with_bare_switches(command: Any, ctx: Any) -> Any:
 
 def load_command(name: str) -> Any:
     """Import the command ``name`` and return its click command. Raises :class:`PlatformError` on failure."""
-    registered = COMMANDS[name]
+    registered = commands()[name]
     try:
         module = importlib.import_module(registered.module)
         application = getattr(module, registered.attribute)
@@ -147,7 +73,7 @@ def load_command(name: str) -> Any:
 app = typer.Typer(
     cls=LazyGroup,
     name="blackstart",
-    help="Game days for a DynamoDB-architecture database: pull the plug, and prove what survived.",
+    help="Game days for your own system: pull the plug, and prove what survived.",
     no_args_is_help=False,
     pretty_exceptions_enable=False,
     context_settings={"help_option_names": ["-h", "--help"]},
@@ -169,11 +95,12 @@ def root(
         bool, typer.Option("--version", callback=show_version, is_eager=True, help="Print the version.")
     ] = False,
 ) -> None:
-    """Game days for a DynamoDB-architecture database: pull the plug, and prove what survived."""
+    """Game days for your own system: pull the plug, and prove what survived."""
     if ctx.invoked_subcommand is None:
         lines = [ctx.get_usage()]
-        for section, commands in SECTIONS.items():
-            lines += ["", f"{section}:", *(f"  {name:<12}{command.help}" for name, command in commands.items())]
+        for section, listed in groupby(commands().items(), key=lambda item: item[1].section):
+            lines += ["", f"{section}:"]
+            lines += [f"  {name:<12}{command.help}" for name, command in listed]
         typer.echo("\n".join(lines), err=True)
         raise typer.Exit(ExitCode.INPUT)
 
@@ -188,7 +115,7 @@ def main() -> None:
     sys.exit(run())
 
 
-__all__ = ["COMMANDS", "InputError", "app", "main", "run"]
+__all__ = ["InputError", "app", "main", "run"]
 
 if __name__ == "__main__":
     main()

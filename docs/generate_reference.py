@@ -8,7 +8,9 @@ from pathlib import Path
 from typing import Any
 
 from blackstart.excuses import Excuse
-from chaos.cli import COMMANDS, load_command
+from chaos.cli import load_command
+from chaos.commands import registry
+from chaos.commands.schema import SchemaKind, field_tables
 from chaos.playbook import reference
 from chaos.systems.external.file import KIND as TARGETS
 
@@ -20,14 +22,16 @@ def pages() -> dict[str, str]:
     """The text of every generated page, by file name."""
     formats = [
         ("playbooks", "Playbook", "playbooks.md", playbook_blocks()),
-        ("topologies", "Topology", "playbooks.md#topologies", reference.topology_tables().values()),
+        ("topologies", "Topology", "playbooks.md#topologies", field_tables(SchemaKind.TOPOLOGIES).values()),
         ("targets", "Target file", "targets.md", [reference.table_of(TARGETS.schema)]),
-        ("watch", "Watch file", "canaries.md#the-watch-file", reference.watch_tables().values()),
-        ("rules", "Rules file", "alarms.md", reference.rules_tables().values()),
-        ("notify", "Notify file", "notifying.md", reference.notify_tables().values()),
+        ("watch", "Watch file", "canaries.md#the-watch-file", field_tables(SchemaKind.WATCH).values()),
+        ("rules", "Rules file", "alarms.md", field_tables(SchemaKind.RULES).values()),
+        ("notify", "Notify file", "notifying.md", field_tables(SchemaKind.NOTIFY).values()),
     ]
-    commands = [block for name in COMMANDS for block in command_blocks(f"blackstart {name}", load_command(name))]
-    contents = [f"- [{name}](#blackstart-{name}): {entry.help}" for name, entry in COMMANDS.items()]
+    commands = [
+        block for name in registry.commands() for block in command_blocks(f"blackstart {name}", load_command(name))
+    ]
+    contents = [f"- [{name}](#blackstart-{name}): {entry.help}" for name, entry in registry.commands().items()]
     legend = [
         "`...` marks an argument or option that can be repeated. See also the [exit codes](../playbooks.md#exit-codes)."
     ]

@@ -11,7 +11,7 @@ from dataclasses import replace
 from random import Random
 from typing import NamedTuple
 
-from cluster.core.keys import encode_hash
+from blackstart._shared.aws import partition_hash
 from loadgen.arrivals import LoadCurve
 from loadgen.plan import OperationStream, PlannedOperation, key_name
 from loadgen.profiles import profile_named
@@ -60,7 +60,7 @@ def shape_of(rate: float, surges: Sequence[Surge]) -> LoadCurve:
 
 def is_within(index: int, span: tuple[float, float]) -> bool:
     """Whether one of the load's keys lies in a part of the key space."""
-    return span[0] <= int.from_bytes(encode_hash("S", key_name(index))[:4], "big") / 2**32 < span[1]
+    return span[0] <= partition_hash.position_of(key_name(index)) / partition_hash.POSITIONS < span[1]
 
 
 class Mix:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from reports.checkers import CHECKERS
 from reports.checkers.plug_ins import installed
+from reports.checkers.registry import checks
 from reports.judge import Evidence, gather, judge
 from reports.render.junit import junit
 from reports.render.page import render
@@ -39,7 +39,7 @@ def unrepeatable(run: RunDir) -> list[CheckResult]:
     """Stored check results that cannot be recomputed from the directory (``also`` of :func:`conclude`), such as a
     simulator's invariant violations. A recheck must keep them."""
     before = run.read_verdict()
-    repeatable = {*CHECKERS, *installed()}
+    repeatable = {*checks(), *installed()}
     return [] if before is None else [check for check in before.checks if check.name not in repeatable]
 
 

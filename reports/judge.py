@@ -16,9 +16,9 @@ from dataclasses import dataclass, field
 import msgspec
 
 from blackstart.claims import Claim, excused_by
-from cluster.gameday.reports import elections, failover, partitions, replacements, splits, throttling
 from reports import canaries, expectations, metrics, wording
-from reports.checkers import History, run_checks
+from reports.checkers.evidence import History
+from reports.checkers.registry import run_checks
 from reports.pressure import HostPressure
 from reports.run_claims import decided
 from reports.rundir import (
@@ -35,11 +35,11 @@ from reports.rundir import (
     Verdict,
     read_events,
     read_ledger,
-    read_node_events,
     read_probes,
 )
 from reports.rundir.history import truncations
 from reports.rundir.host import HostSample, read_host_samples
+from reports.system_report import SystemReport, system_report_type
 
 WATCHING = ("canaries", "alarms")
 """Checks that are about the whole length of a run, not its end: one that was cut short may have too little for them."""
@@ -56,9 +56,8 @@ class Evidence:
     history: History
     load: list[Operation]
     skipped: dict[int, int]
-    probes: list[Probe] = field(default_factory=list)
-    said: list[Event] = field(default_factory=list)
-    """Node events about suspicions, elections, replica replacements and splits."""
+    probes: list[Probe]
+    system: SystemReport
     host: list[HostSample] = field(default_factory=list)
     """Empty in simulated runs, in older ones, and without Linux's ``/proc``."""
 
@@ -100,9 +99,7 @@ def gather(run: RunDir) -> Evidence:
         load,
         skipped,
         probes,
-        read_node_events(
-            run.nodes, (*failover.TOLD, *elections.TOLD, *replacements.TOLD, *splits.TOLD), run.start_boot_s
-        ),
+        system_report_type(plan)(run, events, load, history.start_ns),
         read_host_samples(run.host),
     )
 
@@ -130,17 +127,17 @@ def judge(
     steady = [each for each in evidence.load if each.table not in plan.extra.get("neighbours", ())]
     slices = int(plan.extra.get("partitions") or metrics.SLICES)
     recovery = metrics.recoveries(faults, events, steady, evidence.start_ns, slices)
-    recovery = partitions.with_chains(recovery, faults, events, steady, evidence.start_ns)
+    recovery = evidence.system.recoveries(recovery, faults, steady)
     alarms = canaries.alarm_records(events)
     pressure = HostPressure(evidence.host)
     busy = pressure.describe(0.0, evidence.seconds)
     gaps = []
     if (plan.expect.get("recovery") or {}).get("writes") is not None:
-        gaps = partitions.write_outages(events, steady, evidence.start_ns, slices)
+        gaps = evidence.system.write_outages(steady, slices)
     measured = expectations.Measurements(checks, faults, recovery, load, events, pressure, ended, gaps)
     expect = expectations.grade(plan, measured)
     expect += canaries.grade(plan.expect, alarms, faults, evidence.probes, ended, events, pressure)
-    expect += throttling.grade(plan.expect, evidence.load, events, evidence.start_ns, ended)
+    expect += evidence.system.expectations(plan, ended)
     if ended != "completed":
         expect = [_cut_short(promise, ended) for promise in expect]
     draft = Verdict(
@@ -163,10 +160,8 @@ def judge(
         canaries=canaries.summarise(evidence.probes),
         alarms=alarms,
         damage=_ledger(evidence.run),
-        elections=elections.elections(evidence.said, partitions.places(events), faults, recovery),
-        replacements=replacements.replacements(evidence.said, partitions.places(events)),
     )
-    verdict = decided(draft, plan, reason, list(_gaps(evidence, reason)), accepted)
+    verdict = decided(evidence.system.with_details(draft), plan, reason, list(_gaps(evidence, reason)), accepted)
     why = [*verdict.why, *wording.details(verdict)]
     why += [f"Excused ({excused.excuse}): {excused.what}." for excused in excused_by(verdict.claims)]
     why += [f"{check.name}: {check.why}" for check in checks if check.models and check.result == "ok"]

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.gameday.reports.keys import key_slice
+from blackstart._shared.aws import partition_hash
 from reports.phrases import distinct
 from reports.rundir import (
     Availability,
@@ -340,3 +340,9 @@ def write_gaps(operations: Sequence[Operation], start_ns: int, slices: int) -> l
                 gaps.append(((before - start_ns) / 1e9, (moment - start_ns) / 1e9))
             before = moment
     return gaps
+
+
+def key_slice(key: str, slices: int) -> int:
+    """Which of ``slices`` parts of the key space holds a key. Partitions begin at whole values of the first byte."""
+    first_byte = partition_hash.slice_of(key, 256)
+    return first_byte * slices >> 8

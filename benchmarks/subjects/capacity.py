@@ -7,10 +7,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-from cluster.gameday.reports.throttling import THROTTLES
 from reports.judge import gather
 from reports.metrics import fault_records
 from reports.rundir import RunDir
+from reports.rundir.history import THROTTLES
 
 
 def figures(runtime: str | None) -> dict[str, str]:

@@ -8,9 +8,9 @@ import tempfile
 from pathlib import Path
 
 from cluster.gameday.reports.splits import splits
-from cluster.gameday.reports.throttling import THROTTLES
 from reports.judge import gather
 from reports.rundir import RunDir
+from reports.rundir.history import THROTTLES
 
 
 def figures(runtime: str | None) -> dict[str, str]:

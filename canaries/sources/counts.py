@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final, Literal, NamedTuple, get_args
 
-from cluster.gameday.reports.throttling import THROTTLES
+from reports.rundir.history import THROTTLES
 
 Result = Literal["ok", "client_error", "throttled", "server_error"]
 RESULTS: Final[tuple[Result, ...]] = get_args(Result)

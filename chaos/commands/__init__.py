@@ -1,1 +1,1 @@
-"""One module for each ``blackstart`` command; each offers ``app``, a Typer application (see :mod:`chaos.cli`)."""
+"""One module for each ``blackstart`` command; each offers ``app``, a Typer application (see :mod:`.registry`)."""

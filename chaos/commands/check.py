@@ -14,7 +14,7 @@ from blackstart.claims import Claim, Decision, decide
 from blackstart.errors import InputError
 from chaos.commands.options import AsJson
 from chaos.commands.which_run import LATEST, PREVIOUS, RUNS, game_day
-from reports.checkers import History
+from reports.checkers.evidence import History
 from reports.checkers.workloads.model import Model
 from reports.checkers.workloads.registry import MODELS, WORKLOADS
 from reports.checkers.workloads.runs import judge_run, operations_for

@@ -8,7 +8,7 @@ import os
 import shutil
 import sys
 from collections.abc import Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from pathlib import Path
 from typing import Annotated
 
@@ -16,13 +16,14 @@ import typer
 from rich.markup import escape
 
 from chaos.commands import remote
+from chaos.commands.deployer import Diagnosis, installed_deployer
 from chaos.commands.options import AsJson
 from chaos.commands.terminal import results
 from chaos.machines import state_dir
 from chaos.machines.agent import processes
+from chaos.machines.docker import engine
 from chaos.machines.errors import NEEDS_LINUX
 from chaos.nemesis.availability import which
-from cluster.runtime import ON_MACHINES, list_clusters, runtime_of_kind, trial
 
 app = typer.Typer(add_completion=False)
 
@@ -45,18 +46,6 @@ RECORDS = "records of clusters"
 FORWARDING = Path("/proc/sys/net/bridge/bridge-nf-call-iptables")
 
 
-@dataclass(frozen=True, slots=True)
-class Diagnosis:
-    """The result of one check. ``needed`` is False for optional prerequisites; ``fix`` is a command."""
-
-    what: str
-    good: bool
-    found: str
-    needed: bool = True
-    fix: str = ""
-    package: str = ""
-
-
 def python() -> Iterator[Diagnosis]:
     version = ".".join(str(part) for part in sys.version_info[:3])
     fix = as_root("apt-get install -y python3")
@@ -75,20 +64,6 @@ def elsewhere() -> Iterator[Diagnosis]:
     yield Diagnosis("operating system", False, f"{sys.platform}: {NEEDS_LINUX}")
 
 
-def runtimes() -> Iterator[Diagnosis]:
-    """Check the prerequisites of the docker and local runtimes, then try each. One usable runtime is enough. Their
-    error messages include the remedy."""
-    usable = []
-    for kind in ON_MACHINES:
-        runtime = runtime_of_kind(kind)
-        missing = runtime.missing() or trial.attempt(runtime, note)
-        if missing is None:
-            usable.append(kind)
-        yield Diagnosis(f"runtime {kind}", missing is None, missing or "usable", needed=False)
-    neither = "neither is usable, and one is enough: do what one of the two lines says"
-    yield Diagnosis("a runtime", bool(usable), ", ".join(usable) or neither)
-
-
 ROLES = "\nWith --print-rbac, this command prints the namespaces, accounts and roles for an administrator to apply."
 ANYWHERE = """
 The docker and local runtimes do not work here yet. The embedded runtime needs no setup:
@@ -99,15 +74,18 @@ No cluster can run here yet. Simulated game days need no setup:
   blackstart run az-power-off --runtime simulated"""
 
 
+def runtimes() -> Iterator[Diagnosis]:
+    """Check where nodes can run. For the containers of a target file, a Docker engine is enough."""
+    if database := installed_deployer():
+        yield from database.diagnose_runtimes()
+        return
+    missing = engine.missing()
+    yield Diagnosis("Docker", missing is None, missing or "usable", needed=False)
+
+
 def as_root(line: str) -> str:
     """Prefix sudo unless the user is root."""
     return line if os.geteuid() == 0 else f"sudo {line}"
-
-
-def note(what: str, done: int, total: int) -> None:
-    """Announce a slow step, such as building an image."""
-    if done == 0:
-        print(f"{what} ...", file=sys.stderr)
 
 
 def tools() -> Iterator[Diagnosis]:
@@ -150,9 +128,9 @@ def clusters() -> Iterator[Diagnosis]:
             yield Diagnosis(RECORDS, True, str(state_dir.home()))
     except state_dir.StateError as error:
         yield Diagnosis(RECORDS, False, str(error), fix="export XDG_STATE_HOME=$(mktemp -d)")
-    found = list_clusters()
-    text = ", ".join(f"{name} ({kind})" for name, kind in sorted(found.items())) or "none"
-    yield Diagnosis("clusters on this machine", True, text, needed=False)
+    if database := installed_deployer():
+        text = ", ".join(f"{name} ({kind})" for name, kind in sorted(database.clusters().items()))
+        yield Diagnosis("clusters on this machine", True, text or "none", needed=False)
 
 
 def examine() -> list[Diagnosis]:
@@ -186,11 +164,13 @@ def doctor(
 ) -> None:
     """Check what works on this machine, or in a Kubernetes cluster. Exit code 4 if game days on real nodes do not."""
     flags = remote.flags_of(context, namespace, targets=targets, database=database)
-    if print_rbac:
-        print(remote.runtime().roles(flags))
-        return
-    if flags:
-        findings = [Diagnosis(what, not why, why or "yes") for what, why in remote.runtime().requirements(flags)]
+    if flags or print_rbac:
+        from chaos.kubernetes import doctor as kubernetes
+
+        if print_rbac:
+            print(kubernetes.roles(flags))
+            return
+        findings = [Diagnosis(what, not why, why or "yes") for what, why in kubernetes.requirements(flags)]
     else:
         findings = examine()
     well = all(f.good for f in findings if f.needed)

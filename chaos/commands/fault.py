@@ -3,37 +3,26 @@
 from __future__ import annotations
 
 import json
-from http import HTTPStatus
 from pathlib import Path
-from typing import Annotated, Any, NamedTuple
+from typing import Annotated, Any
 
 import typer
 
-from blackstart._shared.documents.problems import suggest
 from blackstart._shared.documents.units import format_duration
-from blackstart.errors import Deviation, ExitCode, InputError, PlatformError
+from blackstart.errors import Deviation, InputError, PlatformError
 from chaos.commands import remote
-from chaos.commands.operating.environment import Environment, TargetsOption
+from chaos.commands.deployer import GIVE_TARGETS, REINSTALL, ListedFault, deployer, installed_deployer
+from chaos.commands.operating.environment import TargetsOption, refuse_contradictions
 from chaos.commands.options import AsJson, ClusterOption, ForceOption
-from chaos.commands.terminal import console, results
+from chaos.commands.terminal import results
 from chaos.faults.registry import faults
 from chaos.machines.record import known_ids, load
-from chaos.machines.registry import machine_of, machine_types
+from chaos.machines.registry import machine_types
 from chaos.nemesis.availability import listed, missing
-from chaos.nemesis.healing import heal_all
-from chaos.nemesis.journal import Journal
 from chaos.nemesis.lockout import refuse_if_locked
 from chaos.nemesis.one_fault import by_hand, one_action_playbook, options_in
 from chaos.planning.guard import BeyondBudget
-from chaos.playbook import Playbook
-from cluster.gameday import selftest as test
-from cluster.gameday.ad_hoc import inject_on_cluster
-from cluster.gameday.commands.ownership import attach_to_change
-from cluster.runtime import ON_MACHINES, attach, choose, list_clusters, remote_kinds
-from cluster.runtime.base import Cluster, NoSuchCluster
-from cluster.runtime.embedded import EmbeddedCluster, ServerRefused
-from cluster.topology import parse
-from reports.rundir.clock import boot_s
+from chaos.systems.environment import AdHocTarget
 
 app = typer.Typer(add_completion=False, no_args_is_help=False, help="List, inject and heal ad hoc faults.")
 OR_UNSAFE = "Active faults count too (blackstart fault list). Choose fewer targets, or use --unsafe."
@@ -44,41 +33,34 @@ def group() -> None:
     """List, inject and heal faults on a running cluster."""
 
 
-class ListedFault(NamedTuple):
-    """An active fault, as shown by ``fault list``."""
+def active_faults(machine_id: str | None) -> list[ListedFault]:
+    """The active faults of a cluster or of a target file's nodes; by default of all."""
+    if machine_id is not None:
+        if record := load(machine_id):
+            return ListedFault.in_journal(record.directory)
+        return deployer("Leave out --cluster.").active_faults(machine_id)
+    found = []
+    if clusters := installed_deployer():
+        found += clusters.active_faults(None)
+    for record in filter(None, map(load, known_ids())):
+        found += ListedFault.in_journal(record.directory)
+    return sorted(found, key=lambda fault: fault.cluster)
 
-    id: str
-    cluster: str
-    kind: str
-    name: str
-    targets: list[str]
-    expires_in_s: float
 
+def target_of(cluster: str | None, targets: Path | None, *, force: bool) -> AdHocTarget:
+    """The system that a command's options name. Raises :class:`InputError`."""
+    refuse_contradictions(cluster, targets)
+    if targets is None:
+        return deployer(GIVE_TARGETS).ad_hoc_target(cluster, force=force)
+    from chaos.systems.external.ad_hoc import TargetFileFaults
 
-def in_force(machine_id: str) -> list[ListedFault]:
-    """The active faults of a cluster or of a target file's nodes."""
-    if record := load(machine_id):
-        directory = record.directory
-    elif isinstance(cluster := attach(machine_id), EmbeddedCluster):
-        active = cluster.ask("GET", "/faults")
-        return [ListedFault(f["id"], machine_id, f["action"], "by hand", f["targets"], f["ends_in_s"]) for f in active]
-    else:
-        directory = cluster.state_dir
-    now, entries = boot_s(), Journal(directory).entries()
-    return [ListedFault(e.id, e.cluster, e.kind, e.name, list(e.targets), e.expires_boot_s - now) for e in entries]
+    return TargetFileFaults(targets, force=force)
 
 
 @app.command("list")
 def list_faults(cluster: ClusterOption = None, as_json: AsJson = False) -> None:
     """List the faults, the machines that support each, what this host lacks for them, and the active ones."""
-    ids = [cluster] if cluster is not None else sorted({*list_clusters(), *known_ids()})
-    entries = []
-    for one in ids:
-        try:
-            entries += in_force(one)
-        except NoSuchCluster:
-            if cluster is not None:
-                raise  # otherwise it is just being created or removed
+    entries = active_faults(cluster)
     machines = machine_types()
     available: dict[str, dict[str, Any]] = {
         kind: {
@@ -116,16 +98,9 @@ def heal(
     as_json: AsJson = False,
 ) -> None:
     """Undo every fault that the journal knows of; idempotent, also after the controller was killed."""
-    Environment(cluster=cluster, targets=targets).check()
-    if targets is not None:
-        from chaos.systems.external.ad_hoc import revert_ad_hoc
-
-        what, name, otherwise = "targets", str(targets), ""
-        done = [Undone(e.id, e.kind, e.name, error) for e, _, error in revert_ad_hoc(targets, force=force)]
-    else:
-        it = attach_to_change(cluster, force=force)
-        what, name, otherwise = "cluster", it.id, f", or: blackstart cluster down {it.id}"
-        done = heal_everything(it)
+    target = target_of(cluster, targets, force=force)
+    what, name = target.option, target.name
+    done = target.revert_all()
     stuck = [one for one in done if one.error is not None]
     if as_json:
         print(json.dumps({"schema": 1, what: name, "healed": [one._asdict() for one in done]}))
@@ -137,27 +112,8 @@ def heal(
             others = "; blackstart fault list shows those of other files" if what == "targets" else ""
             out.print(f"{what} {name}: no fault is active{others}", markup=False)
     if stuck:
+        otherwise = f", or: {target.last_resort}" if target.last_resort else ""
         raise PlatformError(f"{len(stuck)} faults could not be undone; run it again{otherwise}")
-
-
-class Undone(NamedTuple):
-    """The result of reverting a fault."""
-
-    id: str
-    kind: str
-    name: str
-    error: str | None
-
-
-def heal_everything(it: Cluster) -> list[Undone]:
-    """Revert all active faults of a cluster."""
-    if isinstance(it, EmbeddedCluster):
-        return [Undone(fault["id"], fault["action"], "by hand", None) for fault in it.ask("DELETE", "/faults")]
-    machine = machine_of(it)
-    done = heal_all(machine, Journal(it.state_dir))
-    if all(one.error is None for one in done):
-        machine.drop_tables()
-    return [Undone(one.entry.id, one.entry.kind, one.entry.name, one.error) for one in done]
 
 
 @app.command()
@@ -184,21 +140,13 @@ def inject(
     refuse_if_locked()
     select = select or []
     playbook = one_action_playbook(kind, select, mode, lasting, options, unsafe=unsafe)
-    Environment(cluster=cluster, targets=targets).check()
-    it = targets or attach_to_change(cluster, force=force)
-    what, name = ("targets", str(it)) if isinstance(it, Path) else ("cluster", it.id)
+    target = target_of(cluster, targets, force=force)
+    what, name = target.option, target.name
+    as_written = {"action": kind, "select": select, "mode": mode, "for": lasting, "seed": seed, "unsafe": unsafe}
     try:
-        if isinstance(it, EmbeddedCluster):
-            wanted = {"action": kind, "select": select, "mode": mode, "for": lasting, "seed": seed, "unsafe": unsafe}
-            effect = it.ask("POST", "/faults", {**wanted, "with": options_in(options, kind)})
-        else:
-            effect = inject_now(it, playbook, seed)
+        effect = target.inject(playbook, seed, {**as_written, "with": options_in(options, kind)})
     except BeyondBudget as error:
         raise InputError(by_hand(error.message), hint=OR_UNSAFE) from None
-    except ServerRefused as error:
-        if error.status != HTTPStatus.CONFLICT:
-            raise
-        raise InputError(error.reason, hint=OR_UNSAFE) from None  # its own hint is for requests over HTTP
     after = format_duration(playbook.safety.lease)
     ending = f"It expires after {after}; sooner: blackstart fault heal --{what} {name}"
     if kind == "bit-rot":
@@ -214,17 +162,6 @@ def inject(
         results().print(ending, markup=False)
 
 
-def inject_now(it: Cluster | Path, playbook: Playbook, seed: int) -> dict[str, Any]:
-    """Inject and verify one ad hoc fault, after a blast-radius check. Its journaled lease lasts its full duration."""
-    if isinstance(it, Path):
-        from chaos.systems.external.ad_hoc import inject_on_targets
-
-        fault_id, active, effect = inject_on_targets(it, playbook, seed)
-    else:
-        fault_id, active, effect = inject_on_cluster(it, playbook, seed)
-    return {"id": fault_id, "targets": list(active.action.targets), "state": effect.state, "detail": effect.detail}
-
-
 @app.command()
 def selftest(
     kinds: Annotated[list[str] | None, typer.Argument(help="Only these; by default all, plug-ins included.")] = None,
@@ -238,19 +175,5 @@ def selftest(
     storage_class: remote.StorageClass = None,
 ) -> None:
     """On a temporary cluster: inject each fault, SIGKILL the controller, and prove nodes and host unchanged."""
-    for kind in kinds or ():
-        if kind not in test.testable():
-            raise InputError(f"the self-test has no fault '{kind}'{suggest(kind, test.testable())}")
-    real, flags = (*ON_MACHINES, *remote_kinds()), remote.flags_of(context, namespace, image, storage_class)
-    if runtime not in (None, *real) or (chosen := choose(runtime, parse(test.TOPOLOGY), flags)).kind not in real:
-        raise InputError("the self-test needs the runtime docker, local or kubernetes", hint="See 'blackstart doctor'.")
-    wanted = [kind for kind in test.testable() if not kinds or kind in kinds]
-    outcomes, out = [], console() if as_json else results()
-    for one in test.selftest(chosen, wanted, console().print):
-        outcomes.append(one)
-        out.print(f"{one.result:11} {one.kind:18} {one.detail}", markup=False, highlight=False, soft_wrap=True)
-    if as_json:
-        print(json.dumps({"schema": 1, "runtime": chosen.kind, "outcomes": [one._asdict() for one in outcomes]}))
-    seen = {one.result for one in outcomes}
-    if seen != {"passed"}:
-        raise typer.Exit(ExitCode.FAILED if "failed" in seen else ExitCode.INCONCLUSIVE)
+    flags = remote.flags_of(context, namespace, image, storage_class)
+    raise typer.Exit(deployer(REINSTALL).self_test(kinds or (), runtime, flags, as_json=as_json))

@@ -7,16 +7,11 @@ from typing import Annotated
 
 import typer
 
-from blackstart.errors import Deviation, InputError
+from blackstart.errors import Deviation
 from chaos.commands import remote
-from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption, ValuesOption
+from chaos.commands.operating.environment import RunningOption, TargetsOption, ValuesOption, environment_of
 from chaos.commands.show import show_plan
 from chaos.commands.terminal import console
-from chaos.machines.agent.host import is_root
-from chaos.machines.docker import engine
-from chaos.nemesis.availability import refuse_on_host
-from chaos.planning.prepare import Prepared
-from cluster.runtime import choose
 
 app = typer.Typer(add_completion=False)
 
@@ -38,38 +33,14 @@ def plan(
     storage_class: remote.StorageClass = None,
 ) -> None:
     """Resolve a playbook: targets, times, what each fault does and how it is undone. Nothing is touched."""
-    environment = Environment(runtime, cluster, targets, remote.flags_of(context, namespace, image, storage_class))
-    environment.check()
+    environment = environment_of(runtime, cluster, targets, remote.flags_of(context, namespace, image, storage_class))
     prepared = environment.prepare(playbook, seed, values or ())
-    if runtime == "docker":
-        _try_in_helper(prepared)
+    warnings = environment.examine(prepared)
     if as_json:
         print(json.dumps(prepared.plan.to_json(), indent=2))
     else:
         show_plan(prepared)
-    if not any(environment):
-        _warn_unless_playable(prepared)
+    for warning in warnings:
+        console().print(f"warning: {warning}", markup=False, soft_wrap=True)
     if prepared.unworkable:
         raise Deviation(f"this game day would be invalid: {prepared.unworkable[0]}")
-
-
-def _try_in_helper(prepared: Prepared) -> None:
-    """Root has tried the faults' mechanisms already. Other users have them in the helper container."""
-    if not (is_root() or prepared.topology.engines or engine.missing()):
-        from chaos.machines.docker.machine import temporary_helper
-
-        refuse_on_host(prepared.plan.actions, temporary_helper)
-
-
-def _warn_unless_playable(prepared: Prepared) -> None:
-    """Check the runtime that ``run`` would choose. It is no error, since the playbook may be meant for another."""
-    if prepared.topology.engines:
-        return
-    runtime = choose().kind
-    try:
-        Environment().refuse(prepared, runtime)
-        if runtime == "docker":
-            _try_in_helper(prepared)
-    except InputError as refusal:
-        warning = f"warning: 'blackstart run' would choose the runtime {runtime}, and refuse: {refusal}"
-        console().print(warning, markup=False, soft_wrap=True)

@@ -1,4 +1,4 @@
-"""The flags that say where a remote runtime puts a cluster."""
+"""The flags that name a place in a Kubernetes cluster."""
 
 from __future__ import annotations
 
@@ -6,10 +6,7 @@ from typing import Annotated
 
 import typer
 
-from cluster.runtime import runtime_of_kind
-from cluster.runtime.base import RemoteRuntime
-
-KIND, PANEL = "kubernetes", "Kubernetes"
+PANEL = "Kubernetes"
 Context = Annotated[
     str | None, typer.Option(help="The context; the current one is never assumed.", rich_help_panel=PANEL)
 ]
@@ -29,10 +26,3 @@ def flags_of(
 ) -> dict[str, str]:
     flags = {"context": context, "namespace": namespace, "image": image, "storage-class": storage_class, **more}
     return {name: str(value) for name, value in flags.items() if value}
-
-
-def runtime() -> RemoteRuntime:
-    """The one that takes these flags in a command without ``--runtime``."""
-    found = runtime_of_kind(KIND)
-    assert isinstance(found, RemoteRuntime)
-    return found

@@ -13,12 +13,12 @@ from blackstart._shared.documents.check import DocumentKind
 from canaries.notify import file as notify_file
 from canaries.rules import file as rules_file
 from canaries.watch import file as watch_file
+from chaos.commands.deployer import deployer
 from chaos.commands.terminal import console
 from chaos.playbook import find, json_schema
 from chaos.playbook.load import KIND
-from chaos.playbook.reference import notify_tables, rules_tables, table_of, tables, topology_tables, watch_tables
+from chaos.playbook.reference import table_of, tables
 from chaos.systems.external import file as target_file
-from cluster import topology
 
 app = typer.Typer(add_completion=False)
 
@@ -34,6 +34,21 @@ class SchemaKind(StrEnum):
     WATCH = "watch"
 
 
+MODULES = {
+    SchemaKind.TARGETS: target_file,
+    SchemaKind.NOTIFY: notify_file,
+    SchemaKind.RULES: rules_file,
+    SchemaKind.WATCH: watch_file,
+}
+TITLES = {
+    SchemaKind.TOPOLOGIES: "Topologies",
+    SchemaKind.TARGETS: "Target files",
+    SchemaKind.NOTIFY: "Notify files",
+    SchemaKind.RULES: "Rules files",
+    SchemaKind.WATCH: "Watch files",
+}
+
+
 @app.command()
 def schema(
     what: Annotated[SchemaKind, typer.Argument(help="Which kind of file.")] = SchemaKind.PLAYBOOKS,
@@ -41,37 +56,32 @@ def schema(
     example: Annotated[bool, typer.Option("--example", help="Print an example file to start from.")] = False,
 ) -> None:
     """Print the JSON Schema of playbooks, or of another kind of file; editors use it for completion and validation."""
+    kind, example_path = format_of(what)
     if example:
-        shipped = {
-            SchemaKind.PLAYBOOKS: lambda: find("az-power-off"),
-            SchemaKind.TOPOLOGIES: lambda: topology.find("small"),
-            SchemaKind.TARGETS: lambda: target_file.EXAMPLE,
-            SchemaKind.NOTIFY: lambda: notify_file.EXAMPLE,
-            SchemaKind.RULES: lambda: rules_file.EXAMPLE,
-            SchemaKind.WATCH: lambda: watch_file.EXAMPLE,
-        }
-        show_example(shipped[what]())
+        show_example(example_path)
     elif fields:
-        written = {
-            SchemaKind.PLAYBOOKS: tables,
-            SchemaKind.TOPOLOGIES: topology_tables,
-            SchemaKind.TARGETS: lambda: {"Target files": table_of(target_file.KIND.schema)},
-            SchemaKind.NOTIFY: notify_tables,
-            SchemaKind.RULES: rules_tables,
-            SchemaKind.WATCH: watch_tables,
-        }
-        shown = written[what]()
+        shown = field_tables(what)
         print("\n\n".join("\n".join([f"## {title}", "", *lines]) for title, lines in shown.items()))
     else:
-        kinds: dict[SchemaKind, DocumentKind[Any]] = {
-            SchemaKind.PLAYBOOKS: KIND,
-            SchemaKind.TOPOLOGIES: topology.KIND,
-            SchemaKind.TARGETS: target_file.KIND,
-            SchemaKind.NOTIFY: notify_file.KIND,
-            SchemaKind.RULES: rules_file.KIND,
-            SchemaKind.WATCH: watch_file.KIND,
-        }
-        print(json.dumps(json_schema(kinds[what]), indent=2))
+        print(json.dumps(json_schema(kind), indent=2))
+
+
+def format_of(what: SchemaKind) -> tuple[DocumentKind[Any], Path]:
+    """The format of a kind of file, and an example."""
+    if what == SchemaKind.PLAYBOOKS:
+        return KIND, find("az-power-off")
+    if what == SchemaKind.TOPOLOGIES:
+        return deployer("A system of your own has a target file: blackstart schema targets").topology_format()
+    module = MODULES[what]
+    return module.KIND, module.EXAMPLE
+
+
+def field_tables(what: SchemaKind) -> dict[str, list[str]]:
+    """The fields of a kind of file as Markdown tables, by title."""
+    if what == SchemaKind.PLAYBOOKS:
+        return tables()
+    kind, _ = format_of(what)
+    return {TITLES[what]: table_of(kind.schema)}
 
 
 def show_example(path: Path) -> None:

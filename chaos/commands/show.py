@@ -9,8 +9,8 @@ from rich.markup import escape
 from rich.table import Table
 
 from blackstart._shared.documents.units import format_duration
+from chaos.actions import Planned
 from chaos.commands.terminal import results
-from chaos.planning.planned import Planned
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition

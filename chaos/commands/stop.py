@@ -15,15 +15,13 @@ from typing import Annotated, NamedTuple
 import typer
 
 from blackstart.errors import InputError, PlatformError
-from chaos.commands.fault import heal_everything
+from chaos.commands.deployer import installed_deployer
 from chaos.commands.options import AsJson
 from chaos.commands.terminal import console, results
 from chaos.machines import claims, record, registry, state_dir
-from chaos.machines.errors import RuntimeFailed
 from chaos.nemesis import lockout, reaper
 from chaos.nemesis.healing import heal_entry
 from chaos.nemesis.journal import Journal, JournalEntry, read_entry
-from cluster.runtime import attach, state
 
 app = typer.Typer(add_completion=False)
 AT_ONCE = 16
@@ -93,9 +91,8 @@ def lift(directory: Path) -> list[Lifted]:
     """Revert the faults of one cluster. Never raises, so that one failure does not block the rest."""
     me, cluster, journal = claims.user_named(os.getuid()), directory.name, Journal(directory)
     done: list[Lifted] = []
-    if state.kind_of(cluster) == "embedded":
-        with contextlib.suppress(RuntimeFailed):  # its faults have ended with its process
-            done = [Lifted(me, cluster, it.kind, it.name, it.error) for it in heal_everything(attach(cluster))]
+    if clusters := installed_deployer():
+        done += [Lifted(me, cluster, one.kind, one.name, one.error) for one in clusters.revert_unjournaled(cluster)]
     entries: list[JournalEntry] = []
     for path in journal.directory.glob("*.json"):
         try:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from blackstart.change import Effect
 from blackstart.nodes import NodeRef
@@ -25,6 +25,10 @@ class AdHocFault(NamedTuple):
     id: str
     active: ActiveFault
     effect: Effect
+
+    def to_json(self) -> dict[str, Any]:
+        targets = list(self.active.action.targets)
+        return {"id": self.id, "targets": targets, "state": self.effect.state, "detail": self.effect.detail}
 
 
 def unrecorded(event: str, **fields: object) -> None:

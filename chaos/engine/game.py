@@ -34,7 +34,6 @@ from chaos.engine.system import (
 )
 from chaos.nemesis.lockout import LockedOut, why_locked
 from chaos.planning.prepare import Prepared
-from cluster.gameday.planning.playable import ONE_PROCESS
 from reports.conclude import conclude
 from reports.rundir import RunDir, Verdict, played
 from reports.rundir.history import file_sizes
@@ -88,7 +87,7 @@ class GameDay:
 
     def _locked_out(self) -> str:
         """Why 'blackstart stop' forbids this run, if it does. In-process faults are harmless and exempt."""
-        return "" if self.system.about.kind in ONE_PROCESS else why_locked()
+        return "" if self.system.about.in_process else why_locked()
 
     def _play(self, created: RunDir) -> Verdict:
         self.run, self.log = self.clock.begin(created)

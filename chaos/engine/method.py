@@ -17,6 +17,7 @@ from blackstart.change import Effect
 from blackstart.errors import InputError, PlatformError, TargetChanged
 from blackstart.fault import Spec
 from blackstart.nodes import ALL, NOTHING, Disturbance, GroupView, NodeRef
+from chaos.actions import Planned, with_added
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.pause import MethodPause
 from chaos.engine.stop import StopRequest
@@ -24,9 +25,7 @@ from chaos.engine.system import Ask, Clock, Injection, Scheduler, Targets, Work
 from chaos.engine.view import View
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.planning.plan import RunPlan, disturbance, pairs_of, patience_of, resolve_late, to_guard
-from chaos.planning.planned import Planned
 from chaos.playbook.model import Playbook
-from cluster.gameday.planning.growth import with_added
 from reports.phrases import named
 from reports.rundir.events import Emit
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from importlib import metadata
 from pathlib import Path
@@ -17,7 +18,8 @@ from chaos.engine.system import About, RunOptions
 from chaos.faults.registry import faults as all_faults
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.load import PLAYBOOKS
-from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
+from reports.checkers.registry import checks
+from reports.rundir import LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
 
 ROOT = Path(__file__).resolve().parents[2]
 KINDS = {
@@ -33,7 +35,6 @@ KINDS = {
     "packet-loss": "packet loss",
     "restart": "graceful restarts",
 }
-DATABASE_KINDS = {"deploy": "deployments", "drain": "drained nodes", "api-fault": "API faults"}
 
 
 def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptions) -> Plan:
@@ -83,7 +84,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
         expect=playbook.expect.model_dump(exclude_none=True),
         checks=required_checks(prepared, about, options),
         shared=list(about.shared),
-        not_tested=not_tested({fault.kind for fault in faults}, external=isinstance(prepared.subject, ExternalTarget)),
+        not_tested=not_tested({fault.kind for fault in faults}, about.own_faults),
         plant=options.plant,
         promises=about.promises,
         extra={
@@ -93,7 +94,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             "neighbours": list(load.neighbours),
             "probes": [[probe.name, probe.mode] for probe in probes],
             "availability_probes": [probe.mode for probe in probes if probe.query == "availability"],
-            "known_checks": list(CHECKS),
+            "known_checks": list(checks()),
             "accepted": list(options.accepted),
             "left_out": left_out(prepared, about, options),
             "canaries": playbook.canaries.enabled,
@@ -134,12 +135,12 @@ def required_checks(prepared: Prepared, about: About, options: RunOptions) -> li
         without.add("consistency")
     if not any(action.kind == "bit-rot" for action in prepared.plan.actions):
         without.add("corruption")
-    return [check for check in CHECKS if check not in without] + list(dict.fromkeys(verify.checks))
+    return [check for check in checks() if check not in without] + list(dict.fromkeys(verify.checks))
 
 
-def not_tested(tried: set[str], *, external: bool) -> list[str]:
+def not_tested(tried: set[str], own_faults: Mapping[str, str]) -> list[str]:
     """Sentences listing the faults that were not injected."""
-    available = KINDS if external else KINDS | DATABASE_KINDS
+    available = {**KINDS, **own_faults}
     missing = [text for kind, text in available.items() if kind not in tried]
     return [f"Faults that were not injected: {', '.join([*missing, 'disks that ignore fsync'])}."]
 
@@ -148,7 +149,7 @@ def write_resolved(prepared: Prepared, run: RunDir) -> None:
     """Write the resolved playbook, and its topology unless that ships with Blackstart."""
     run.playbook.write_text(resolved_playbook(prepared), encoding="utf-8")
     if not isinstance(prepared.subject, ExternalTarget) and not prepared.has_shipped_topology:
-        value = written(prepared.topology.as_data())
+        value = written(prepared.subject.as_data())
         text = str(yaml.safe_dump(value, sort_keys=False, allow_unicode=True))
         run.path.joinpath(TOPOLOGY).write_text(text, encoding="utf-8")
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
 
 from blackstart.system import System
-from chaos.planning.planned import Planned
+from chaos.actions import Planned
 from reports.rundir.events import Emit
 
 if TYPE_CHECKING:
@@ -238,6 +238,10 @@ class About:
     unmarked: Unmarked = "nowhere"
     """Where on this machine it may have processes that are indistinguishable from unrelated ones."""
     promises: Promises | None = None
+    own_faults: Mapping[str, str] = field(default_factory=dict)
+    """The faults that only this system can have, in words by their action, for the list of what was not tested."""
+    in_process: bool = False
+    """Whether its nodes are part of this process, so that its faults can harm nothing else."""
 
 
 class RunRecords(NamedTuple):

@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
 from blackstart.nodes import GroupView
-
-SYSTEM = "system"
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,14 +32,6 @@ class View:
 
     answering: frozenset[str]
     groups: tuple[WatchedGroup, ...]
-    aside: tuple[tuple[str, str], ...] = ()
-    """Nodes that respond but are out of service until their disk works again, each with the disk error."""
-    split: tuple[str, ...] = ()
-    """Groups whose split was first seen in this poll."""
-    heat: Mapping[str, Any] | None = None
-    """Partition load, as reported by the control plane leader."""
-    drained: tuple[str, ...] = ()
-    """Drained nodes, as last reported by the control plane."""
 
     @property
     def below(self) -> int:
@@ -64,11 +52,6 @@ class View:
     def whole(self) -> bool:
         """Whether there are groups, and each has all its storage replicas."""
         return bool(self.groups) and self.lacking == 0
-
-    def serves(self, partitions: int) -> bool:
-        """Whether all groups are fully replicated, and at least ``partitions`` of them hold table data."""
-        data = [group for group in self.groups if group.view.table not in (SYSTEM, "")]
-        return self.lacking == 0 and len(data) >= partitions
 
     def group_views(self) -> list[GroupView]:
         """Each replication group's voters and leader, for target selection and the blast-radius check."""

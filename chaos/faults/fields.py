@@ -48,3 +48,8 @@ Selectors = Annotated[
     Field(min_length=1),
     WithJsonSchema({"anyOf": [_ONE, {"type": "array", "items": _ONE, "minItems": 1}]}),
 ]
+
+
+TABLE = "load"
+"""The table of a game day that its load and its canaries use."""
+TableName = Annotated[str, Field(pattern=r"^[A-Za-z0-9_.-]{3,64}$")]

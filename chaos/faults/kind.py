@@ -7,16 +7,13 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from blackstart.change import Effect, Step
 from blackstart.fault import FaultDescription, OptionsT
 from chaos.machines.agent.host import Host
 from chaos.machines.linux import Victim
 from chaos.machines.mechanism import Mechanism
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 
 class Simulated(NamedTuple):
@@ -61,11 +58,6 @@ class Kind(FaultDescription[OptionsT]):
         """Selectors for the other end of the affected links; None for all nodes."""
         return None
 
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        """Inject the fault into a simulated node. Without this method the simulator refuses the fault."""
+    def simulate(self, sim: Any, node: str, peers: Sequence[str]) -> Simulated:
+        """Inject a plug-in's fault into a node of the simulation ``sim``. The simulator knows the built-in ones."""
         raise NotImplementedError
-
-    def refusal(self, *, simulated: bool) -> str | None:
-        if simulated and type(self).simulate is Kind.simulate:
-            return f"{self.name} needs a real kernel"
-        return None

@@ -15,9 +15,9 @@ from blackstart.machine import Machine
 from blackstart.nodes import NodeRef, Pair, select
 from chaos.faults.kind import Kind
 from chaos.faults.network.links import LinkFault
+from chaos.faults.simulator import Simulator
 from chaos.machines.agent.host import HostError
 from chaos.machines.linux import Linux, Victim, carry_out, for_each
-from cluster.gameday.machines.simulated import SimulatedMachine, endpoints
 
 
 class _Target(NamedTuple):
@@ -26,7 +26,7 @@ class _Target(NamedTuple):
     undo: list[Step]
 
 
-class PerNode(Fault[Any, Linux | SimulatedMachine]):
+class PerNode(Fault[Any, Linux | Simulator]):
     """Base class of the adapters, made by :func:`per_node`, that apply a single-node fault to each target."""
 
     kind: ClassVar[type[Kind[Any]]]
@@ -40,8 +40,9 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
 
     @classmethod
     def missing(cls, machine: type[Machine]) -> list[str]:
-        simulates = issubclass(machine, SimulatedMachine) and cls.kind.simulate is not Kind.simulate
-        return [] if simulates else super().missing(machine)
+        if issubclass(machine, Simulator) and machine.simulates(cls.kind):
+            return []
+        return super().missing(machine)
 
     def harm(self) -> Harm:
         return self._any.harm()
@@ -57,7 +58,7 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
             raise InputError(f"no other node is {' or '.join(selectors)}", hint=f"The roles are {roles}.")
         return frozenset((target.name, peer) for target in targets for peer in peers if peer != target.name)
 
-    def check(self, machine: Linux | SimulatedMachine, spec: Spec) -> None:
+    def check(self, machine: Linux | Simulator, spec: Spec) -> None:
         if not isinstance(machine, Linux):
             return
         for host, nodes in machine.by_host(spec.targets or machine.nodes).items():
@@ -67,7 +68,7 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
         for node in spec.targets:
             self._resolve(machine, spec, Lease("preflight", 0.0), node)
 
-    def prepare(self, machine: Linux | SimulatedMachine, spec: Spec, lease: Lease) -> Change:
+    def prepare(self, machine: Linux | Simulator, spec: Spec, lease: Lease) -> Change:
         if not isinstance(machine, Linux):
             return machine.reversible(lambda: self._simulate(machine, spec))
         self._targets = {node: self._resolve(machine, spec, lease, node) for node in spec.targets}
@@ -134,13 +135,12 @@ class PerNode(Fault[Any, Linux | SimulatedMachine]):
                 victim.host.call("own_disk", process=victim.process, path=victim.data)
             return _Target(kind, victim, kind.undo(victim))
 
-    def _simulate(self, machine: SimulatedMachine, spec: Spec) -> Callable[[], None]:
+    def _simulate(self, machine: Simulator, spec: Spec) -> Callable[[], None]:
         """Inject the fault into all simulated targets, or into none if one refuses. Returns the undo function."""
         with ExitStack() as undo:
             for node in spec.targets:
-                peers = [name for peer in _peers(spec, node) for name in endpoints(peer)]
                 with self._refusing(node):
-                    self._simulated[node], heal = self.kind(spec.options).simulate(machine.sim, node, peers)
+                    self._simulated[node], heal = machine.simulate(self.kind(spec.options), node, _peers(spec, node))
                 undo.callback(heal)
             return undo.pop_all().close
 

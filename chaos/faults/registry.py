@@ -1,8 +1,8 @@
 """All faults by name.
 
 A fault needs no registration. It is a subclass of ``Fault`` or ``Kind`` with a ``name``, either in one of
-:data:`PACKAGES` or behind an entry point of the group ``blackstart.faults``. A fault in a later package replaces one
-of the same name, which lets a system refine a generic fault.
+:data:`PACKAGES` or behind an entry point of the group ``blackstart.faults``. Those of Blackstart's own database
+replace one of the same name, which lets it refine a generic fault.
 """
 
 from __future__ import annotations
@@ -13,12 +13,13 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any
 
+from blackstart._shared.by_name import ByName
 from blackstart.fault import Fault, FaultDescription
-from blackstart.plugins import plug_ins
+from blackstart.plugins import plug_ins, shipped
 from chaos.faults.kind import Kind
 from chaos.faults.per_node import per_node
 
-PACKAGES = ("chaos.faults.node", "chaos.faults.network", "chaos.kubernetes.faults", "cluster.gameday.faults")
+PACKAGES = ("chaos.faults.node", "chaos.faults.network", "chaos.kubernetes.faults")
 
 AnyFault = Fault[Any, Any]
 
@@ -30,6 +31,7 @@ def built_in() -> Iterator[Any]:
                 is_fault = isinstance(value, type) and issubclass(value, FaultDescription)
                 if is_fault and value.__module__ == module.name and "name" in vars(value):
                     yield value
+    yield from ByName(shipped("fault")).values()
 
 
 @cache

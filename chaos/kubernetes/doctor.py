@@ -6,6 +6,8 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
+import yaml
+
 from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
 from chaos.kubernetes import permissions
@@ -35,3 +37,9 @@ def requirements(flags: Mapping[str, str]) -> list[permissions.Requirement]:
         discover(file.load(path, Variables(os.environ, settable=False)), path, "")  # raises for a mistake in the file
         found.append(permissions.Requirement("the pods that the target file names", ""))
     return found
+
+
+def roles(flags: Mapping[str, str]) -> str:
+    """A document for ``kubectl apply`` that grants the least permissions that game days need."""
+    objects = permissions.rbac(*subject(flags))
+    return str(yaml.safe_dump_all(objects, sort_keys=False, default_flow_style=None))

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import closing
 
 from blackstart.errors import InputError
 from chaos.kubernetes.discovery import pods_of, workloads
 from chaos.kubernetes.machine import unfit
 from chaos.kubernetes.permissions import require_namespace
-from chaos.kubernetes.settings import Kubernetes
+from chaos.kubernetes.settings import Kubernetes, from_flags
 from chaos.kubernetes.site import Site
 
 TARGETS = """# Only the pods named here are ever touched. 'blackstart schema targets --fields' lists every field.
@@ -62,3 +62,10 @@ def files(settings: Kubernetes) -> Iterator[tuple[str, str]]:
     where = {"context": json.dumps(settings.context), "namespace": json.dumps(settings.namespace)}
     yield "targets.yaml", TARGETS.format(**where, image=image, nodes="\n".join(lines), role=min(playbooks))
     yield from ((f"evict.{role}.yaml", text) for role, text in playbooks.items())
+
+
+def first_files(flags: Mapping[str, str]) -> dict[str, str]:
+    """For ``init``: a target file and then playbooks for the namespace that its flags name, by file name."""
+    if not flags.keys() >= {"context", "namespace"}:
+        raise InputError("for Kubernetes, give --context and --namespace")
+    return dict(files(from_flags(flags["context"], flags["namespace"], flags.get("image"))))

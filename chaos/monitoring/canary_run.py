@@ -24,9 +24,7 @@ from canaries.alarms import ZONE
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
 from canaries.series import copy_database
-from chaos.machines.state_dir import clusters
 from chaos.nemesis.journal import host_boot_id
-from cluster.gameday.releases.watchers import announce
 from loadgen.fleet import Credentials, Launcher
 from reports.rundir import EventLog, Plan, Probe, RunDir, read_events
 from reports.rundir.clock import boot_s
@@ -79,6 +77,8 @@ class MonitorTarget:
     companion: Callable[[CanaryRun], Companion]
     each: str = ZONE
     """What the endpoints' names stand for: ``zone``, or ``endpoint`` if each is a database of its own."""
+    state_dir: Path | None = None
+    """Where a cluster on this machine records who is using it."""
 
 
 class EventListener(Protocol):
@@ -108,7 +108,6 @@ class CanaryRun:
         """Whether the directory was just created."""
         self.run = self._directory(out)
         self._lock = self._locked()
-        announce(clusters() / watched.id, self.run.path)
         self._events = remember(self.run.events)
         self.log = EventLog(self.run.events, self.run.start_boot_s)
         self.first = self.fresh and self._before is None

@@ -13,12 +13,12 @@ from pathlib import Path
 
 from blackstart.capabilities import Network, Power
 from blackstart.errors import InputError
+from chaos.actions import Planned
 from chaos.faults.per_node import PerNode
 from chaos.faults.registry import AnyFault, faults
 from chaos.machines.agent.host import DirectHost, Host
 from chaos.machines.agent.processes import freezer_root
 from chaos.nemesis.healing import occupied_by
-from chaos.planning.planned import Planned
 from chaos.playbook.actions import SERIES
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"

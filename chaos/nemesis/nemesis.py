@@ -22,12 +22,12 @@ from blackstart.fault import Spec
 from blackstart.machine import Machine
 from blackstart.nodes import NOTHING, Disturbance
 from chaos.faults.registry import AnyFault, faults
+from chaos.faults.simulator import Simulator, refusal_by
 from chaos.nemesis import reaper
 from chaos.nemesis.healing import heal_entry, holders
 from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
 from chaos.nemesis.lockout import LockedOut, refuse_if_locked, why_locked
 from chaos.planning.guard import BeyondBudget
-from cluster.gameday.machines.simulated import SimulatedMachine
 from reports.rundir.clock import boot_s
 
 DAY_S = 86_400.0
@@ -79,13 +79,11 @@ class Nemesis:
     def supported(self, kind: str, spec: Spec) -> AnyFault:
         """Instantiate a fault; raise :class:`FaultRefused` if this type of machine does not support it."""
         machine, fault = self.machine, self._type(kind)(spec.options)
-        simulated = isinstance(machine, SimulatedMachine)
-        if why := fault.refusal(simulated=simulated):
-            raise (
-                FaultRefused(f"not in one process: {why}", hint="Play it on docker or local.")
-                if simulated
-                else FaultRefused(why)
-            )
+        if isinstance(machine, Simulator):
+            if why := refusal_by(type(machine), fault):
+                raise FaultRefused(f"not in one process: {why}", hint="Play it on docker or local.")
+        elif why := fault.refusal(simulated=False):
+            raise FaultRefused(why)
         if missing := fault.missing(type(machine)):
             raise FaultRefused(
                 f"{kind} needs the capability {' and '.join(missing)}, which the machine '{machine.name}' lacks",

@@ -13,20 +13,11 @@ from typing import Any, NamedTuple
 from blackstart._shared.documents.units import format_duration
 from blackstart.errors import InputError
 from blackstart.nodes import ALL, CLIENT, NOTHING, Disturbance, GroupView, Hurt, NodeRef, Pair
-from chaos.planning.planned import Planned
+from chaos.actions import Planned, SystemAction, system_actions, with_added
+from chaos.faults.registry import AnyFault
 from chaos.planning.targets import needs_live_cluster, resolve
-from chaos.playbook.actions import (
-    DeployAction,
-    FaultAction,
-    GrowAction,
-    HumanAction,
-    RestoreAction,
-    SeriesAction,
-    SurgeAction,
-)
-from chaos.playbook.model import TABLE, Playbook, method_end
-from cluster.gameday.machines.database import Database
-from cluster.gameday.planning import growth
+from chaos.playbook.actions import FaultAction, HumanAction, SeriesAction
+from chaos.playbook.model import Playbook, TargetSpec
 
 
 class RunPlan(NamedTuple):
@@ -58,12 +49,13 @@ class RunPlan(NamedTuple):
 
 def make_plan(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> RunPlan:
     """Resolve a playbook against a topology. Raises :class:`InputError` for targets that are empty or collide."""
-    end = method_end(playbook.method)
+    end = playbook.method_end
     actions: list[Planned] = []
     for index, action in sorted(enumerate(playbook.method), key=lambda numbered: numbered[1].at):
-        there = growth.with_added(nodes, (earlier for earlier in actions if earlier.start_s < action.at))
+        there = with_added(nodes, (earlier for earlier in actions if earlier.start_s < action.at))
         actions.append(plan_action(index, playbook, there, seed, end))
-    growth.refuse_overlap(actions)
+    for action_type in system_actions().values():
+        action_type.check_schedule(actions)
     refuse_double_power_off(actions)
     return RunPlan(
         title=playbook.title,
@@ -82,57 +74,51 @@ def plan_action(index: int, playbook: Playbook, nodes: Sequence[NodeRef], seed: 
     action = playbook.method[index]
     name = action.name or f"{action.action} {index + 1}"
     if isinstance(action, HumanAction):
-        options: dict[str, Any] = {"prompt": action.prompt, "timeout_s": action.timeout}
+        options = {"prompt": action.prompt, "timeout_s": action.timeout}
         return Planned(index, name, "human", action.at, action.at + action.timeout, "", (), False, options, "nothing")
-    if isinstance(action, RestoreAction):
-        back = {} if action.with_.to is None else {"back_s": action.at - action.with_.to}
-        table, options, undo = (f"table {TABLE}",), {**back, "within_s": action.for_}, "nothing: it makes a new table"
-        return Planned(index, name, "restore", action.at, action.at + action.for_, "", table, False, options, undo)
-    if isinstance(action, SurgeAction):
-        table, options = (f"table {action.with_.table}",), action.with_.model_dump(exclude={"table"})
-        undo = "nothing: the load's drivers end it by their schedule"
-        return Planned(index, name, "surge", action.at, action.at + action.for_, "", table, False, options, undo)
-    if isinstance(action, GrowAction):
-        added, undo = growth.added_by(action, name, nodes), "nothing: the nodes stay"
-        names, options = tuple(node.name for node in added), {"racks": [node.rack for node in added]}
-        return Planned(index, name, growth.KIND, action.at, action.at + action.for_, "", names, False, options, undo)
     if isinstance(action, SeriesAction):
         raise InputError(f"'{name}' is a series of actions and is played from a playbook, not by itself")
-    spec = playbook.targets[action.targets]
+    length_s = getattr(action, "for_", 0.0)  # damage and deployments have none
+    if length_s is not None:
+        end_s = action.at + length_s
+    planned = Planned(index, name, action.action, action.at, end_s, getattr(action, "targets", ""), (), False, {}, "")
+    if isinstance(action, SystemAction):
+        if planned.target_set:
+            planned = _with_targets(planned, playbook.targets[planned.target_set], None, nodes, seed)
+        return action.complete(planned._replace(undo=action.undone), nodes)
+    fault = action.fault
+    planned = _with_targets(planned, playbook.targets[action.targets], fault, nodes, seed)
+    return planned._replace(options=action.with_.model_dump(by_alias=True), undo=fault.undone)
+
+
+def _with_targets(
+    planned: Planned, spec: TargetSpec, fault: AnyFault | None, nodes: Sequence[NodeRef], seed: int
+) -> Planned:
+    """Resolve an action's target set, or mark it as late if that depends on which nodes lead."""
     late = needs_live_cluster(spec)
-    if late and isinstance(action, DeployAction):
-        raise InputError(f"'{name}': a deployment moves leaders, so its targets cannot be chosen by leadership")
-    # Resolve a late set against the topology alone, to catch typos now.
     if late:
-        broad = spec.model_copy(update={"mode": "all"})
-        resolve(action.targets, broad, nodes, seed)
-    fault = action.fault if isinstance(action, FaultAction) else None
-    clients = fault is not None and fault.includes_clients and spec.mode == "all"
-    chosen = [] if late else resolve(action.targets, spec, nodes, seed, clients_allowed=clients)
-    # Leaders are storage nodes.
-    if (
-        fault
-        and fault.roles
-        and (are_ours(nodes) or Database in fault.requires)
-        and not (late and "storage" in fault.roles)
-    ):
+        # Resolve it against the topology alone, to catch typos now.
+        resolve(planned.target_set, spec.model_copy(update={"mode": "all"}), nodes, seed)
+        chosen = []
+    else:
+        clients = fault is not None and fault.includes_clients and spec.mode == "all"
+        chosen = resolve(planned.target_set, spec, nodes, seed, clients_allowed=clients)
+    if fault is not None and _is_limited_to_roles(fault, nodes, late=late):
         chosen = [node for node in chosen if node.role in fault.roles]
         if not chosen and spec.on_empty == "fail":
             absent = "no disk holds a log" if fault.needs_disk else f"there is no {fault.roles[0]}"
-            raise InputError(f"'{name}': {absent} among '{action.targets}'", hint=f"Select role={fault.roles[0]}.")
-    length_s = getattr(action, "for_", 0.0)  # damage and deployments have none
-    return Planned(
-        number=index,
-        name=name,
-        kind=action.action,
-        start_s=action.at,
-        end_s=end_s if length_s is None else action.at + length_s,
-        target_set=action.targets,
-        targets=tuple(node.name for node in chosen),
-        late=late,
-        options=action.with_.model_dump(by_alias=True),
-        undo=fault.undone if fault else "nothing: a release stays unless its alarms or limits take it back",
-    )
+            hint = f"Select role={fault.roles[0]}."
+            raise InputError(f"'{planned.name}': {absent} among '{planned.target_set}'", hint=hint)
+    return planned._replace(targets=tuple(node.name for node in chosen), late=late)
+
+
+def _is_limited_to_roles(fault: AnyFault, nodes: Sequence[NodeRef], *, late: bool) -> bool:
+    """Whether to narrow a fault's targets to :attr:`~blackstart.fault.Fault.roles`."""
+    if not fault.roles:
+        return False
+    if late and "storage" in fault.roles:
+        return False  # leaders are storage nodes
+    return are_ours(nodes) or not fault.suits_external()
 
 
 def refuse_double_power_off(actions: Sequence[Planned]) -> None:
@@ -193,7 +179,7 @@ def disturbance(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], 
 
 def at_once(plan: RunPlan, playbook: Playbook, nodes: Sequence[NodeRef]) -> list[tuple[Planned, Disturbance]]:
     """Pair each action with the combined disturbance of all actions that are active at its start, itself included."""
-    result, nodes = [], growth.with_added(nodes, plan.actions)
+    result, nodes = [], with_added(nodes, plan.actions)
     for action in plan.actions:
         total = NOTHING
         for other in plan.actions:
@@ -211,7 +197,7 @@ def patience_of(action: Planned, playbook: Playbook) -> float:
 def to_guard(plan: RunPlan, playbook: Playbook, nodes: Sequence[NodeRef]) -> list[tuple[Planned, Disturbance]]:
     """Pair each action with the disturbance to check against the blast radius before the run. Unlike in
     :func:`at_once`, an action that may wait for the others to end (``patience``) is counted alone."""
-    nodes = growth.with_added(nodes, plan.actions)
+    nodes = with_added(nodes, plan.actions)
     return [
         (action, disturbance(action, playbook, nodes, plan.seed) if patience_of(action, playbook) else total)
         for action, total in at_once(plan, playbook, nodes)

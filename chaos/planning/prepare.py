@@ -1,36 +1,48 @@
-"""Prepares a run without changing anything: resolves the playbook, topology, seed and plan."""
+"""Prepares a run without changing anything: the seed, the plan, and what is wrong with them."""
 
 from __future__ import annotations
 
 import math
-import os
 import secrets
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Sized
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any, Protocol
 
-from blackstart._shared.documents.source import name_of
 from blackstart._shared.documents.units import format_duration
-from blackstart._shared.documents.variables import Variables, settings
+from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
-from blackstart.nodes import CLIENT, NOTHING, NodeRef
+from blackstart.nodes import NOTHING, NodeRef
 from blackstart.plugins import choose
+from chaos.actions import Planned
 from chaos.planning.guard import assess, enforce, over_budget
 from chaos.planning.plan import RunPlan, disturbance, make_plan, patience_of, to_guard
-from chaos.planning.planned import Planned
 from chaos.planning.series import unroll
-from chaos.planning.targets import in_regions
 from chaos.planning.unworkable import unworkable
-from chaos.playbook import Playbook, load
+from chaos.playbook import Playbook
+from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.probes import outcomes
-from cluster import serving
-from cluster import topology as topologies
-from cluster.core.placement import REPLICAS
-from cluster.gameday.planning.regions import check_regions
-from cluster.gameday.planning.unmet import unmet
-from cluster.topology import Topology
 from reports.checkers.plug_ins import installed
 from reports.rundir.records import Promises
+
+
+class Topology(Protocol):
+    """The nodes of a system that Blackstart deploys itself."""
+
+    @property
+    def name(self) -> str: ...
+
+    @property
+    def region(self) -> str: ...
+
+    @property
+    def regions(self) -> Sized:
+        """Empty if there is only one."""
+        ...
+
+    def as_data(self) -> Mapping[str, Any]:
+        """The content of a file from which it can be read again."""
+        ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,49 +84,13 @@ class Prepared:
     """What the target file promises."""
 
     @property
-    def topology(self) -> Topology:
-        """The cluster's topology. Must not be used if the system under test is external."""
-        assert not isinstance(self.subject, ExternalTarget)
-        return self.subject
-
-    @property
     def has_shipped_topology(self) -> bool:
-        return self.topology_path.resolve().parent == topologies.DIRECTORY
+        return self.topology_path.resolve().parent == PLAYBOOKS / "topologies"
 
     @property
     def name(self) -> str:
         """The playbook's name, as run directories and verdicts call it."""
         return self.path.stem
-
-
-def prepare(
-    name: str,
-    *,
-    seed: int | None = None,
-    values: Sequence[str] = (),
-    shared: bool = False,
-    running: Topology | None = None,
-    nodes: Sequence[NodeRef] = (),
-) -> Prepared:
-    """Read, validate and plan a playbook. ``values`` (``NAME=VALUE``) set its variables and override the environment.
-    Invalid input raises an error with exit code 2.
-
-    ``shared``: the values also apply to other playbooks. ``running`` and ``nodes``: the topology and current nodes of a
-    running cluster, used instead of the playbook's topology.
-    """
-
-    variables = Variables(os.environ, settings(values))
-    playbook, path = load(name, variables, own_topology=running is None)
-    topology_path = Path(running.name) if running else topologies.find(playbook.topology, path.parent)
-    topology = running or topologies.load(topology_path, variables=variables)
-    if not shared:
-        variables.refuse_unused(name_of(path))
-    serving.refuse([*serving.lacking(topology), *fragile(topology)], name_of(topology_path))
-    if topology_path.parent == topologies.DIRECTORY:
-        playbook = playbook.model_copy(update={"topology": topology_path.stem})
-    check_alarms(playbook, sorted(topology.azs))
-    check_regions(playbook, topology)
-    return planned(playbook, path, topology, topology_path, [*nodes] or topology_nodes(topology), seed, variables)
 
 
 def planned(
@@ -133,27 +109,13 @@ def planned(
     chosen = secrets.randbits(31) if given is None else given
     playbook = unroll(playbook, nodes, chosen)
     plan = make_plan(playbook, nodes, chosen)
-    warnings = (
-        *static_warnings(plan, playbook, nodes),
-        *(warning for action in plan.actions for warning in unmet(action, playbook)),
-    )
+    warnings = tuple(static_warnings(plan, playbook, nodes))
     has_history = subject.client is not None if isinstance(subject, ExternalTarget) else not subject.regions
     checks_durability = has_history and playbook.verify.logical == "all"
     problems = tuple(unworkable(playbook, plan, alarms_of(playbook), checks_durability=checks_durability))
     return Prepared(
         playbook, path, subject, subject_path, chosen, given is None, plan, warnings, variables.used, problems
     )
-
-
-def fragile(topology: Topology) -> list[str]:
-    """Report a region with too few autoadmin nodes: a game day needs a fully replicated control plane."""
-    zones = [node.az for node in topology.nodes() if node.role == "autoadmin"]
-    admins = min(sum(az in own for az in zones) for own in topology.zones_by_region.values())
-    wanted = min(REPLICAS, len(topology.azs))
-    if not 0 < admins < wanted:
-        return []
-    there = f"there {'is' if admins == 1 else 'are'} {admins}"
-    return [f"the control plane needs {wanted} autoadmin nodes, one for each replica; {there}"]
 
 
 def alarms_of(playbook: Playbook) -> list[str]:
@@ -173,12 +135,6 @@ def check_alarms(playbook: Playbook, zones: Sequence[str]) -> None:
                 f"the playbook expects something of the alarm {name}, but there is no zone {zone}",
                 hint=f"The canaries' zones are {', '.join(zones)}.",
             )
-
-
-def topology_nodes(topology: Topology) -> list[NodeRef]:
-    """Every node of the topology, and the zones' clients."""
-    nodes = [NodeRef(spec.name, spec.role, spec.az, spec.rack) for spec in topology.nodes()]
-    return in_regions(nodes, topology) + [NodeRef(f"client-{az}", CLIENT, az, "") for az in topology.azs]
 
 
 def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> list[str]:

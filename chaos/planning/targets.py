@@ -13,13 +13,6 @@ from collections.abc import Iterable, Sequence
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, GroupView, NodeRef, select
 from chaos.playbook.model import TargetSpec, parse_mode
-from cluster.runtime.base import Cluster
-from cluster.topology import Topology
-
-
-def in_regions(nodes: Iterable[NodeRef], topology: Topology) -> list[NodeRef]:
-    """A cluster's nodes, each with its region."""
-    return [node._replace(region=topology.region_of(node.az)) if node.az else node for node in nodes]
 
 
 def needs_live_cluster(spec: TargetSpec) -> bool:
@@ -79,10 +72,3 @@ def leading(chosen: Sequence[NodeRef], what: str, groups: Sequence[GroupView]) -
 def known(nodes: Iterable[NodeRef], attribute: str) -> str:
     """List the distinct values of a node attribute, separated by commas, for an error message."""
     return ", ".join(sorted({str(getattr(node, attribute)) for node in nodes if getattr(node, attribute)})) or "none"
-
-
-def node_refs(cluster: Cluster) -> list[NodeRef]:
-    """The nodes of a running cluster and its zones' clients, as selectors see them."""
-    nodes = [NodeRef(n.name, n.role, n.az, n.rack, n.address) for n in cluster.nodes.values()]
-    zones = sorted({node.az for node in nodes if node.az})
-    return in_regions(nodes, cluster.topology) + [NodeRef(f"client-{az}", CLIENT, az, "", "") for az in zones]

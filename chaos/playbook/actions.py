@@ -15,17 +15,9 @@ from pydantic import (
 )
 
 from blackstart.options import Strict
+from chaos.actions import BaseAction, SystemAction, system_actions
 from chaos.faults.fields import NAME_PATTERN, Duration
 from chaos.faults.registry import AnyFault, faults
-from chaos.playbook.capacity import GrowOptions, SurgeOptions
-from chaos.playbook.deploy import DeployOptions
-from chaos.playbook.restores import RestoreOptions
-
-
-class _Action(Strict):
-    name: str = Field(default="", max_length=100, description="its name in the report")
-    at: Duration = Field(default=0.0, description="from the start of the method")
-
 
 Patience = Annotated[
     Duration,
@@ -40,7 +32,7 @@ RollingFault = Literal["restart", "pod-evict", "pod-delete"]
 """What a rolling restart is unrolled into."""
 
 
-class _Targeted(_Action):
+class _Targeted(BaseAction):
     targets: str = Field(pattern=NAME_PATTERN, description="a name from 'targets'")
 
 
@@ -83,10 +75,6 @@ def action_of(fault: type[AnyFault]) -> type[FaultAction]:
 
 
 FAULT_ACTIONS = {name: action_of(fault) for name, fault in faults().items()}
-if TYPE_CHECKING:
-    AnyFaultAction = FaultAction
-else:
-    AnyFaultAction = reduce(operator.or_, FAULT_ACTIONS.values())
 
 
 class RestartLoopOptions(Strict):
@@ -119,7 +107,7 @@ class RollingOptions(Strict):
     patience: Duration = Field(default=300.0, description="how long a node's turn may wait for the one before it")
 
 
-class RollingRestartAction(_Action):
+class RollingRestartAction(BaseAction):
     """The targets are restarted one after the other, in the order of their names, zone by zone."""
 
     action: Literal["rolling-restart"]
@@ -158,53 +146,7 @@ class RandomPowerOffAction(LastingAction):
         return self
 
 
-class SurgeAction(_Action):
-    """More traffic for a while: on the load's table, on one range of its keys, or on another table."""
-
-    action: Literal["surge"]
-    for_: Duration = Field(description="how long; at least 3s")
-    with_: SurgeOptions
-
-    @model_validator(mode="after")
-    def long_enough(self) -> SurgeAction:
-        if self.for_ < max(3.0, self.with_.ramp):
-            raise ValueError("a surge must last at least 3s, and as long as its ramp")
-        return self
-
-
-class DeployAction(_Action):
-    """Deploys a release to the targets in waves, and rolls it back if clients are affected. Its duration varies."""
-
-    action: Literal["deploy"]
-    targets: str = Field(pattern=NAME_PATTERN, description="a name from 'targets'")
-    with_: DeployOptions = DeployOptions()
-
-
-class GrowAction(_Action):
-    """Storage nodes are added, and stay. Later faults of their zone or rack hit them, too."""
-
-    action: Literal["grow"]
-    for_: Duration = Field(default=20.0, description="by when each must hold a replica")
-    with_: GrowOptions = GrowOptions()
-
-
-class RestoreAction(_Action):
-    """Restores the load's table into a new one, whose items are checked against the load's history."""
-
-    action: Literal["restore"]
-    for_: Duration = Field(description="how soon the new table must serve; at least 1s")
-    with_: RestoreOptions = Field(default_factory=RestoreOptions)
-
-    @model_validator(mode="after")
-    def possible(self) -> RestoreAction:
-        if self.for_ < 1:
-            raise ValueError("give a restore at least 1s")
-        if (self.with_.to or 0.0) > self.at:
-            raise ValueError("a restore goes back in time: 'to' cannot be later than 'at'")
-        return self
-
-
-class HumanAction(_Action):
+class HumanAction(BaseAction):
     """Asks a person at the terminal; skipped with --no-human."""
 
     action: Literal["human"]
@@ -220,13 +162,11 @@ SERIES = {
     "random-power-off": (RandomPowerOffAction, "power-off"),
 }
 """Each series with the fault that it repeats."""
-Action = Annotated[
-    AnyFaultAction | SeriesAction | SurgeAction | RestoreAction | GrowAction | DeployAction | HumanAction,
-    Field(discriminator="action"),
-]
-ACTIONS: tuple[str, ...] = tuple(
-    get_args(kind.model_fields["action"].annotation)[0]
-    for kind in get_args(
-        AnyFaultAction | SeriesAction | SurgeAction | RestoreAction | GrowAction | DeployAction | HumanAction
-    )
-)
+
+
+if TYPE_CHECKING:
+    AnyAction = FaultAction | SeriesAction | SystemAction | HumanAction
+else:
+    AnyAction = reduce(operator.or_, [*FAULT_ACTIONS.values(), SeriesAction, *system_actions().values(), HumanAction])
+Action = Annotated[AnyAction, Field(discriminator="action")]
+ACTIONS: tuple[str, ...] = tuple(get_args(kind.model_fields["action"].annotation)[0] for kind in get_args(AnyAction))

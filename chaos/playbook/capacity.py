@@ -1,20 +1,11 @@
-"""Playbook models for capacity: provisioned tables, traffic surges, added nodes and throttling expectations."""
+"""Playbook models for capacity: provisioned tables and throttling expectations."""
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Literal
-
-from pydantic import Field, field_validator, model_validator
+from pydantic import Field, model_validator
 
 from blackstart.options import Strict
-from chaos.faults.fields import Duration
-from loadgen.profiles import PROFILES
-
-TABLE = "load"
-"""The table of a game day that its load and its canaries use."""
-
-TableName = Annotated[str, Field(pattern=r"^[A-Za-z0-9_.-]{3,64}$")]
-SURGE_PROFILES: list[Any] = sorted(name for name, profile in PROFILES.items() if not profile.workload)
+from chaos.faults.fields import TABLE, Duration, TableName
 
 
 class Provisioned(Strict):
@@ -34,40 +25,6 @@ class TableSpec(Strict):
     def units(self) -> tuple[int, int] | None:
         """The table's provisioned read and write units; None for an on-demand table."""
         return None if self.provisioned is None else (self.provisioned.reads, self.provisioned.writes)
-
-
-class SurgeOptions(Strict):
-    """Options of a traffic surge: the extra request rate, and the table or partition that receives it."""
-
-    rate: float = Field(gt=0, le=100_000, description="operations a second on top of the load's")
-    ramp: Duration = Field(default=0.0, description="time to rise from zero to the full rate")
-    table: TableName = Field(default=TABLE, description="load, or one of load.neighbours")
-    partition: int | None = Field(
-        default=None,
-        ge=1,
-        le=64,
-        description="only keys of this one of the table's initial partitions; 1 is the first, load/0 in reports",
-    )
-    profile: str = Field(
-        default="mixed", description="the mix of operations", json_schema_extra={"enum": SURGE_PROFILES}
-    )
-    distribution: Literal["uniform", "zipfian", "hot"] = Field(
-        default="uniform", description="of its keys; hot: nine in ten operations on one key in a hundred"
-    )
-
-    @field_validator("profile")
-    @classmethod
-    def known_profile(cls, value: str) -> str:
-        if value not in SURGE_PROFILES:
-            raise ValueError(f"a surge has no profile '{value}'; there are {', '.join(SURGE_PROFILES)}")
-        return value
-
-
-class GrowOptions(Strict):
-    """Options of the ``grow`` action: how many storage nodes to add, and in which zones or racks."""
-
-    storage: int = Field(default=1, ge=1, le=16, description="storage nodes for each of the places")
-    in_: list[str] = Field(default=[], max_length=16, description="zones or racks, as [a, b2]; every zone by default")
 
 
 class ThrottlePromise(Strict):

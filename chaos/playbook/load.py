@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from blackstart._shared.documents import source
@@ -11,16 +13,10 @@ from blackstart._shared.documents.tree import Document
 from blackstart._shared.documents.units import format_duration
 from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
+from chaos.actions import system_actions
 from chaos.errors import FileProblems
-from chaos.playbook.actions import (
-    ACTIONS,
-    DeployAction,
-    LastingAction,
-)
-from chaos.playbook.deploy import mistakes
-from chaos.playbook.model import Playbook, method_end, parse_mode
-from chaos.playbook.surges import surge_problems
-from cluster.gameday.planning.places import misplaced
+from chaos.playbook.actions import ACTIONS, LastingAction
+from chaos.playbook.model import Playbook, parse_mode
 
 PLAYBOOKS = Path(__file__).resolve().parents[2] / "playbooks"
 HINT = "'blackstart schema --fields' lists every field, 'blackstart schema --example' prints a playbook."
@@ -56,6 +52,10 @@ KIND = DocumentKind(
 )
 
 
+SelectorCheck = Callable[[Path, Variables | None, Document], list[str]]
+"""Reports the selectors that match no node, given a playbook's directory, variables and content."""
+
+
 def find(name: str) -> Path:
     """The file meant by ``name``: the name of one of our playbooks, a path, or ``-``. Raises :class:`InputError`."""
     try:
@@ -64,25 +64,29 @@ def find(name: str) -> Path:
         raise InputError(error.problems[0], hint=error.hint) from None
 
 
-def load(name: str, variables: Variables | None = None, *, own_topology: bool = True) -> tuple[Playbook, Path]:
+def load(
+    name: str, variables: Variables | None = None, misplaced: SelectorCheck | None = None
+) -> tuple[Playbook, Path]:
     """Read and check a playbook. Raises :class:`FileProblems` with every mistake and its line."""
     path = find(name)
     try:
         text = source.read_text(path)
     except DocumentError as error:
         raise FileProblems(error.file, error.problems) from None
-    return parse(text, source.name_of(path), variables, path.parent if own_topology else None), path
+    check = None if misplaced is None else partial(misplaced, path.parent, variables)
+    return parse(text, source.name_of(path), variables, check), path
 
 
-def parse(text: str, name: str, variables: Variables | None = None, beside: Path | None = None) -> Playbook:
-    """Validate a playbook's text. Given its directory ``beside``, also check its selectors against its topology. Raises
-    :class:`FileProblems` with every error and its line."""
+def parse(
+    text: str, name: str, variables: Variables | None = None, misplaced: Callable[[Document], list[str]] | None = None
+) -> Playbook:
+    """Validate a playbook's text. Raises :class:`FileProblems` with every error and its line."""
     try:
         playbook, document = KIND.read(text, name, variables)
     except DocumentError as error:
         raise FileProblems(name, error.problems) from None
     problems = document.problems + unknown_targets(document)
-    nobody = [] if beside is None else misplaced(document, beside, variables)
+    nobody = [] if misplaced is None else misplaced(document)
     problems += nobody
     if playbook is not None:
         problems += cross_checks(playbook, document)
@@ -123,16 +127,15 @@ def cross_checks(playbook: Playbook, document: Document) -> list[str]:
         if action.at >= end:
             where = document.where(("method", index, "at"))
             problems.append(f"{where}: is beyond safety.max-duration ({format_duration(end)})")
-        elif isinstance(action, LastingAction) and action.for_ is None and action.at >= method_end(playbook.method):
+        elif isinstance(action, LastingAction) and action.for_ is None and action.at >= playbook.method_end:
             where = document.where(("method", index))
             problems.append(f"{where}: would last no time at all: give it a 'for' (the method ends with it)")
-    if method_end(playbook.method) > end:
+    if playbook.method_end > end:
         where = f"line {document.line_of(('safety', 'max-duration'))}: safety.max-duration"
-        problems.append(f"{where}: the method lasts {format_duration(method_end(playbook.method))}, which is longer")
+        problems.append(f"{where}: the method lasts {format_duration(playbook.method_end)}, which is longer")
     problems += alarm_problems(playbook, document) + probe_problems(playbook, document)
-    deployments = {at: (it.name, it.with_) for at, it in enumerate(playbook.method) if isinstance(it, DeployAction)}
-    problems += [f"{document.where(('method', at))}: {text}" for at, text in mistakes(deployments)]
-    problems += surge_problems(playbook, document)
+    for action_type in system_actions().values():
+        problems += action_type.problems(playbook, document)
     for name, spec in playbook.targets.items():
         where = f"line {document.line_of(('targets', name, 'mode'))}: targets.{name}.mode"
         kind, argument = parse_mode(spec.mode)

@@ -17,12 +17,11 @@ from pydantic import (
 )
 
 from blackstart.options import Strict
-from chaos.faults.fields import NAME_PATTERN, Duration, Selectors
+from chaos.faults.fields import NAME_PATTERN, TABLE, Duration, Selectors, TableName
 from chaos.playbook.actions import (
     Action,
 )
-from chaos.playbook.capacity import TABLE as TABLE
-from chaos.playbook.capacity import Provisioned, TableName, TableSpec, ThrottlePromise
+from chaos.playbook.capacity import Provisioned, TableSpec, ThrottlePromise
 from chaos.playbook.probes import ALARM_PATTERN, AlarmName, Hypothesis, StopCondition
 from loadgen.profiles import PROFILES
 
@@ -272,10 +271,10 @@ class Playbook(Strict):
     verify: Verify = Verify()
     report: ReportSpec = ReportSpec()
 
-
-def method_end(method: list[Action]) -> float:
-    """When the last action of a method is over, in seconds from its start."""
-    return max(action.at + (getattr(action, "for_", None) or 0.0) for action in method)
+    @property
+    def method_end(self) -> float:
+        """When the last action is over, in seconds from the start of the method."""
+        return max(action.at + (getattr(action, "for_", None) or 0.0) for action in self.method)
 
 
 def parse_mode(mode: str) -> tuple[str, str]:

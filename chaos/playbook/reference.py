@@ -15,12 +15,8 @@ from blackstart._shared.documents.units import (
     format_duration,
     format_size,
 )
-from canaries.notify.file import KIND as NOTIFY
-from canaries.rules.file import KIND as RULES
 from canaries.rules.values import SHARE_PATTERN
-from canaries.watch.file import KIND as WATCH
 from chaos.playbook.load import KIND
-from cluster.topology import KIND as TOPOLOGY
 
 _PLAIN = {
     "integer": "whole number", "number": "number", "boolean": "true or false", "string": "text", "array": "list",
@@ -33,22 +29,6 @@ _WRITTEN: dict[str, tuple[str, Callable[[Any], str]]] = {
 }
 """The type name and the formatter of defaults for each known pattern."""
 _FIELDS = ["| Field | Takes | Default | |", "| --- | --- | --- | --- |"]
-
-
-def topology_tables() -> dict[str, list[str]]:
-    return {"Topologies": table_of(TOPOLOGY.schema)}
-
-
-def notify_tables() -> dict[str, list[str]]:
-    return {"Notify files": table_of(NOTIFY.schema)}
-
-
-def rules_tables() -> dict[str, list[str]]:
-    return {"Rules files": table_of(RULES.schema)}
-
-
-def watch_tables() -> dict[str, list[str]]:
-    return {"Watch files": table_of(WATCH.schema)}
 
 
 def table_of(schema: Schema) -> list[str]:

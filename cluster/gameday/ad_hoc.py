@@ -1,22 +1,82 @@
-"""An ad hoc fault in a running cluster."""
+"""Ad hoc faults in a running cluster."""
 
 from __future__ import annotations
 
 from contextlib import closing, suppress
+from http import HTTPStatus
+from typing import Any
 
 from blackstart.errors import FaultRefused
+from chaos.commands.deployer import ListedFault
 from chaos.engine.ad_hoc import LEDGER, AdHocFault, inject_ad_hoc, plan_ad_hoc, unrecorded
 from chaos.engine.corruption import CorruptionLedger, reader
 from chaos.engine.view import View
-from chaos.machines.registry import machine_of
+from chaos.nemesis.healing import heal_all
+from chaos.nemesis.journal import Journal
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget
-from chaos.planning.targets import node_refs
 from chaos.playbook.model import Playbook
+from chaos.systems.environment import AdHocTarget, Undone
 from cluster.gameday.evidence.node_events import NodeEvents
+from cluster.gameday.machines.cluster import machine_of
+from cluster.gameday.planning.prepare import node_refs
 from cluster.gameday.watch import Watcher
 from cluster.runtime import control
 from cluster.runtime.base import Cluster
+from cluster.runtime.embedded import EmbeddedCluster, ServerRefused
+
+
+class ClusterFaults(AdHocTarget):
+    """Single faults in a cluster of real nodes, which are kept in its journal."""
+
+    option = "cluster"
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.name = cluster.id
+        self.last_resort = f"blackstart cluster down {cluster.id}"
+        self._cluster = cluster
+
+    def inject(self, playbook: Playbook, seed: int, as_written: dict[str, Any]) -> dict[str, Any]:
+        return inject_on_cluster(self._cluster, playbook, seed).to_json()
+
+    def revert_all(self) -> list[Undone]:
+        machine = machine_of(self._cluster)
+        healed = heal_all(machine, Journal(self._cluster.state_dir))
+        if all(error is None for _, _, error in healed):
+            machine.drop_tables()
+        return [Undone(entry.id, entry.kind, entry.name, error) for entry, _, error in healed]
+
+    def active(self) -> list[ListedFault]:
+        return ListedFault.in_journal(self._cluster.state_dir)
+
+
+class EmbeddedFaults(ClusterFaults):
+    """Single faults in an embedded cluster, whose own process injects and keeps them."""
+
+    _cluster: EmbeddedCluster
+
+    def inject(self, playbook: Playbook, seed: int, as_written: dict[str, Any]) -> dict[str, Any]:
+        try:
+            effect: dict[str, Any] = self._cluster.ask("POST", "/faults", as_written)
+        except ServerRefused as error:
+            if error.status != HTTPStatus.CONFLICT:
+                raise
+            raise BeyondBudget(error.reason) from None  # its own hint is for requests over HTTP
+        return effect
+
+    def revert_all(self) -> list[Undone]:
+        reverted = self._cluster.ask("DELETE", "/faults")
+        return [Undone(fault["id"], fault["action"], "by hand", None) for fault in reverted]
+
+    def active(self) -> list[ListedFault]:
+        return [
+            ListedFault(fault["id"], self.name, fault["action"], "by hand", fault["targets"], fault["ends_in_s"])
+            for fault in self._cluster.ask("GET", "/faults")
+        ]
+
+
+def faults_of(cluster: Cluster) -> ClusterFaults:
+    return EmbeddedFaults(cluster) if isinstance(cluster, EmbeddedCluster) else ClusterFaults(cluster)
 
 
 def inject_on_cluster(cluster: Cluster, playbook: Playbook, seed: int) -> AdHocFault:

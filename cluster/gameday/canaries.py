@@ -8,7 +8,8 @@ from pathlib import Path
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet, CanaryPlant
 from chaos.engine.canary import RealCanaries
-from chaos.playbook.model import TABLE, CanarySpec
+from chaos.faults.fields import TABLE
+from chaos.playbook.model import CanarySpec
 from cluster.gameday.plants import file_of, module_of
 from cluster.runtime.base import Cluster
 from loadgen.fleet import Credentials

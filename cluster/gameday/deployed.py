@@ -25,14 +25,11 @@ from chaos.machines.agent.host import HostError
 from chaos.machines.claims import GAME_DAY, Use
 from chaos.machines.docker.engine import socket_path
 from chaos.machines.errors import RuntimeFailed
-from chaos.machines.registry import machine_of
 from chaos.nemesis import reaper
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect, set_apart
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.prepare import Prepared
-from chaos.planning.targets import node_refs
-from chaos.playbook.surges import surges_of
 from cluster.gameday.actions.drill import Clocks
 from cluster.gameday.actions.growth import grow
 from cluster.gameday.actions.restores import ApiAccess, in_thread
@@ -41,9 +38,12 @@ from cluster.gameday.evidence.global_table import GlobalTable
 from cluster.gameday.evidence.node_events import NodeEvents
 from cluster.gameday.evidence.scrub import damage_told, reader_of, scrub
 from cluster.gameday.evidence.stream import StreamReading, calls_to
+from cluster.gameday.machines.cluster import machine_of
+from cluster.gameday.planning.prepare import node_refs
+from cluster.gameday.playbook.surge import surges_of
 from cluster.gameday.releases.build import build
 from cluster.gameday.releases.real import RealFleet
-from cluster.gameday.system import DynamoSystem
+from cluster.gameday.system import OWN_FAULTS, DynamoSystem
 from cluster.gameday.traffic import Traffic
 from cluster.gameday.watch import Watcher
 from cluster.runtime import choose
@@ -82,7 +82,11 @@ class ClusterSystem(DynamoSystem):
         if self.playbook.release is not None:
             self.runtime.release = build(self.playbook.release, engine=getattr(self.runtime, "api", None))
         self.about = About(
-            self.runtime.kind, f"bs{secrets.token_hex(3)}", shared_in(self.topology), self.inapplicable_checks()
+            self.runtime.kind,
+            f"bs{secrets.token_hex(3)}",
+            shared_in(self.topology),
+            self.inapplicable_checks(),
+            own_faults=OWN_FAULTS,
         )
         if isinstance(self.runtime, RemoteRuntime):
             self.about = replace(self.about, shared=self.runtime.placement(), unmarked="anywhere")

@@ -10,11 +10,11 @@ from blackstart.errors import InputError, PlatformError
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from chaos.machines import claims, state_dir
-from chaos.machines.registry import machine_of
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.planning.prepare import Prepared
 from cluster.gameday.deployed import ClusterSystem, Progress
+from cluster.gameday.machines.cluster import machine_of
 from cluster.runtime.base import Cluster
 from loadgen.table import Admin, TableFailed
 

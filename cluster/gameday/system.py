@@ -6,16 +6,19 @@ from collections.abc import Callable, Sequence
 
 from chaos.engine.system import InstrumentedSystem, Parts, RunOptions
 from chaos.planning.prepare import Prepared
-from chaos.playbook.surges import surges_of
 from cluster.gameday.actions.capacity import WithCapacity
 from cluster.gameday.actions.restores import ApiAccess, WithRestores
 from cluster.gameday.evidence.inspection import Inspection, Inspector
 from cluster.gameday.machines.database import Database
+from cluster.gameday.planning.prepare import topology_of
 from cluster.gameday.plants import module_of
+from cluster.gameday.playbook.surge import surges_of
 from cluster.gameday.releases.actions import Deployments
 from cluster.gameday.releases.fleet import DeployableFleet
 from cluster.gameday.watch import CALL_TIMEOUT_S, WATCHED
 from loadgen.profiles import profile_named
+
+OWN_FAULTS = {"deploy": "deployments", "drain": "drained nodes", "api-fault": "API faults"}
 
 
 class DynamoSystem(InstrumentedSystem):
@@ -25,7 +28,7 @@ class DynamoSystem(InstrumentedSystem):
     machine: Database
 
     def __init__(self, prepared: Prepared, options: RunOptions) -> None:
-        self.playbook, self.topology, self.seed = prepared.playbook, prepared.topology, prepared.seed
+        self.playbook, self.topology, self.seed = prepared.playbook, topology_of(prepared), prepared.seed
         self.options = options
         self._kinds = {action.kind for action in prepared.plan.actions}
         self._restores: WithRestores | None = None

@@ -14,7 +14,8 @@ from typing import Any
 
 from blackstart.errors import PlatformError
 from chaos.engine.load_window import within
-from chaos.playbook.model import TABLE, LoadSpec
+from chaos.faults.fields import TABLE
+from chaos.playbook.model import LoadSpec
 from cluster.gameday.checks.indexes import ADDED_NOTE
 from cluster.runtime.base import ClientProgram, Cluster
 from loadgen.fleet import Credentials, FleetFailed, LoadFleet, Zone

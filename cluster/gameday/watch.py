@@ -17,7 +17,8 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Protocol
 
 from blackstart.nodes import GroupView
-from chaos.engine.view import EMPTY, SYSTEM, View, WatchedGroup
+from chaos.engine.view import WatchedGroup
+from cluster.gameday.view import EMPTY, SYSTEM, ClusterView
 from reports.rundir.events import Emit
 
 if TYPE_CHECKING:
@@ -97,7 +98,7 @@ class Memory:
                 if name in shrunk:
                     self._deleted.add(name)
 
-    def digest(self, answers: Mapping[str, Mapping[str, Any]], roles: Mapping[str, str]) -> View:
+    def digest(self, answers: Mapping[str, Mapping[str, Any]], roles: Mapping[str, str]) -> ClusterView:
         """Build a cluster view from one round of ``status`` replies. An unreported group is under-replicated."""
         reports: dict[str, list[tuple[str, Mapping[str, Any]]]] = {}
         logs = {
@@ -128,7 +129,7 @@ class Memory:
         if acting:
             self._drained = tuple(sorted({node for answer in acting for node in answer.get("drained") or ()}))
         shown = tuple(group for group in groups if group.whole or group.view.group not in self._being_created)
-        return View(frozenset(answers), shown, tuple(aside), split, self._heat, self._drained)
+        return ClusterView(frozenset(answers), shown, tuple(aside), split, self._heat, self._drained)
 
     def _follow_splits(self, reports: dict[str, list[tuple[str, Mapping[str, Any]]]]) -> tuple[str, ...]:
         """Remove split parents, and children of unfinished splits, from ``reports``. Returns newly split groups."""
@@ -269,7 +270,7 @@ class Watcher:
             self.poll()
             self._closing.wait(max(0.02, self.every_s - (time.monotonic() - began)))
 
-    def poll(self) -> View:
+    def poll(self) -> ClusterView:
         """Ask all nodes for their status once, emit the changes, and return the new cluster view."""
         self.roles = self.roles | dict.fromkeys(self._added, "storage")
         asked = self._asked
@@ -319,7 +320,7 @@ class Watcher:
         self._added.append(node.name)
         self.emit("node-added", node=node.name, role=node.role, az=node.az, rack=node.rack)
 
-    def wait_for(self, what: Callable[[View], bool], timeout_s: float, stop: Callable[[], bool]) -> bool:
+    def wait_for(self, what: Callable[[ClusterView], bool], timeout_s: float, stop: Callable[[], bool]) -> bool:
         """Wait until a fresh cluster view satisfies ``what``; return False on timeout or when ``stop()`` is true."""
         deadline = time.monotonic() + timeout_s
         with self._changed:
@@ -332,7 +333,7 @@ class Watcher:
         return False
 
 
-def tell(emit: Emit, before: View, after: View) -> None:
+def tell(emit: Emit, before: ClusterView, after: ClusterView) -> None:
     """Emit a timeline event for each change between two snapshots of the cluster, such as a new leader."""
     for name in sorted(before.answering ^ after.answering):
         emit("node", node=name, state="up" if name in after.answering else "down", detail="status")

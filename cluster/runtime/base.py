@@ -460,18 +460,6 @@ class RemoteRuntime(Runtime):
     def resources(self, cluster_id: str) -> list[str]:
         """All that exists of a cluster."""
 
-    @abstractmethod
-    def requirements(self, flags: Mapping[str, str]) -> Iterable[tuple[str, str]]:
-        """For ``doctor``: what game days need at the place that its flags name, each with its problem, if any."""
-
-    @abstractmethod
-    def roles(self, flags: Mapping[str, str]) -> str:
-        """For ``doctor``: a document that grants the least permissions that they need."""
-
-    @abstractmethod
-    def first_files(self, flags: Mapping[str, str]) -> dict[str, str]:
-        """For ``init``: a target file and then playbooks for what others have deployed there, by file name."""
-
 
 def says_ready(path: Path, offset: int) -> bool:
     """Whether an event file has a ``ready`` event past ``offset``. A torn last line counts as not yet written."""

@@ -22,7 +22,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.phrases import counted
 from reports.rundir import CheckResult, Event, Finding, Probe, RunDir, read_events, read_probes
 
@@ -311,3 +311,13 @@ def _finding(
         "window_ended_s": round(end, 3),
         "shares": [None if share is None else round(share, 4) for share in shares],
     }
+
+
+CHECK = Check(
+    check_run,
+    title="Alarms match the probes",
+    meaning=(
+        "Every window is counted again from the probes: each alarm fired and cleared when it had to, and at no other "
+        "time."
+    ),
+)

@@ -20,7 +20,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import cycle, pairwise
 from typing import NamedTuple, get_args
 
-from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.metrics import is_good, load_operations
 from reports.phrases import counted
 from reports.rundir import CheckResult, Event, Finding, Plan, Probe, RunDir, read_events, read_probes
@@ -282,3 +282,13 @@ def _facts(probe: Probe, start_boot_s: float) -> Finding:
         "invoked_s": round(probe.boot - start_boot_s, 3),
         "ended_s": round(probe.boot - start_boot_s + probe.ms / 1000, 3),
     }
+
+
+CHECK = Check(
+    check_run,
+    title="Canary results are consistent",
+    meaning=(
+        "Their records are checked against the faults (a router without power cannot answer), against their own "
+        "schedule (no endpoint is left out) and against the load."
+    ),
+)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from blackstart.excuses import Excuse
-from reports.checkers.evidence import FINDINGS_MAX, History, faults_with_evidence
+from reports.checkers.evidence import FINDINGS_MAX, Check, History, faults_with_evidence
 from reports.phrases import counted, shortened
 from reports.rundir import CheckResult, DamageEntry, Finding, RunDir, read_ledger
 
@@ -79,3 +79,10 @@ def _finding(entry: DamageEntry, fate: str) -> Finding:
         "found_s": entry.found_s,
         "repaired_s": entry.repaired_s,
     }
+
+
+CHECK = Check(
+    check_run,
+    title="All corruption was detected",
+    meaning="The database itself detected and repaired all corruption of live data on its disks.",
+)

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from reports.checkers.evidence import History, conclude, describe, finding
+from reports.checkers.evidence import Check, History, conclude, describe, finding
 from reports.phrases import counted, every
 from reports.rundir import CheckResult, Finding
 from reports.rundir.history import Operation
@@ -51,3 +51,10 @@ def _what(read: Operation, writer: Operation | None) -> str:
     if writer.outcome == "fail":
         return f"{describe(read)} found {read.observed!r}, although {describe(writer)} was refused"
     return f"{describe(read)} found {read.observed!r} before {describe(writer)} began"
+
+
+CHECK = Check(
+    lambda run, history: check(history),
+    title="Eventual reads return only written values",
+    meaning="An eventual read may be stale, but what it returns was written to that item before.",
+)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from reports.rundir import CheckResult, Finding, Operation, PlannedFault, Problem, RunDir, read_events, read_history
 from reports.rundir.history import NEVER_NS, TRANSACTIONS
@@ -69,6 +69,14 @@ class History:
             return ""
         more = f" and {len(self.problems) - 1} more" if len(self.problems) > 1 else ""
         return f"part of the history cannot be read ({self.problems[0]}{more})"
+
+
+class Check(NamedTuple):
+    """A check of a run: its function, and how the report presents it."""
+
+    run: Callable[[RunDir, History], CheckResult]
+    title: str
+    meaning: str = ""
 
 
 def faults_with_evidence(run: RunDir) -> list[PlannedFault]:

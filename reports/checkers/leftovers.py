@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from blackstart.excuses import Excuse
-from reports.checkers.evidence import FINDINGS_MAX
+from reports.checkers.evidence import FINDINGS_MAX, Check
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding, Leftovers
 
@@ -54,3 +54,12 @@ def check(leftovers: Leftovers | None) -> CheckResult:
 
 def _finding(kind: str, thing: str, fate: str) -> Finding:
     return {"what": f"{kind}: {thing} {fate}", "kind": kind, "thing": thing}
+
+
+CHECK = Check(
+    lambda run, history: check(run.read_leftovers()),
+    title="Nothing was left on the host",
+    meaning=(
+        "Firewall rules, mounts, loop devices, namespaces, containers and processes are compared before and after."
+    ),
+)

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from reports.checkers.arrange import Impossible, NeverEnded, arrange
 from reports.checkers.chains import Contradiction, fragments_of, sort_operations
-from reports.checkers.evidence import History, Item, conclude, describe, finding, item_text
+from reports.checkers.evidence import Check, History, Item, conclude, describe, finding, item_text
 from reports.checkers.search import STEPS_MAX, Exhausted, Stuck
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding
@@ -122,3 +122,13 @@ def _saw(operation: Operation) -> str:
     if operation.observes:
         return f"it saw {item_text(operation.observed)}"
     return "it was acknowledged" if operation.outcome == "ok" else "its answer never came"
+
+
+CHECK = Check(
+    lambda run, history: check(history),
+    title="Strongly consistent operations are linearizable",
+    meaning=(
+        "For each item there is an order of all strong operations, consistent with real time, that explains every "
+        "answer."
+    ),
+)

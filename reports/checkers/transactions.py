@@ -11,7 +11,7 @@ from collections.abc import Sequence
 import msgspec
 
 from reports.checkers.anomaly import Anomaly
-from reports.checkers.evidence import History, conclude, finding
+from reports.checkers.evidence import Check, History, conclude, finding
 from reports.checkers.isolation.bank import violations
 from reports.checkers.isolation.dependencies import Step
 from reports.checkers.isolation.graph import cycles
@@ -88,3 +88,13 @@ def _finding(anomaly: Anomaly, txns: Sequence[Operation], start_ns: int) -> Find
     first, *others = [txns[number] for number in anomaly.involved]
     kind = anomaly.kind.replace("G2-item", "G2").replace("G-nonadjacent", "G2")  # as stored verdicts call both
     return {**finding(f"{kind}: {anomaly.what}", first, start_ns, others), "anomaly": kind}
+
+
+CHECK = Check(
+    lambda run, history: check(history),
+    title="Transactions are strictly serializable",
+    meaning=(
+        "The lists that were read fit one order of all transactions that respects real time. Accounts keep their "
+        "total, and each has a balance that the transfers allow."
+    ),
+)

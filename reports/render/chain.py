@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from cluster.gameday.reports.failover import Failover, failovers
 from reports import wording
 from reports.phrases import counted, seconds
-from reports.rundir import Chain, Event, FaultRecord, Plan, Recovery, Step, Verdict
+from reports.rundir import Chain, FaultRecord, Plan, Recovery, Step, Verdict
+from reports.system_report import Failover, SystemReport
 
 STEPS = (
     ("detected", "Detected", "always healthy"),
@@ -55,11 +55,11 @@ class Picture:
     told: str
 
 
-def pictures(verdict: Verdict, plan: Plan, said: Sequence[Event] = ()) -> list[Picture]:
-    """Build a recovery diagram for each fault that affected a partition. ``said`` are the nodes' events."""
+def pictures(verdict: Verdict, plan: Plan, system: SystemReport) -> list[Picture]:
+    """Build a recovery diagram for each fault that affected a partition."""
     faults = {fault.name: fault for fault in verdict.faults}
     return [
-        _picture(recovery, worst, fault, plan, failovers(fault, verdict, said))
+        _picture(recovery, worst, fault, plan, system.failovers(fault, verdict))
         for recovery in verdict.recovery
         if (worst := recovery.worst or _of_the_whole(recovery)) and (fault := faults.get(recovery.fault))
     ]

@@ -15,11 +15,9 @@ import msgspec
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup
 
-from cluster.gameday.reports import elections, partition_chart, partitions
-from cluster.gameday.reports.deployments import stories
-from cluster.gameday.reports.scrubbed import scrubbed
 from reports import canaries, metrics, wording
 from reports.checkers.evidence import WORDS
+from reports.checkers.registry import checks
 from reports.figures import recovery_step
 from reports.judge import Evidence
 from reports.phrases import counted, latency, percent, seconds, span
@@ -36,76 +34,6 @@ ROUTES_MAX = 20
 
 TEMPLATES = Path(__file__).parent / "templates"
 
-CHECK_TITLES = {
-    "durability": (
-        "Nothing acknowledged was lost",
-        "Every acknowledged write is present at the end, or a later write replaced it.",
-    ),
-    "linearizability": (
-        "Strongly consistent operations are linearizable",
-        "For each item there is an order of all strong operations, "
-        "consistent with real time, that explains every answer.",
-    ),
-    "consistency": (
-        "Clients got the promised consistency",
-        "The model that the target file gives for a node explains what its clients read.",
-    ),
-    "stream": (
-        "The stream has every change",
-        "Each consumer was given every acknowledged change exactly once, and those of an item in order.",
-    ),
-    "regions": (
-        "The regions converged",
-        "After the writes stopped, every region had the same items, and no write won against a later one.",
-    ),
-    "eventual_reads": (
-        "Eventual reads return only written values",
-        "An eventual read may be stale, but what it returns was written to that item before.",
-    ),
-    "transactions": (
-        "Transactions are strictly serializable",
-        "The lists that were read fit one order of all transactions that respects real time. Accounts keep their "
-        "total, and each has a balance that the transfers allow.",
-    ),
-    "replicas_agree": (
-        "Replicas are identical",
-        "At a barrier in each partition's log all replicas hold the same items, compared by digest.",
-    ),
-    "archive_agrees": (
-        "The archived log matches the replicas",
-        "A copy of each partition, built from its archived log alone, holds what its replicas hold at one barrier.",
-    ),
-    "corruption": (
-        "All corruption was detected",
-        "The database itself detected and repaired all corruption of live data on its disks.",
-    ),
-    "fair_share": (
-        "Every table gets its share",
-        "No request was throttled while its partition was within its part of what the table has provisioned.",
-    ),
-    "dependencies": (
-        "Services may fail, and caches may be cold",
-        "MemDS does one look-up for each request at all times, and warm routers serve while services are down.",
-    ),
-    "canaries": (
-        "Canary results are consistent",
-        "Their records are checked against the faults (a router without power cannot answer), against their own "
-        "schedule (no endpoint is left out) and against the load.",
-    ),
-    "alarms": (
-        "Alarms match the probes",
-        "Every window is counted again from the probes: each alarm fired and cleared when it had to, "
-        "and at no other time.",
-    ),
-    "recovered": (
-        "The system recovered",
-        "Every node runs and passes its health check, if it has one, and each role with a leader probe has a leader.",
-    ),
-    "leftovers": (
-        "Nothing was left on the host",
-        "Firewall rules, mounts, loop devices, namespaces, containers and processes are compared before and after.",
-    ),
-}
 
 VERDICT_WORDS = {
     "passed": "Passed",
@@ -142,7 +70,6 @@ def environment() -> Environment:
     environment.filters["span"] = span
     environment.globals["counted"] = counted
     environment.filters["wrappable"] = _wrappable
-    environment.filters["cause"] = elections.in_words
     return environment
 
 
@@ -164,16 +91,13 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             headline=(verdict.why or [""])[0],
             reasons=[why for why in verdict.why[1:] if not why.startswith(drawn)],
             tiles=_tiles(verdict, plan),
-            chains=chain.pictures(verdict, plan, evidence.said),
+            chains=chain.pictures(verdict, plan, evidence.system),
             review=review(evidence, verdict, each),
             drawing=Markup(drawing),
             columns=columns,
             host_sampled=bool(evidence.host),
-            deployments=stories(evidence.events, evidence.load, evidence.start_ns),
-            partition_chart=partition_chart.chart(evidence.events, evidence.said, axis),
-            elections=verdict.elections,
-            ranges={place.name: place.keys for place in partitions.places(evidence.events).values()},
-            elections_by_cause=elections.by_cause(verdict.elections or ()),
+            system_sections=evidence.system.sections(verdict, axis),
+            ranges=evidence.system.key_ranges(),
             ledger=ledger.rows(verdict.damage),
             ledger_figure=Markup(ledger.figure(verdict.damage, evidence.seconds)),
             checks=[_check(check) for check in verdict.checks if check.result != "skipped"],
@@ -184,7 +108,6 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             zone_label=lambda az: _zone_label(az, plan),
             availability=_availability(evidence, verdict),
             words=WORDS,
-            scrub=scrubbed(evidence.run),
             places=_places(plan, verdict.faults),
             fault_place={fault.name: wording.place_in(plan, fault.targets) for fault in verdict.faults},
             sections=[(it["title"], it["lines"]) for it in evidence.events if it["event"] == "section"],
@@ -195,7 +118,7 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             play_again=again.play_again(evidence.run, plan),
             judge_again=again.judge_again(evidence.run),
             problems=[str(p) for p in evidence.history.problems] + evidence.event_problems,
-            style=style("report.css", "chain.css", "partitions.css"),
+            style=style("report.css", "chain.css"),
             script=Markup((TEMPLATES / "report.js").read_text()),
         )
     )
@@ -386,9 +309,22 @@ def _recovery_tiles(verdict: Verdict, plan: Plan) -> Iterator[Tile]:
         yield Tile(label, text, "from injection") if after_s and after_s < math.inf else Tile(label, "–", text)
 
 
+def _title_and_meaning(name: str) -> tuple[str, str]:
+    if name in checks():
+        return checks()[name].title, checks()[name].meaning
+    if name == "recovered":  # it is made during the run, and so is in no registry
+        return (
+            "The system recovered",
+            "Every node runs and passes its health check, if it has one, "
+            "and each role with a leader probe has a leader.",
+        )
+    if "." in name:  # a plug-in
+        return name, ""
+    return name.replace("_", " ").capitalize(), ""
+
+
 def _check(check: CheckResult) -> dict[str, Any]:
-    plain = check.name if "." in check.name else check.name.replace("_", " ").capitalize()  # a plug-in has a dot
-    title, meaning = CHECK_TITLES.get(check.name, (plain, ""))
+    title, meaning = _title_and_meaning(check.name)
     if check.name == "durability" and check.result == "ok" and check.found:
         title, meaning = "Losses stayed within the promised window", ""
     return {"it": check, "title": title, "meaning": meaning, "findings": [_finding(f) for f in check.findings]}

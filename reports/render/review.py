@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from cluster.gameday.reports import partitions
 from reports.judge import Evidence
 from reports.metrics import SLOW_S, Second
 from reports.review.aftermath import aftermath
@@ -23,8 +22,9 @@ def review(evidence: Evidence, verdict: Verdict, seconds: Sequence[Second]) -> d
     if not faults or not evidence.load:
         return {"alarms": reviewed(verdict), "impact": None, "aftermath": None}
     since_s = min(fault.injected_s or 0.0 for fault in faults)
-    places = partitions.places(evidence.events)
-    felt = impact(evidence.load, places, evidence.start_ns, since_s, has_tables=not evidence.plan.foreign)
+    felt = impact(
+        evidence.load, evidence.system.partition_of, evidence.start_ns, since_s, has_tables=not evidence.plan.foreign
+    )
     return {
         "alarms": reviewed(verdict),
         "impact": felt,

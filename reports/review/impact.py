@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from cluster.gameday.reports.partitions import PartitionRange, keys_of, place_finder
 from reports.metrics import is_good, is_slow
 from reports.rundir import Operation
+from reports.rundir.history import keys_of
 
 
 @dataclass(slots=True)
@@ -48,7 +48,7 @@ class CustomerImpact(NamedTuple):
 
 def impact(
     load: Iterable[Operation],
-    places: Mapping[str, PartitionRange],
+    partition_of: Callable[[str, str, float], str | None],
     start_ns: int,
     since_s: float,
     *,
@@ -56,13 +56,12 @@ def impact(
 ) -> CustomerImpact:
     """Count failed and slow operations by zone, table, partition and key, from the first fault (``since_s``) on."""
     found = CustomerImpact(Felt(), defaultdict(Felt), defaultdict(Felt), defaultdict(Felt), defaultdict(Felt))
-    place_of = place_finder(places)
     for operation in load:
         if operation.answered_ns - start_ns < since_s * 1e9:
             continue
         table, keys = operation.table, keys_of(operation)
         due_s, failed, slow = (operation.intended_ns - start_ns) / 1e9, not is_good(operation), is_slow(operation)
-        partitions = {place.name for key in keys if (place := place_of(table, key, due_s)) is not None}
+        partitions = {name for key in keys if (name := partition_of(table, key, due_s)) is not None}
         for felt in (
             found.total,
             found.zones[operation.az],

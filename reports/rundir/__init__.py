@@ -28,7 +28,6 @@ from reports.rundir.nodes import read_node_events
 from reports.rundir.playing import is_played, played
 from reports.rundir.probes import Probe, ProbeLog, read_probes
 from reports.rundir.records import (
-    CHECKS,
     Leftovers,
     LoadPlan,
     NodeInfo,
@@ -60,7 +59,6 @@ from reports.rundir.verdict import (
 
 __all__ = [
     "ANY_ITEM",
-    "CHECKS",
     "CONDITION_FAILED",
     "NO_ITEM",
     "READS",

@@ -38,6 +38,7 @@ expected and dropped; any other damage is reported as a :class:`Problem`, never 
 
 from __future__ import annotations
 
+import json
 import os
 import struct
 import sys
@@ -71,6 +72,7 @@ REQUEST = "request"
 CONDITION_FAILED = "ConditionalCheckFailedException"
 CANCELLED = ("TransactionCanceledException", "TransactionConflictException")
 """Errors of a healthy database under contention: nothing was applied."""
+THROTTLES = ("ProvisionedThroughputExceededException", "ThrottlingException", "RequestLimitExceeded")
 NEVER_NS = sys.maxsize
 """The completion time of an operation that was never answered: it stays open to infinity."""
 
@@ -135,6 +137,16 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
     def observes(self) -> bool:
         """Whether :attr:`observed` tells the item's state at the moment the operation took effect."""
         return (self.outcome == "ok" or self.condition_failed) and self.observed != UNTOLD
+
+
+def keys_of(operation: Operation) -> set[str]:
+    """The keys of the items that an operation or transaction accesses."""
+    if operation.op not in TRANSACTIONS:
+        return {operation.key}
+    try:
+        return {str(step[1]) for step in json.loads(operation.value or "[]")}
+    except (ValueError, TypeError, LookupError):
+        return set()  # the check on transactions tells of it
 
 
 class Problem(msgspec.Struct, frozen=True):

@@ -6,37 +6,20 @@ from typing import Any
 
 import msgspec
 
-CHECKS = (
+DEFAULT_CHECKS = (
     "durability",
     "linearizability",
     "eventual_reads",
     "transactions",
-    "consistency",
     "replicas_agree",
     "archive_agrees",
     "indexes",
-    "stream",
-    "restores",
-    "regions",
     "corruption",
-    "dependencies",
-    "fair_share",
-    "deployments",
     "canaries",
     "alarms",
     "leftovers",
 )
-"""The checks every run requires unless its plan says otherwise, in the order of the report."""
-ON_REQUEST = (
-    "consistency",
-    "regions",
-    "deployments",
-    "stream",
-    "restores",
-    "dependencies",
-    "fair_share",
-)
-"""Those of them that a plan has only if its playbook asks for them."""
+"""The checks of a stored plan that names none."""
 
 
 class NodeInfo(msgspec.Struct, frozen=True, kw_only=True):
@@ -111,7 +94,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     load: LoadPlan = LoadPlan()
     faults: list[PlannedFault] = []
     expect: dict[str, Any] = {}
-    checks: list[str] = msgspec.field(default_factory=lambda: [name for name in CHECKS if name not in ON_REQUEST])
+    checks: list[str] = msgspec.field(default_factory=lambda: list(DEFAULT_CHECKS))
     shared: list[str] = []
     not_tested: list[str] = []
     plant: str | None = None

@@ -12,7 +12,6 @@ import msgspec
 from blackstart.claims import EXIT_CODES, Claim, State, Word
 from blackstart.excuses import Excused
 from reports.rundir.ledger import DamageEntry
-from reports.rundir.records import CHECKS
 
 Result = Literal["ok", "failed", "unknown", "skipped"]
 STATES: dict[Result, State] = {"ok": "held", "failed": "refuted", "unknown": "untested", "skipped": "untested"}
@@ -256,7 +255,12 @@ class Verdict(msgspec.Struct, kw_only=True, frozen=True):
         """The verdict without the database checks that an external system skipped. ``verdict.json`` keeps them."""
         if self.runtime != "targets":
             return self
-        checks = [check for check in self.checks if check.result != "skipped" or check.name not in CHECKS]
+        checks = [check for check in self.checks if check.result != "skipped" or _is_always_shown(check.name)]
         # Every playbook has data.lost by default, even if its load writes nothing.
         expect = [one for one in self.expect if one.result != "skipped" or one.name != "data.lost"]
         return msgspec.structs.replace(self, checks=checks, expect=expect)
+
+
+def _is_always_shown(check: str) -> bool:
+    """Whether a check is a plug-in, whose name has a dot, or one of those that only external systems have."""
+    return "." in check or check in ("recovered", "load")

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.run import ON_REQUEST, PARTS
-from chaos.cli import COMMANDS
+from chaos.commands import registry
 from docs import generate_reference
 from tests.helpers.places import DOCS, ROOT
 
@@ -62,7 +62,7 @@ def unknown_commands(text: str) -> Iterator[str]:
     """Subcommands of ``blackstart``, targets of make and parts of the benchmark that are not there."""
     targets = set(re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), flags=re.MULTILINE))
     code = "\n".join([*re.findall(r"^```\w*\n(.*?)^```$", text, flags=re.MULTILINE | re.DOTALL), *CODE.findall(text)])
-    for program, known in (("blackstart", COMMANDS), ("make", targets)):
+    for program, known in (("blackstart", registry.commands()), ("make", targets)):
         used = re.findall(rf"(?:^|[ /]){program} ([a-z][a-z-]*)", code, flags=re.MULTILINE)
         yield from (f"{program} {name}" for name in used if name not in known)
     for parts in re.findall(r"benchmarks\.run --only ([a-z_,-]+)", code):

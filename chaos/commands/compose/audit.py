@@ -40,6 +40,7 @@ from chaos.commands.terminal import console, results
 from chaos.engine.system import RunOptions
 from chaos.faults.fields import duration
 from chaos.playbook import find
+from chaos.systems.external.environment import TargetFileEnvironment
 from reports.audit import render
 from reports.audit.result import KINDS, Audit, Untested
 
@@ -146,7 +147,9 @@ def _play_one(subject: Subject, traffic: Traffic, playbook: str, targets: Path, 
     load = targets_on("copy", targets).load
     traffic = traffic_of(subject.project, load.urls, None, None)[0] if load else traffic
     with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as runner:
-        game, verdict = play(runner.prepare(playbook, targets), RunOptions(out=out), console(), None, no_human=False)
+        prepared = runner.prepare(playbook, targets)
+        environment = TargetFileEnvironment(prepared.topology_path)
+        game, verdict = play(environment, prepared, RunOptions(out=out), console(), None, no_human=False)
         runner.redact(game.run)
     finish(game, verdict, as_json=as_json)
 

@@ -48,7 +48,9 @@ def init(
     if flags := remote.flags_of(context, namespace, image):
         if any((files, urls, openapi, locustfile, profiles, skipped, allowed)):
             raise InputError(f"--{min(flags)} goes with none of the options for Compose")
-        targets, playbook = write_new(remote.runtime().first_files(flags), out)
+        from chaos.kubernetes.scaffold import first_files
+
+        targets, playbook = write_new(first_files(flags), out)
         print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
         return
     subject = Subject(files, profiles, skipped, allowed)

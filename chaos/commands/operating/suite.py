@@ -20,22 +20,18 @@ from blackstart._shared.documents.variables import settings
 from blackstart.errors import ExitCode, InputError
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.operating.accept import AcceptOption
-from chaos.commands.operating.environment import Environment, RunningOption, TargetsOption
+from chaos.commands.operating.environment import RunningOption, TargetsOption, environment_of
 from chaos.commands.options import ForceOption
-from chaos.commands.progress import working
 from chaos.commands.run import play
 from chaos.commands.show import show_plan, show_verdict
 from chaos.commands.terminal import console, results
 from chaos.engine.hours import Hours
 from chaos.engine.system import RunOptions
 from chaos.faults.fields import duration
-from chaos.machines.claims import RUN
 from chaos.nemesis.lockout import LockedOut
 from chaos.planning.prepare import Prepared
 from chaos.playbook import find
-from cluster.gameday.commands.cluster.up import wait_serving
-from cluster.gameday.planning.playable import ONE_PROCESS
-from cluster.runtime import choose, remove
+from chaos.systems.environment import Environment
 from reports.render.suite import SUMMARY, Played, exit_code, publish
 
 app = typer.Typer(add_completion=False)
@@ -67,8 +63,7 @@ def suite(
     as_json: Annotated[bool, typer.Option("--json", help="Print suite.json on stdout, a line each round.")] = False,
 ) -> None:
     """Run playbooks in sequence on one deployment, without prompting. All are validated first."""
-    environment = Environment(runtime, cluster, targets)
-    environment.check()
+    environment = environment_of(runtime, cluster, targets)
     try:
         every_s = duration(every) if every else 0.0
     except ValueError as error:
@@ -82,7 +77,7 @@ def suite(
         for prepared in plans:
             show_plan(prepared)
         return
-    environment.allow(force=force)
+    environment.confirm(force=force)
     everything: list[Played] = []
     due = 0.0
     with signals_interrupt():
@@ -142,23 +137,8 @@ class Suite:
         for prepared in plans:
             if self.hours is not None:
                 self.hours.next_slot(time.time(), length_s(prepared))
-            if self._deploys(prepared) and prepared.topology.regions:
-                raise InputError(
-                    f"{prepared.name} has several regions, and needs a cluster of its own", hint="Use run."
-                )
-            if self._deploys(prepared) and prepared.topology != plans[0].topology:
-                raise InputError(
-                    f"{plans[0].name} and {prepared.name} have different topologies, and a suite has one deployment",
-                    hint="Run them separately, or start a cluster for all and name it with --cluster.",
-                )
+        self.environment.check_suite(plans)
         return plans
-
-    def _deploys(self, prepared: Prepared) -> bool:
-        """Whether to deploy a shared cluster. In-process ones are cheap, so each playbook gets its own."""
-        environment = self.environment
-        if environment.cluster or environment.targets:
-            return False
-        return (environment.runtime or choose(None, prepared.topology).kind) not in ONE_PROCESS
 
     def round(self, first: Prepared, out: Path) -> tuple[Path, list[Played]]:
         """Run each playbook once. The report is updated after each, in case the round ends early."""
@@ -166,7 +146,7 @@ class Suite:
         directory = Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%dT%H%M%SZ-suite-", time.gmtime()), dir=out))
         directory.chmod(out.stat().st_mode)
         played = [Played(path.stem) for path in self.paths]
-        with self._deployed(first, directory.name) as environment:
+        with self.environment.shared(first, directory.name) as environment:
             for number, path in enumerate(self.paths):
                 console().print(f"\n[{number + 1} of {len(self.paths)}] {path}", markup=False)
                 played[number] = self._play(path, environment, directory)
@@ -186,10 +166,8 @@ class Suite:
                 prepared = environment.prepare(str(path), self.seed, self.values, shared=True)
             prepared = self._until_closing(prepared)
             show_plan(prepared, console())
-            options = RunOptions(
-                runtime=environment.runtime, out=directory, cluster=environment.cluster, accepted=self.accepted
-            )
-            game, verdict = play(prepared, options, console(), None, no_human=True)
+            options = RunOptions(out=directory, accepted=self.accepted)
+            game, verdict = play(environment, prepared, options, console(), None, no_human=True)
         except InputError as error:
             return Played(path.stem, "refused", str(error), ExitCode.INPUT, interrupted=isinstance(error, LockedOut))
         show_verdict(verdict, game.run.report, console())
@@ -208,19 +186,6 @@ class Suite:
         left_s, safety = self.hours.next_slot(time.time(), 0.0)[1] - time.time(), prepared.playbook.safety
         safety = safety.model_copy(update={"max_duration": min(safety.max_duration, round(left_s - AROUND_S / 2))})
         return replace(prepared, playbook=prepared.playbook.model_copy(update={"safety": safety}))
-
-    @contextmanager
-    def _deployed(self, first: Prepared, name: str) -> Iterator[Environment]:
-        if not self._deploys(first):
-            yield self.environment
-            return
-        with working(f"starting {first.topology.name}"):
-            cluster = choose(self.environment.runtime, first.topology).up(first.topology, labels={RUN: name})
-        try:
-            wait_serving(cluster)
-            yield Environment(cluster=cluster.id)
-        finally:
-            remove(cluster.id)
 
 
 def length_s(prepared: Prepared) -> float:

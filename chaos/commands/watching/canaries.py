@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, NamedTuple
@@ -25,6 +25,7 @@ from canaries.rules.budget import store_objectives
 from canaries.series import Series
 from canaries.watch.file import SecondSource, load
 from chaos.broken_pipe import hangup_interrupts
+from chaos.commands.deployer import deployer
 from chaos.commands.options import ClusterOption, ForceOption
 from chaos.commands.terminal import at_terminal, console
 from chaos.commands.watching.again import command_of, take_leave
@@ -37,8 +38,6 @@ from chaos.machines.claims import Use
 from chaos.monitoring.canary_run import KEEP_BYTES, CanaryRun, Companion, MonitorTarget
 from chaos.monitoring.endpoints import EndpointCanarySpec, endpoints_watched, is_paid, parse_endpoints
 from chaos.playbook.model import CanarySpec
-from cluster.gameday.commands.ownership import attach_to_change, use_of
-from cluster.gameday.monitoring.cluster_observer import cluster_target
 from loadgen.aws_credentials import KeyChain, NoCredentials
 from reports.phrases import named
 from reports.rundir import RunDir
@@ -133,14 +132,16 @@ def canaries(
         return
     receivers = receivers_of(notify, test=test, as_json=as_json)
     written = rules_of(rules, threshold)
-    target = None if wanted.endpoints else attach_to_change(cluster, force=force)
-    watched = cluster_target(target) if target else at_endpoints(wanted, keep_table, yes)
+    if wanted.endpoints:
+        watched = at_endpoints(wanted, keep_table, yes)
+    else:
+        watched = deployer("Give --endpoint or --watch.").monitor_target(cluster, force=force)
     spec = wanted.spec
     own, warnings = written.for_canaries([one.az for one in watched.endpoints], spec.window) if written else ((), [])
     listener = listening(metrics, listen)
-    canary_run = CanaryRun(watched, out, command_of(context, watched.id if target else None))
+    canary_run = CanaryRun(watched, out, command_of(context, None if wanted.endpoints else watched.id))
     store_objectives(canary_run.run.path, written.file.objectives if written else ())
-    with hangup_interrupts(), use_of(target, "canaries") as use, running(canary_run, wanted, use) as parts:
+    with hangup_interrupts(), registered(watched) as use, running(canary_run, wanted, use) as parts:
         fleet, companion, series, overview = parts
         take_leave(canary_run, receivers)
         tell_receivers(receivers, canary_run, (OF + 1) * spec.window)
@@ -154,6 +155,11 @@ def canaries(
     summary(canary_run.run.path, fleet, watch, overview, as_json)
     if problems:
         raise PlatformError("; ".join(problems))
+
+
+def registered(watched: MonitorTarget) -> AbstractContextManager[Use | None]:
+    """Register this process as a user of a cluster, for other commands to see."""
+    return nullcontext() if watched.state_dir is None else Use(watched.state_dir, "canaries")
 
 
 def wanted_by(watch_file: str | None, urls: Sequence[str], table: str | None, asked: dict[str, Any]) -> WatchRequest:

@@ -11,9 +11,9 @@ import typer
 
 from blackstart.errors import InputError
 from canaries.metrics.meter import Meter
+from chaos.commands.addresses import only_here
 from chaos.commands.terminal import console
 from chaos.commands.watching.dashboard import LOOPBACK, bound
-from cluster.gameday.commands.serving import only_here
 
 MetricsOption = Annotated[
     int | None,

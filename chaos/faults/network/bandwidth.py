@@ -2,22 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
-
 from pydantic import Field
 
 from blackstart.change import Effect
 from blackstart.fault import Harm
-from chaos.faults.kind import Simulated
-from chaos.faults.network.links import PROBE, UNWITNESSED, Between, worsen
+from chaos.faults.network.links import UNWITNESSED, Between
 from chaos.faults.network.netem import Netem
 from chaos.faults.network.queued import Queued
 from chaos.machines.agent.targetops.queue import BACKLOG_MAX_S
 from chaos.machines.linux import Victim
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 BURST_S = 0.2
 
@@ -61,8 +54,3 @@ class Bandwidth(Netem[BandwidthOptions], Queued[BandwidthOptions]):
         if heard["result"] == "silent":
             return Effect("not-confirmed", f"nothing gets through to {self.witness[0]}")
         return self.judge(heard["seconds"], f" through {self.mechanism}")
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        heal = worsen(sim, [(node, peer) for peer in (*peers, PROBE)], byte_s=1 / self.link()["bytes_per_s"])
-        sim.network.send(node, PROBE, bytes(self.burst))
-        return Simulated(self.judge(sim.network.delay(node, PROBE) or 0.0), heal)

@@ -5,12 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from blackstart.change import Effect
-from chaos.faults.kind import Simulated
-from chaos.faults.network.links import PROBE, Between
+from chaos.faults.network.links import Between
 from chaos.faults.network.rules import Filter
 from chaos.machines.linux import Victim
-from cluster.sim import connections
-from cluster.sim.simulation import Simulation
 
 
 class ConnectionReset(Filter[Between]):
@@ -26,8 +23,3 @@ class ConnectionReset(Filter[Between]):
 
     def verify(self, victim: Victim) -> Effect:
         return self.stopped(victim, "reset", talk=True)
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        heal = connections.reset(sim, node, [*peers, PROBE])
-        result = connections.reach(sim, node, PROBE)
-        return Simulated(Effect.of(result == "reset", f"a connection was {result}"), heal)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, ClassVar, Literal
+from typing import ClassVar, Literal
 
 from pydantic import Field, model_validator
 
@@ -12,12 +12,8 @@ from blackstart.change import Effect, Step
 from blackstart.errors import FaultRefused
 from blackstart.options import Strict
 from chaos.faults.fields import NAME_PATTERN
-from chaos.faults.kind import Simulated
 from chaos.faults.network.rules import Filter
 from chaos.machines.linux import CLOSED_PORT, Route, Victim
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 HOST_PATTERN = r"^[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*\.?$"
 
@@ -117,13 +113,6 @@ class DependencyCut(Filter[DependencyCutOptions]):
     def refusal(self, *, simulated: bool) -> str | None:
         plain = self.options == DependencyCutOptions(name=self.options.name or "any")
         return "it has no host names, ports or resets" if simulated and not plain else None
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        if not peers:
-            raise FaultRefused("it has no such peer")
-        heal = sim.network.cut([node], peers)
-        cut = sum(sim.network.delay(node, peer) is None for peer in peers)
-        return Simulated(Effect.of(cut == len(peers), f"no path to {cut} of {len(peers)} nodes"), heal)
 
 
 def _resolve(victim: Victim, host: str) -> list[str]:

@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
-
 from pydantic import Field
 
 from blackstart.change import Effect
 from blackstart.fault import Harm
 from chaos.faults.fields import Duration
-from chaos.faults.kind import Simulated
-from chaos.faults.network.links import PROBE, UNWITNESSED, Between, worsen
+from chaos.faults.network.links import UNWITNESSED, Between
 from chaos.faults.network.netem import Netem
 from chaos.faults.network.queued import Queued
 from chaos.machines.agent.targetops.queue import PACKETS_MAX
 from chaos.machines.linux import Victim
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 
 class LatencyOptions(Between):
@@ -55,8 +48,3 @@ class Latency(Netem[LatencyOptions], Queued[LatencyOptions]):
             return Effect("not-confirmed", f"{self.witness[0]} does not answer any more")
         told = f"a round trip to {self.witness[0]} takes {heard['seconds'] * 1000:.0f} ms through {self.mechanism}"
         return Effect.of(heard["seconds"] >= self.options.delay, told)
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        heal = worsen(sim, [(node, peer) for peer in (*peers, PROBE)], **self.link())
-        took_s = sim.network.delay(node, PROBE) or 0.0
-        return Simulated(Effect.of(took_s >= self.options.delay, f"a message takes {took_s * 1000:.0f} ms"), heal)

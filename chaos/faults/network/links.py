@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
+from typing import Any
 
 from pydantic import Field
 
@@ -14,11 +14,6 @@ from chaos.faults.fields import Selectors
 from chaos.faults.kind import Kind
 from chaos.machines.linux import CLOSED_PORT, Victim
 
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
-
-PROBE = "probe"
-"""A simulated peer that is sent probes and does not listen."""
 UNWITNESSED = Effect("not-confirmed", "none of its peers answered before the fault, so nothing could be compared")
 
 
@@ -50,19 +45,6 @@ class LinkFault(Kind[OptionsT]):
         """Try a connection from the target to the probe address :attr:`witness`; return the result."""
         assert self.witness is not None
         return victim.host.call("reach", network=victim.network, address=self.witness[0], port=self.witness[1], **how)
-
-
-def worsen(sim: Simulation, links: Sequence[tuple[str, str]], **by: float) -> Callable[[], None]:
-    """Degrade simulated links, as with more delay or loss, and return the undo function. Several faults add up."""
-
-    def add(sign: int) -> None:
-        for link in links:
-            was = sim.network.profile(*link)
-            changed = {name: round(getattr(was, name) + sign * more, 15) for name, more in by.items()}
-            sim.network.shape(*link, was._replace(**changed))
-
-    add(1)
-    return lambda: add(-1)
 
 
 def plausible(hits: int, packets: int, percent: float, what: str) -> Effect:

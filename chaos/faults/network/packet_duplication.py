@@ -3,21 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from pydantic import Field
 
 from blackstart.change import Effect
 from blackstart.fault import Harm
-from chaos.faults.kind import Simulated
-from chaos.faults.network.links import PROBE, UNWITNESSED, Between, plausible, sample_size, worsen
+from chaos.faults.network.links import UNWITNESSED, Between, plausible, sample_size
 from chaos.faults.network.netem import Netem
 from chaos.faults.network.rules import Filter, by_chance
 from chaos.machines.linux import Victim
 from chaos.machines.nft import nftables
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 COPY = 0x0800_0000
 """The bit of a packet's mark that only copies carry."""
@@ -63,11 +58,3 @@ class PacketDuplication(Netem[PacketDuplicationOptions], Filter[PacketDuplicatio
         address, times = (self.witness or victim.others[0])[0], sample_size(percent)
         copies, packets = victim.host.call("count_copies", network=victim.network, address=address, times=times)
         return plausible(copies, packets, percent, what)
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        percent, before = self.options.percent, sim.network.counters.duplicated
-        heal = worsen(sim, [(node, peer) for peer in (*peers, PROBE)], duplicate=percent / 100)
-        for _ in range(sample_size(percent)):
-            sim.network.send(node, PROBE, b"")
-        copies = sim.network.counters.duplicated - before
-        return Simulated(plausible(copies, sample_size(percent), percent, "sent twice"), heal)

@@ -3,20 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from pydantic import Field
 
 from blackstart.change import Effect
 from blackstart.fault import Harm
-from chaos.faults.kind import Simulated
-from chaos.faults.network.links import PROBE, Between, plausible, sample_size, worsen
+from chaos.faults.network.links import Between
 from chaos.faults.network.rules import Filter, by_chance
 from chaos.machines.linux import Victim
 from chaos.machines.nft import nftables
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 
 class PacketLossOptions(Between):
@@ -41,10 +36,3 @@ class PacketLoss(Filter[PacketLossOptions]):
 
     def verify(self, victim: Victim) -> Effect:
         return self.sampled(victim, self.options.percent, "lost")
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        percent, before = self.options.percent, sim.network.counters.lost
-        heal = worsen(sim, [*((peer, node) for peer in peers), (PROBE, f"{node}/{PROBE}")], loss=percent / 100)
-        for _ in range(sample_size(percent)):
-            sim.network.send(PROBE, f"{node}/{PROBE}", b"")
-        return Simulated(plausible(sim.network.counters.lost - before, sample_size(percent), percent, "lost"), heal)

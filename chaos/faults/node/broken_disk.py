@@ -3,18 +3,12 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from blackstart.change import ENDED, Effect, Step, step
-from blackstart.errors import FaultRefused
 from blackstart.fault import OptionsT
-from chaos.faults.kind import Kind, Simulated
+from chaos.faults.kind import Kind
 from chaos.machines.linux import Victim
-from cluster.world import DiskFailed
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 
 class BrokenDisk(Kind[OptionsT]):
@@ -53,15 +47,3 @@ class BrokenDisk(Kind[OptionsT]):
                 return ENDED
             error = self._error
         return Effect.of(error in self.errors, f"writing and syncing a file ends with {error or 'no error'}")
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        disk = sim.nodes[node].disk.memory
-        if getattr(disk, self.switch()):
-            raise FaultRefused("its disk fails already in that way", hint="End that fault first.")
-        setattr(disk, self.switch(), True)
-        try:
-            disk.log.prove()
-            effect = Effect("mismatch", "it wrote and synced a file")
-        except DiskFailed:
-            effect = Effect("confirmed", "a file could not be written and synced")
-        return Simulated(effect, lambda: setattr(disk, self.switch(), False))

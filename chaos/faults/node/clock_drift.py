@@ -3,19 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from pydantic import Field
 
 from blackstart.change import Effect, Step, step
 from blackstart.options import Strict
-from chaos.faults.kind import Simulated
 from chaos.faults.node.wrong_clock import UNTOLD, WrongClock
 from chaos.machines.linux import Victim
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 READINGS_MAX = 12
 TICK_S = 0.05
@@ -60,23 +55,3 @@ class ClockDrift(WrongClock[ClockDriftOptions]):
                 told = f"its clock gained {moved:+.3f} s in {time.monotonic() - begun:.1f} s"
                 return Effect.of(moved * self.gain > 0, told)
         return Effect("not-confirmed", "its clock keeps time, as far as can be measured")
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        clock, ticks, over = sim.nodes[node].clock, 0, False
-
-        def tick() -> None:
-            nonlocal ticks
-            if not over:
-                ticks += 1
-                clock.jump_wall(self.gain * TICK_S)
-                sim.loop.call_later(TICK_S, tick, context=sim.loop.harness)
-
-        def heal() -> None:
-            nonlocal over
-            over = True
-            clock.jump_wall(-self.gain * TICK_S * ticks)
-
-        before = clock.wall()
-        tick()
-        moved = clock.wall() - before
-        return Simulated(Effect.of(moved * self.gain > 0, f"its clock gains {moved / TICK_S:+.2f} s a second"), heal)

@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from pydantic import Field
 
 from blackstart.change import Effect
 from blackstart.options import Strict
 from chaos.faults.fields import Duration
-from chaos.faults.kind import Simulated
 from chaos.faults.node.wrong_clock import UNTOLD, WrongClock
 from chaos.machines.linux import Victim
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 
 class ClockSkewOptions(Strict):
@@ -48,10 +43,3 @@ class ClockSkew(WrongClock[ClockSkewOptions]):
     def verify(self, victim: Victim) -> Effect:
         bounds = self.offset(victim)
         return UNTOLD if bounds is None else self.judge(*bounds)
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        clock = sim.nodes[node].clock
-        before = clock.wall()
-        clock.jump_wall(self.step_s)
-        moved = clock.wall() - before
-        return Simulated(self.judge(moved, moved), lambda: clock.jump_wall(-self.step_s))

@@ -2,22 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
-
 from pydantic import Field
 
-from blackstart.change import ENDED, Effect
+from blackstart.change import Effect
 from blackstart.options import Strict
-from chaos.faults.kind import Simulated
 from chaos.faults.node.limited import Limited
-from chaos.faults.node.simulated_process import life_of
 from chaos.machines.linux import Victim
-
-if TYPE_CHECKING:
-    from cluster.sim.loop import SimHandle
-    from cluster.sim.simulation import Simulation
-
 
 PERIOD_US = 100_000
 PROBE_S = 0.6
@@ -50,34 +40,3 @@ class CpuPressure(Limited[CpuPressureOptions]):
         if got["share"] > self.options.left_percent / 100 * 1.2 + 0.03:
             return Effect("mismatch", told)
         return Effect("confirmed" if got["throttled"] else "not-confirmed", told)
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        """Throttle a simulated node: run it for its share of each period, and pause it for the rest. Simulated code
-        takes no time, so this gives the delays of throttling, but no limit on throughput."""
-        life, loop, left = life_of(sim, node), sim.loop, self.options.left_percent
-        percent_s = PERIOD_US / 1e6 / 100
-        timers: list[SimHandle] = []
-        punctual: list[bool] = []
-
-        def go_on() -> None:
-            if sim.nodes[node].state == "running":
-                loop.resume(life)
-
-        def period() -> None:
-            go_on()
-            timers[:] = [
-                loop.call_later(left * percent_s, life.pause, context=loop.harness),
-                loop.call_later(100 * percent_s, period, context=loop.harness),
-            ]
-
-        def heal() -> None:
-            for timer in timers:
-                timer.cancel()
-            go_on()
-
-        period()
-        for due in (sim.now + (percent + 0.5) * percent_s for percent in range(100)):
-            loop.call_at(due, lambda due: punctual.append(sim.now == due), due, context=life.context)
-        sim.run_for(100 * percent_s)
-        effect = Effect.of(sum(punctual) <= left, f"it ran for {sum(punctual)}% of a period")
-        return Simulated(ENDED if life.over else effect, heal)

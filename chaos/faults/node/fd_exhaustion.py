@@ -2,21 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any
 
 from pydantic import Field
 
 from blackstart.change import ENDED, Effect, Step, step
-from blackstart.errors import FaultRefused
 from blackstart.options import Strict
-from chaos.faults.kind import Kind, Simulated
-from chaos.faults.network.links import PROBE
-from chaos.faults.node.simulated_process import life_of
+from chaos.faults.kind import Kind
 from chaos.machines.linux import Victim
-from cluster.sim import connections
-from cluster.sim.simulation import Simulation
-from cluster.world import DiskFailed
 
 CLOSED_MEANWHILE_MAX = 16
 
@@ -56,25 +49,3 @@ class FdExhaustion(Kind[FdExhaustionOptions]):
 
     def refusal(self, *, simulated: bool) -> str | None:
         return "it does not count descriptors: leave out 'left'" if simulated and self.options.left else None
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        """Stop a simulated node from creating files and connections. Existing files can still be opened."""
-        life_of(sim, node)
-        disk = sim.nodes[node].disk.memory
-        if disk.no_descriptors:
-            raise FaultRefused("it has none left already", hint="End that fault first.")
-        disk.no_descriptors = True
-        reconnect = connections.refuse(sim, node, [*peers, PROBE])
-
-        def heal() -> None:
-            disk.no_descriptors = False
-            reconnect()
-            if sim.nodes[node].state == "exited":
-                sim.restart(node)
-
-        result = connections.reach(sim, node, PROBE)
-        try:
-            disk.prove()
-        except DiskFailed:
-            return Simulated(Effect.of(result == "refused", f"it can make no file; a connection was {result}"), heal)
-        return Simulated(Effect("mismatch", "it made a file"), heal)

@@ -2,17 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
-
 from blackstart.change import Effect, Step, step
-from blackstart.errors import FaultRefused
 from blackstart.fault import NoOptions
-from chaos.faults.kind import Kind, Simulated
+from chaos.faults.kind import Kind
 from chaos.machines.linux import Victim
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 
 class Pause(Kind[NoOptions]):
@@ -40,13 +33,3 @@ class Pause(Kind[NoOptions]):
         else:
             still = victim.host.call("is_frozen", cgroup=victim.cgroup)
         return Effect.of(still, "all its processes stand still" if still else "it runs")
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        def heal() -> None:
-            if sim.nodes[node].state == "paused":
-                sim.resume(node)
-
-        if sim.nodes[node].state != "running":
-            raise FaultRefused(f"it is {sim.nodes[node].state}")
-        sim.pause(node)
-        return Simulated(Effect.of(node not in sim.running(), f"it is {sim.nodes[node].state}"), heal)

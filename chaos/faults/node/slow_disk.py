@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
-
 from pydantic import Field
 
 from blackstart.change import Effect
@@ -12,12 +9,8 @@ from blackstart.errors import FaultRefused
 from blackstart.fault import Harm
 from blackstart.options import Strict
 from chaos.faults.fields import Duration
-from chaos.faults.kind import Simulated
 from chaos.faults.node.limited import Limited
 from chaos.machines.linux import Victim
-
-if TYPE_CHECKING:
-    from cluster.sim.simulation import Simulation
 
 PROBE_S = 0.8
 
@@ -59,13 +52,3 @@ class SlowDisk(Limited[SlowDiskOptions]):
         times = max(4, round(PROBE_S / self.options.lag))
         took_s = victim.host.call("apart", call="try_syncs", process=victim.process, path=victim.data, times=times)
         return Effect.of(took_s >= 0.6 * self.options.lag, f"a sync takes {took_s * 1000:.0f} ms")
-
-    def simulate(self, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-        disk, lag_s = sim.nodes[node].disk, self.options.lag
-
-        def heal() -> None:
-            disk.lag_s -= lag_s
-
-        disk.lag_s += lag_s
-        took_s = disk.sync_duration()
-        return Simulated(Effect.of(took_s >= lag_s, f"a sync takes {took_s * 1000:.0f} ms"), heal)

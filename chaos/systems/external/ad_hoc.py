@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
+from typing import Any
 
 from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
@@ -17,6 +18,7 @@ from chaos.nemesis.healing import Healed, heal_all
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.nemesis import Nemesis
 from chaos.playbook import Playbook
+from chaos.systems.environment import AdHocTarget, Undone
 from chaos.systems.external import file
 from chaos.systems.external.health import TargetHealth
 from chaos.systems.external.locks import occupied, records
@@ -51,3 +53,21 @@ def revert_ad_hoc(path: Path, *, force: bool) -> list[Healed]:
         healed += heal_all(machine, Journal(record.directory))
         reaper.forget_targets(machine)
     return healed
+
+
+class TargetFileFaults(AdHocTarget):
+    """Single faults on the nodes of a target file."""
+
+    option = "targets"
+
+    def __init__(self, path: Path, *, force: bool) -> None:
+        self.name = str(path)
+        self._path = path
+        self._force = force
+
+    def inject(self, playbook: Playbook, seed: int, as_written: dict[str, Any]) -> dict[str, Any]:
+        return inject_on_targets(self._path, playbook, seed).to_json()
+
+    def revert_all(self) -> list[Undone]:
+        healed = revert_ad_hoc(self._path, force=self._force)
+        return [Undone(entry.id, entry.kind, entry.name, error) for entry, _, error in healed]

@@ -44,7 +44,7 @@ from loadgen.custom.recorder import ORDERS_VARIABLE, TABLE, Orders
 from loadgen.custom.workload import LISTS, mix_of
 from loadgen.fleet import Credentials, Driver, on_this_host
 from loadgen.profiles import profile_named
-from reports.checkers import History
+from reports.checkers.evidence import History
 from reports.checkers.promises.losses import TRACEABLE, losses_of
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_s

@@ -19,6 +19,7 @@ from blackstart.machine import Machine
 from blackstart.nodes import GroupView, NodeRef, select
 from blackstart.plugins import choose, plug_ins
 from blackstart.system import System
+from chaos.actions import Planned
 from chaos.errors import FileProblems
 from chaos.faults.registry import faults
 from chaos.machines.record import TargetRecord
@@ -27,7 +28,6 @@ from chaos.nemesis.availability import clash
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget, assess, enforce
 from chaos.planning.plan import RunPlan, to_guard
-from chaos.planning.planned import Planned
 from chaos.planning.prepare import ExternalTarget, Prepared, alarms_of, check_alarms, planned
 from chaos.playbook import Playbook, load
 from chaos.playbook.model import parse_mode
@@ -36,7 +36,6 @@ from chaos.systems.external.discovery import discover
 from chaos.systems.external.health import groups_of
 from chaos.systems.external.load import check_load
 from chaos.systems.external.promises import promises_of
-from cluster.gameday.machines.database import Database
 
 FEWER = "Choose fewer targets, or say 'safety: {unsafe: true}' in the playbook."
 
@@ -97,7 +96,7 @@ def prepare_external(
 ) -> Prepared:
     """Load a playbook and plan its run against the external system that a target file describes."""
     variables = Variables(os.environ, settings(values))
-    playbook, playbook_path = load(name, variables, own_topology=False)
+    playbook, playbook_path = load(name, variables)
     resolved = find(path, variables)
     if not shared:
         variables.refuse_unused(name_of(playbook_path))
@@ -166,7 +165,7 @@ def refuse_impossible(
             raise InputError(f"'{action.name}' is refused: {why}")
     for action, total in to_guard(plan, playbook, plan.nodes):
         if action.kind != "human":
-            if action.kind not in faults() or Database in faults()[action.kind].requires:
+            if action.kind not in faults() or not faults()[action.kind].suits_external():
                 raise InputError(f"'{action.name}' is refused: {action.kind} is a request to Blackstart's own database")
             enforce(f"'{action.name}'", assess(total, groups, by_name), safety.budget, unsafe=safety.unsafe)
             targets = _possible_leaders(action, plan, playbook, groups) if action.late else action.targets

@@ -31,7 +31,8 @@ from chaos.systems.external.locks import occupied, refuse_taken
 from chaos.systems.external.plug_in import call
 from chaos.systems.external.promises import history_checks, promises_of
 from chaos.systems.external.resolve import ResolvedTargets, system_on
-from reports.rundir import CHECKS, CheckResult, Leftovers, read_events, read_history
+from reports.checkers.registry import checks
+from reports.rundir import CheckResult, Leftovers, read_events, read_history
 
 FIRST_ANSWERS_S = 3.0
 HEALTHY_S = 30.0
@@ -57,7 +58,7 @@ class ExternalSystem(InstrumentedSystem):
         shared = [IN_ZONES] if self.record.clients_in_zones else shared
         unmarked: Unmarked = "containers" if self.record.engine else "anywhere"
         promises = promises_of(self.targets, prepared.plan.nodes)
-        self.about = About(KIND, self.record.id, shared, frozenset(CHECKS) - seen, unmarked, promises)
+        self.about = About(KIND, self.record.id, shared, frozenset(checks()) - seen, unmarked, promises)
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
         self._plug_in: System | None = None

@@ -10,7 +10,7 @@ from chaos.engine.system import Faults, Injection, Load, Watch
 from cluster.gameday.actions.growth import Growing
 from cluster.gameday.actions.surge import KIND as SURGE
 from cluster.gameday.actions.surge import Surging
-from cluster.gameday.planning.growth import KIND as GROW
+from cluster.gameday.playbook.grow import KIND as GROW
 from loadgen.surges import Surge
 
 

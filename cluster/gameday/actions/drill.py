@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from chaos.playbook.model import TABLE
+from chaos.faults.fields import TABLE
 from cluster.gameday.checks.restores import WINDOW_MAX_S
 from cluster.gameday.checks.stream import OTHER_WRITERS
 from loadgen.streams.consumer import Call, Json

@@ -11,7 +11,7 @@ from blackstart.change import Effect
 from blackstart.errors import InputError
 from blackstart.fault import Spec
 from chaos.engine.system import Clock, Faults, Injection, RunRecords
-from chaos.playbook.model import TABLE
+from chaos.faults.fields import TABLE
 from cluster.gameday.actions.drill import LOOK_S, Clocks, Drill, NotRestored
 from loadgen.streams.consumer import Call
 from reports.rundir.restores import RestoredTables

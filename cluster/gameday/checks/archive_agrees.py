@@ -13,7 +13,7 @@ from typing import Any
 from blackstart.excuses import Excuse
 from cluster.gameday.checks.replicas_agree import missing_partitions, missing_replicas, planned_partitions
 from cluster.gameday.reports.keys import key_in_words
-from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding, RunDir, Scrub, ScrubGroup
 
@@ -124,3 +124,12 @@ def _finding(group: ScrubGroup, what: str) -> Finding:
         "partition": group.partition,
         "slot": group.slot,
     }
+
+
+CHECK = Check(
+    check_run,
+    title="The archived log matches the replicas",
+    meaning=(
+        "A copy of each partition, built from its archived log alone, holds what its replicas hold at one barrier."
+    ),
+)

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from blackstart.excuses import Excuse, Excused
-from reports.checkers.evidence import History, conclude, describe, faults_with_evidence, finding
+from reports.checkers.evidence import Check, History, conclude, describe, faults_with_evidence, finding
 from reports.metrics import fault_records, is_good, load_operations
 from reports.phrases import counted
 from reports.pressure import TIMED_OUT, HostPressure
@@ -197,3 +197,10 @@ def _static_stability(
             )
             findings.append(finding(what, bad[0], start_ns))
     return served, findings
+
+
+CHECK = Check(
+    check,
+    title="Services may fail, and caches may be cold",
+    meaning="MemDS does one look-up for each request at all times, and warm routers serve while services are down.",
+)

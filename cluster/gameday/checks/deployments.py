@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from blackstart.excuses import Excuse, Excused
 from cluster.core.paxos import causes
 from cluster.gameday.reports.deployments import Story, stories
-from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.metrics import fault_records, load_operations
 from reports.phrases import counted, shortened
 from reports.pressure import TIMED_OUT, HostPressure
@@ -143,3 +143,9 @@ def _deaf(story: Story, events: Sequence[Event]) -> Iterator[str]:
         fired = event.get("event") == "alarm" and event.get("state") == "fired"
         if fired and onward[0] < event["t"] < onward[-1] - HEEDED_S:
             yield f"went on although the alarm {event['name']} had fired at {event['t']:.1f} s"
+
+
+CHECK = Check(
+    check,
+    title="Deployments",
+)

@@ -10,12 +10,11 @@ from collections.abc import Mapping, Sequence
 from math import ceil
 
 from cluster.core.keys import encode_hash
-from cluster.gameday.reports.throttling import THROTTLES
-from reports.checkers.evidence import History, conclude, describe, finding
+from reports.checkers.evidence import Check, History, conclude, describe, finding
 from reports.metrics import is_good
 from reports.phrases import listed
 from reports.rundir import CheckResult, RunDir
-from reports.rundir.history import CHANGES
+from reports.rundir.history import CHANGES, THROTTLES
 
 NAME = "fair_share"
 DEPTH_S = 1.0
@@ -56,3 +55,10 @@ def check(history: History, provisioned: Mapping[str, Sequence[int]], item_bytes
         fine="no request within its partition's share was throttled",
         bad=lambda n: f"{n} requests were throttled within their partition's share",
     )
+
+
+CHECK = Check(
+    check_run,
+    title="Every table gets its share",
+    meaning="No request was throttled while its partition was within its part of what the table has provisioned.",
+)

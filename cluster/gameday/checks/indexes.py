@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from cluster.gameday.checks.replicas_agree import LOAD_TABLE
-from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding, IndexDump, IndexRows, RunDir, TableDump, read_events
 
@@ -138,3 +138,9 @@ def _finding(table: TableDump, index: IndexDump, key: Key, how: str, wanted: Ite
         "expected": wanted,
         "found": got,
     }
+
+
+CHECK = Check(
+    check_run,
+    title="Indexes",
+)

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from blackstart.excuses import Excuse
 from cluster.gameday.checks.stream import unrecorded
-from reports.checkers.evidence import History, conclude, describe, finding, item_text
+from reports.checkers.evidence import Check, History, conclude, describe, finding, item_text
 from reports.phrases import counted, listed
 from reports.rundir import CheckResult, Finding, Operation, RunDir
 from reports.rundir.regions import RegionItems
@@ -134,3 +134,10 @@ class _Item:
             elif done and self._beats(winner := writes[done - 1], sight.observed, sight.ended_ns):
                 what += f", although its router had acknowledged the later {describe(winner)}"
                 yield finding(what, sight, self._start_ns, [winner])
+
+
+CHECK = Check(
+    check_run,
+    title="The regions converged",
+    meaning="After the writes stopped, every region had the same items, and no write won against a later one.",
+)

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from blackstart.excuses import Excuse
 from cluster.gameday.reports.keys import key_in_words
-from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.phrases import counted, shortened
 from reports.rundir import (
     CheckResult,
@@ -184,3 +184,10 @@ def _finding(group: ScrubGroup, replica: ScrubReplica, what: str) -> Finding:
         "items": replica.items,
         "corrupt": replica.corrupt,
     }
+
+
+CHECK = Check(
+    check_run,
+    title="Replicas are identical",
+    meaning="At a barrier in each partition's log all replicas hold the same items, compared by digest.",
+)

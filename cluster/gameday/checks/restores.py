@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from reports.checkers.evidence import History, conclude, describe, faults_with_evidence, finding, item_text
+from reports.checkers.evidence import Check, History, conclude, describe, faults_with_evidence, finding, item_text
 from reports.checkers.transactions import steps_of
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding, Operation, RunDir
@@ -160,3 +160,9 @@ class _Judge:
 
 def _why_out(write: Operation) -> str:
     return "was refused" if write.outcome == "fail" else "was sent after the restore time"
+
+
+CHECK = Check(
+    check_run,
+    title="Restores",
+)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from reports.checkers.evidence import History, conclude, describe, finding, item_text
+from reports.checkers.evidence import Check, History, conclude, describe, finding, item_text
 from reports.phrases import counted, shortened
 from reports.rundir import CheckResult, Finding, Operation, RunDir
 from reports.rundir.history import CHANGES
@@ -145,3 +145,10 @@ def _timely(operations: Sequence[Operation], records: Sequence[Delivery]) -> Ite
             yield f"{describe(operation)} was delivered after {describe(latest)}, which was sent later", operation
         if latest is None or operation.invoked_ns > latest.invoked_ns:
             latest = operation
+
+
+CHECK = Check(
+    check_run,
+    title="The stream has every change",
+    meaning="Each consumer was given every acknowledged change exactly once, and those of an item in order.",
+)

@@ -6,9 +6,10 @@ from typing import Annotated
 
 import typer
 
+from chaos.commands.addresses import LOOPBACK
 from cluster.gameday.commands import serving
 from cluster.gameday.commands.cluster.up import AnybodyOption, DataOption
-from cluster.gameday.commands.serving import FIRST_PORT, LOOPBACK, PORT_MAX, ServeOptions
+from cluster.gameday.commands.serving import FIRST_PORT, PORT_MAX, ServeOptions
 
 app = typer.Typer(add_completion=False, rich_markup_mode=None)  # its boxes would cut a long flag off at 80 columns
 

@@ -13,7 +13,6 @@ import socket
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
-from ipaddress import ip_address
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -21,6 +20,8 @@ import msgspec
 
 from blackstart.errors import InputError
 from blackstart.seed_files import packed_option
+from chaos.commands.addresses import LOOPBACK, only_here
+from chaos.exits import exit_code_of
 from cluster.gameday.commands.cluster import reach
 from cluster.sim.collector import rare_collections
 
@@ -29,10 +30,8 @@ if TYPE_CHECKING:
     from cluster.runtime.embedded import EmbeddedCluster
     from cluster.topology import Topology
 
-LOOPBACK = "127.0.0.1"
 FIRST_PORT = 8000
 PORT_MAX = 65535
-SOME_ADDRESSES = f"{LOOPBACK} is for this machine alone; 0.0.0.0 lets other machines in."
 NAMED_KEYS = "Name keys with BLACKSTART_ACCESS_KEY and BLACKSTART_SECRET_KEY instead, or leave out --listen."
 
 Port = Annotated[int, msgspec.Meta(ge=0, le=PORT_MAX)]
@@ -51,6 +50,14 @@ class ServeOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     with_parent: bool = msgspec.field(default=False, name="--with-parent")
     as_json: bool = msgspec.field(default=False, name="--json")
     seeds: tuple[str, ...] = msgspec.field(default=(), name="--seed")
+
+
+def shortcut(arguments: Sequence[str]) -> int | None:
+    """Serve and return the exit code, or return None if the arguments need typer."""
+    options = plainly(arguments)
+    if options is None:
+        return None
+    return exit_code_of(lambda: serve(options))
 
 
 def plainly(arguments: Sequence[str]) -> ServeOptions | None:
@@ -121,14 +128,6 @@ def choose(topology: str | None, kept: Kept | None, anybody: bool) -> Topology:
     chosen = replace(chosen, any_credentials=True) if anybody else chosen
     refuse(lacking(chosen), topology or chosen.name)
     return chosen
-
-
-def only_here(address: str) -> bool:
-    """Whether an address is a loopback address. Raises :class:`InputError` if it is invalid."""
-    try:
-        return ip_address(address).is_loopback
-    except ValueError:
-        raise InputError(f"--listen {address}: not an IP address", hint=SOME_ADDRESSES) from None
 
 
 def given_keys() -> dict[str, str]:

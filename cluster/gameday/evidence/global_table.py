@@ -6,7 +6,7 @@ from collections.abc import Callable, Coroutine, Mapping
 from typing import Any
 
 from blackstart.errors import PlatformError
-from chaos.playbook.model import TABLE
+from chaos.faults.fields import TABLE
 from loadgen.regions.table import LIMIT_S, make_global, read_regions
 from loadgen.streams.consumer import Call
 from reports.rundir import RunDir

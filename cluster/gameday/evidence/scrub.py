@@ -17,11 +17,12 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import Any, Protocol
 
-from chaos.engine.view import SYSTEM, View
+from chaos.engine.view import View
 from cluster.core import archive
 from cluster.core.archive import ChainOwner
 from cluster.core.splits import lineage
 from cluster.gameday.evidence.embedded_archive import EmbeddedReader
+from cluster.gameday.view import SYSTEM
 from cluster.gameday.watch import NodeCalls, placement
 from cluster.node.archive.reader import read_manifests
 from cluster.node.archive.reference import Reference

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future, wait
 
-from chaos.playbook.model import TABLE
+from chaos.faults.fields import TABLE
 from cluster.runtime.base import Cluster
 from loadgen.streams.consumer import Call, Json
 from loadgen.streams.recording import Recording

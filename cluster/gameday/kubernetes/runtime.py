@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-import yaml
-
 from blackstart.errors import InputError
-from chaos.kubernetes import doctor, permissions, scaffold
+from chaos.kubernetes import permissions
 from chaos.kubernetes.api import Api, pinned
 from chaos.kubernetes.pods import ZONE
-from chaos.kubernetes.settings import from_flags
 from chaos.kubernetes.site import Site
 from chaos.machines.docker.images.builder import Progress
 from chaos.machines.errors import RuntimeFailed
@@ -65,18 +62,6 @@ class KubernetesRuntime(RemoteRuntime):
 
     def resources(self, cluster_id: str) -> list[str]:
         return Site(self._settings, cluster_id).created(*RESOURCES)
-
-    def requirements(self, flags: Mapping[str, str]) -> Iterable[tuple[str, str]]:
-        return doctor.requirements(flags)
-
-    def roles(self, flags: Mapping[str, str]) -> str:
-        objects = permissions.rbac(*doctor.subject(flags))
-        return str(yaml.safe_dump_all(objects, sort_keys=False, default_flow_style=None))
-
-    def first_files(self, flags: Mapping[str, str]) -> dict[str, str]:
-        if not flags.keys() >= {"context", "namespace"}:
-            raise InputError("for Kubernetes, give --context and --namespace")
-        return dict(scaffold.files(from_flags(flags["context"], flags["namespace"], flags.get("image"))))
 
     def up(self, topology: Topology, *, progress: Progress | None = None, **how: Any) -> PodCluster:
         remote = {"flags": self._flags, "zones": self._zones}

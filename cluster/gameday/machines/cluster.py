@@ -16,6 +16,8 @@ from chaos.machines.agent.host import Host
 from chaos.machines.agent.processes import Process
 from chaos.machines.bridge import Bridged
 from chaos.machines.linux import Linux, Victim
+from chaos.machines.registry import own_machines
+from cluster import runtime
 from cluster.gameday.machines.database import Call, Database
 from cluster.real.wall_clock import clock_file
 from cluster.runtime import control
@@ -34,6 +36,11 @@ class Deployed(Database, Linux):
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster.id, (), cluster.state_dir)
         self.cluster = cluster
+
+    @staticmethod
+    def attach(cluster_id: str) -> Deployed:
+        """The machine of a cluster that another process started, in any runtime."""
+        return machine_of(runtime.attach(cluster_id))
 
     @property
     def nodes(self) -> Mapping[str, MachineNode]:
@@ -118,3 +125,15 @@ class ClusterMachine(Deployed, Bridged):
             return {}
         targets = {node: self.address(node) for node in nodes[:PROBES_MAX]} | self._canaries(nodes)
         return dict(zip(targets, self.probe([Link(source, *target) for target in targets.items()]), strict=True))
+
+
+def machine_of(cluster: Cluster) -> Deployed:
+    """The machine that suits a cluster's runtime."""
+    if cluster.kind in own_machines():
+        name = cluster.kind
+    elif cluster.state.on_engines:
+        name = "engines"
+    else:
+        name = ClusterMachine.name
+    machine: Deployed = own_machines()[name](cluster)
+    return machine

@@ -13,10 +13,13 @@ from blackstart.capabilities import READ_BYTES_MAX, CutMode, Damage, Disk, Kill,
 from blackstart.change import Change, Effect, Lease, step
 from blackstart.machine import MachineNode
 from blackstart.nodes import CLIENT, NodeRef, Pair, zones_within
+from chaos.faults.kind import Kind, Simulated
+from chaos.faults.simulator import Simulator
 from cluster.gameday.machines.database import LOG, OBJECTS, PAGES, Call, Database
 from reports.phrases import counted
 
 if TYPE_CHECKING:
+    from cluster.gameday.machines.simulated_links import Injector
     from cluster.sim.simulation import Simulation
 
 STOP_S = 0.5
@@ -41,7 +44,18 @@ def endpoints(name: str) -> tuple[str, ...]:
     return (name,) if az == name else (name, canary_of(az))
 
 
-class SimulatedMachine(Database, Kill, Power, Network, Disk):
+def _injector_of(kind: type[Kind[Any]]) -> Injector | None:
+    """How to simulate a fault: by a plug-in's own method, or else as the built-in fault that it derives from."""
+    # These import the simulator, which a plan for real nodes does not need.
+    from cluster.gameday.machines import simulated_links, simulated_nodes
+
+    if kind.simulate is not Kind.simulate:
+        return kind.simulate
+    injectors = simulated_links.INJECTORS | simulated_nodes.INJECTORS
+    return next((injectors[base] for base in kind.__mro__ if base in injectors), None)
+
+
+class SimulatedMachine(Database, Simulator, Kill, Power, Network, Disk):
     """The machine that injects faults into simulated nodes. With ``canaries``, these are in its network too."""
 
     name = "simulator"
@@ -65,8 +79,16 @@ class SimulatedMachine(Database, Kill, Power, Network, Disk):
                 self._nodes[node.name] = MachineNode(name=node.name, role=node.role, az=node.az, rack=node.rack)
                 self._regions.setdefault(node.az, node.region)
 
+    @classmethod
+    def simulates(cls, kind: type[Kind[Any]]) -> bool:
+        return _injector_of(kind) is not None
+
+    def simulate(self, fault: Kind[Any], node: str, peers: Sequence[str]) -> Simulated:
+        inject = _injector_of(type(fault))
+        assert inject is not None, "the nemesis has refused the fault"
+        return inject(fault, self.sim, node, [name for peer in peers for name in endpoints(peer)])
+
     def reversible(self, apply: Callable[[], Undo], detail: str | None = None) -> Change:
-        """Wrap ``apply``, which injects a fault and returns its undo function, as a change undone in this process."""
         number = next(self._numbers)
 
         def applied() -> str | None:

@@ -14,6 +14,7 @@ from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
 from chaos.monitoring.canary_run import CanaryRun, MonitorTarget
 from cluster.gameday.monitoring.active_faults import ObservedFault, active_faults
+from cluster.gameday.releases.watchers import announce
 from cluster.gameday.watch import Watcher
 from cluster.runtime.base import Cluster
 from cluster.runtime.control import Control
@@ -31,6 +32,7 @@ class ClusterObserver:
     """Logs cluster events to a canary run, resuming from the previous observer's state."""
 
     def __init__(self, cluster: Cluster, canary_run: CanaryRun) -> None:
+        announce(cluster.state_dir, canary_run.run.path)
         self.cluster = cluster
         self._emit = canary_run.emit
         self._endpoints = canary_run.watched.endpoints
@@ -137,4 +139,5 @@ def cluster_target(cluster: Cluster) -> MonitorTarget:
             checks=[],
         ),
         companion=partial(ClusterObserver, cluster),
+        state_dir=cluster.state_dir,
     )

@@ -23,7 +23,7 @@ Node = dict[str, str]
 """A node's value for each selector key."""
 
 
-def misplaced(document: Document, beside: Path, variables: Variables | None) -> list[str]:
+def misplaced(beside: Path, variables: Variables | None, document: Document) -> list[str]:
     """Selector errors of a playbook in the directory ``beside``. Empty if its topology cannot be read, which is
     reported later."""
     raw = document.value if isinstance(document.value, dict) else {}

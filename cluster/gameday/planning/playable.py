@@ -6,8 +6,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from blackstart.errors import InputError
+from chaos.actions import Planned
 from chaos.faults.registry import faults
-from chaos.planning.planned import Planned
+from chaos.faults.simulator import refusal_by
 from chaos.playbook import Playbook
 from cluster.gameday.machines.cluster import ClusterMachine
 from cluster.gameday.machines.simulated import SimulatedMachine
@@ -28,7 +29,9 @@ def check_runtime(name: str | None) -> None:
 
 def lacking(kind: str, options: Mapping[str, Any]) -> str | None:
     """Why the simulator cannot inject a fault; None if it can."""
-    return faults()[kind](options).refusal(simulated=True) if kind in faults() else None
+    if kind not in faults():
+        return None
+    return refusal_by(SimulatedMachine, faults()[kind](options))
 
 
 def refuse_unprobeable(playbook: Playbook, runtime: str | None) -> None:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from chaos.planning.planned import Planned
+from chaos.actions import Planned
+from chaos.faults.fields import TABLE
 from chaos.playbook.actions import FaultAction
-from chaos.playbook.model import TABLE, Playbook
+from chaos.playbook.model import Playbook
 from cluster.core.api_faults import KINDS
 from loadgen.profiles import profile_named
 from loadgen.translate import API

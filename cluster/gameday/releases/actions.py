@@ -8,9 +8,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from chaos.planning.planned import Planned
+from chaos.actions import Planned
 from chaos.playbook import Playbook
-from chaos.playbook.actions import DeployAction
+from cluster.gameday.playbook.deploy import DeployAction
 from cluster.gameday.releases.deployer import LOOK_S, Deployer, Surroundings, plan
 from cluster.gameday.releases.fleet import DeployableFleet
 from cluster.gameday.releases.ledger import Ledger

@@ -20,8 +20,8 @@ from typing import IO, Any, Final
 
 from blackstart.errors import InputError
 from chaos.machines.docker.images import native
-from chaos.playbook.deploy import INSTALLED
 from cluster.core.formats import OLDEST
+from cluster.gameday.playbook.deploy import INSTALLED
 from cluster.gameday.releases import flaws
 from cluster.runtime.image import ROOT, is_node_code, node_files
 from cluster.runtime.releases import Release

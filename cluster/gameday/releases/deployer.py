@@ -7,8 +7,8 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Any, Final, NamedTuple
 
 from blackstart.errors import InputError
-from chaos.playbook.deploy import RolloutPace
 from cluster.core.formats import OLDEST
+from cluster.gameday.playbook.deploy import RolloutPace
 from cluster.gameday.releases import decide
 from cluster.gameday.releases.fleet import DeployableFleet
 from cluster.gameday.releases.health import Health

@@ -10,8 +10,8 @@ from typing import Any, Final
 
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, NodeRef
-from chaos.planning.targets import node_refs
 from cluster.core.formats import OLDEST
+from cluster.gameday.planning.prepare import node_refs
 from cluster.gameday.releases import build
 from cluster.gameday.releases.health import Health
 from cluster.runtime import releases

@@ -21,7 +21,7 @@ STOPPED: Final = "canaries-stopped"
 
 def announce(state_dir: Path, run: Path) -> None:
     """Symlink a canary run into the cluster's state directory, so that deployments can watch its alarms."""
-    with contextlib.suppress(OSError):  # already linked, or their target is not a cluster of this user
+    with contextlib.suppress(OSError):  # already linked, or the cluster is another user's
         (state_dir / FOLDER).mkdir(exist_ok=True)
         (state_dir / FOLDER / run.name).symlink_to(run.resolve())
 

@@ -4,21 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from cluster.core.paxos import causes
 from cluster.gameday.reports.elections import elections
 from reports.rundir import Election, Event, FaultRecord, Verdict
+from reports.system_report import Failover
 
 TOLD = ("suspects",)
-
-
-class Failover(NamedTuple):
-    """The seconds from a fault until a leader was suspected and until its successor was elected. A leader that
-    transferred leadership, or lost power with all other nodes, was never suspected."""
-
-    suspected_s: float | None
-    elected_s: float
 
 
 def failovers(fault: FaultRecord, verdict: Verdict, said: Sequence[Event]) -> dict[str, Failover]:

@@ -2,7 +2,7 @@
 
 import json
 
-from cluster.core.keys import decode_key, encode_hash
+from cluster.core.keys import decode_key
 
 
 def key_in_words(key: str) -> str:
@@ -12,8 +12,3 @@ def key_in_words(key: str) -> str:
     except ValueError:
         return key
     return ", ".join(value if kind == "N" else json.dumps(value, ensure_ascii=False) for kind, value in found)
-
-
-def key_slice(key: str, slices: int) -> int:
-    """Which of ``slices`` equal parts of the hash space holds the key. A new table's partitions are such parts."""
-    return encode_hash("S", key)[0] * slices >> 8

@@ -11,7 +11,6 @@ would have recovered without the other fault, the step is unknown.
 
 from __future__ import annotations
 
-import json
 import math
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -24,7 +23,7 @@ import msgspec
 from cluster.core.keys import encode_hash
 from reports.metrics import ANSWERS_ONLY, is_good, write_gaps
 from reports.rundir import Chain, Event, FaultRecord, Operation, Recovery, Step
-from reports.rundir.history import CHANGES, TRANSACTIONS
+from reports.rundir.history import CHANGES, keys_of
 
 STOPPED_S = 0.25
 """Writes that wait no longer than this have not stopped."""
@@ -352,16 +351,6 @@ def _stretches(said: Sequence[Event], what: str) -> list[RunSpan]:
                 found.append(RunSpan(begin, event["t"]))
             begin, behind = None, True
     return found if begin is None else [*found, RunSpan(begin, math.inf)]
-
-
-def keys_of(operation: Operation) -> set[str]:
-    """The keys of the items that an operation or transaction accesses."""
-    if operation.op not in TRANSACTIONS:
-        return {operation.key}
-    try:
-        return {str(step[1]) for step in json.loads(operation.value or "[]")}
-    except (ValueError, TypeError, LookupError):
-        return set()  # the check on transactions tells of it
 
 
 def _writes(

@@ -10,9 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from reports.rundir import Event, Expectation, Operation
-from reports.rundir.history import TRANSACTIONS
-
-THROTTLES = ("ProvisionedThroughputExceededException", "ThrottlingException", "RequestLimitExceeded")
+from reports.rundir.history import THROTTLES, TRANSACTIONS
 
 
 def grade(

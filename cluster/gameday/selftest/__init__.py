@@ -21,13 +21,12 @@ from blackstart.errors import PlatformError
 from chaos.faults.per_node import PerNode
 from chaos.faults.registry import faults as all_faults
 from chaos.machines.linux import for_each
-from chaos.machines.registry import machine_of
 from chaos.nemesis import reaper
 from chaos.nemesis.healing import heal_all, holders
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect, difference
 from chaos.nemesis.lockout import refuse_if_locked
-from cluster.gameday.machines.cluster import ClusterMachine
+from cluster.gameday.machines.cluster import ClusterMachine, machine_of
 from cluster.gameday.machines.database import Database
 from cluster.runtime.base import Cluster, RemoteRuntime, Runtime
 from cluster.topology import parse

@@ -129,7 +129,7 @@ class Service:
         """The fault injector, imported on first use: most test clusters never need it."""
         if self._faults is None:
             from blackstart.nodes import NodeRef
-            from chaos.planning.targets import in_regions
+            from cluster.gameday.planning.prepare import in_regions
             from cluster.gameday.serve.ad_hoc import FaultsByHand
 
             nodes = [NodeRef(n.name, n.role, n.az, n.rack, n.address) for n in self.record.nodes.values()]

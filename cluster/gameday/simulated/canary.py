@@ -12,7 +12,8 @@ from canaries.alarm_board import AlarmBoard, alarm_of
 from canaries.availability import OVERDUE, RECORD_S, overdue_after
 from canaries.plan import STEPS, Judged, Round, Rounds
 from chaos.engine.canary import open_board
-from chaos.playbook.model import TABLE, CanarySpec
+from chaos.faults.fields import TABLE
+from chaos.playbook.model import CanarySpec
 from cluster.gameday.machines.simulated import canary_of
 from cluster.gameday.simulated.clock import HostClock
 from cluster.sim.client import NoAnswer, NoConnection, SimClient

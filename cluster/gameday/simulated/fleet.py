@@ -7,9 +7,9 @@ from typing import Any, Final
 
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, NodeRef
-from chaos.playbook.deploy import INSTALLED
 from cluster.core.formats import NEWEST
 from cluster.gameday.machines.simulated import SimulatedMachine
+from cluster.gameday.playbook.deploy import INSTALLED
 from cluster.gameday.releases.flaws import FLAWS
 from cluster.gameday.releases.health import Health
 from cluster.node.process import Node

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable
 
-from chaos.playbook.model import TABLE
+from chaos.faults.fields import TABLE
 from cluster.gameday.evidence.stream import FINISH_S
 from cluster.gameday.simulated.clock import HostClock
 from cluster.gameday.simulated.traffic import ANSWER_S, SimTraffic

@@ -9,12 +9,12 @@ from typing import Final
 
 from blackstart.errors import PlatformError
 from blackstart.nodes import NodeRef
+from chaos.actions import with_added
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import About, EvidenceReader, Parts, RunOptions, Targets
 from chaos.faults.damage import read_range
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.prepare import Prepared
-from chaos.playbook.surges import surges_of
 from cluster.gameday.actions.drill import Clocks
 from cluster.gameday.actions.restores import ApiAccess
 from cluster.gameday.evidence.global_table import GlobalTable
@@ -28,8 +28,8 @@ from cluster.gameday.evidence.scrub import (
     through_splits,
 )
 from cluster.gameday.machines.simulated import SimFiles, SimulatedMachine
-from cluster.gameday.planning.growth import with_added
 from cluster.gameday.plants import load_plant
+from cluster.gameday.playbook.surge import surges_of
 from cluster.gameday.simulated.canary import SimCanaries
 from cluster.gameday.simulated.clock import HostClock, VirtualTime
 from cluster.gameday.simulated.fleet import SimulatedFleet
@@ -37,7 +37,7 @@ from cluster.gameday.simulated.scrub import SCRUB_S, SimCalls, SimReader
 from cluster.gameday.simulated.stream_reading import SimStreamReading, calls_by
 from cluster.gameday.simulated.traffic import SimTraffic
 from cluster.gameday.simulated.watch import SimulatedWatch
-from cluster.gameday.system import DynamoSystem
+from cluster.gameday.system import OWN_FAULTS, DynamoSystem
 from cluster.gameday.watch import WATCHED, placement
 from cluster.node.config import LeaseTiming, Limits, NodeConfig, Peer, ScrubConfig, SlownessConfig
 from cluster.node.process import Node
@@ -79,7 +79,12 @@ class SimulatedSystem(DynamoSystem):
         self.watch = Invariants(self.sim)
         self.watch.raising = False
         self.about = About(
-            self.kind, f"bs{prepared.seed & 0xFFFFFF:06x}", self.shared, self.inapplicable_checks() | {"leftovers"}
+            self.kind,
+            f"bs{prepared.seed & 0xFFFFFF:06x}",
+            self.shared,
+            self.inapplicable_checks() | {"leftovers"},
+            own_faults=OWN_FAULTS,
+            in_process=True,
         )
         self.clock = self.scheduler = VirtualTime(self.sim, stop)
         self.planted = (

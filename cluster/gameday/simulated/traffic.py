@@ -16,7 +16,8 @@ import msgspec
 
 from canaries.plan import STEPS
 from chaos.engine.load_window import within
-from chaos.playbook.model import TABLE, LoadSpec
+from chaos.faults.fields import TABLE
+from chaos.playbook.model import LoadSpec
 from cluster.api import OPERATIONS
 from cluster.gameday.checks.indexes import ADDED_NOTE
 from cluster.gameday.simulated.clock import HostClock

@@ -8,8 +8,8 @@ from typing import Any
 
 from blackstart.nodes import NodeRef
 from chaos.engine.corruption import CorruptionLedger
-from chaos.engine.view import EMPTY, View
 from cluster.gameday.simulated.clock import START_BOOT_S
+from cluster.gameday.view import EMPTY, ClusterView
 from cluster.gameday.watch import CALL_TIMEOUT_S, POLL_S, SILENT_WAIT_S, Memory, tell
 from cluster.node.rpc import RpcError
 from cluster.sim.simulation import ConditionNotMet, Simulation
@@ -23,7 +23,7 @@ class SimulatedWatch:
     ) -> None:
         self.roles = roles
         self._added: list[str] = []
-        self.view: View = EMPTY
+        self.view: ClusterView = EMPTY
         self._sim = sim
         self._emit = emit
         self._ledger = ledger
@@ -42,7 +42,9 @@ class SimulatedWatch:
         self._added.append(node.name)
         self._emit("node-added", node=node.name, role=node.role, az=node.az, rack=node.rack)
 
-    def wait_for(self, what: Callable[[View], bool], limit_s: float, stop: Callable[[], bool] = lambda: False) -> bool:
+    def wait_for(
+        self, what: Callable[[ClusterView], bool], limit_s: float, stop: Callable[[], bool] = lambda: False
+    ) -> bool:
         """Run the simulation until a fresh cluster view satisfies ``what``; return False on timeout."""
         asked = self._polls
         try:

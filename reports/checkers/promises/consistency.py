@@ -11,7 +11,7 @@ from collections.abc import Hashable
 from msgspec.structs import replace
 
 from blackstart.excuses import Excuse
-from reports.checkers.evidence import History, conclude, seconds
+from reports.checkers.evidence import Check, History, conclude, seconds
 from reports.checkers.promises.allowed import AllowedLosses, Pairs
 from reports.checkers.promises.staleness import ages_s
 from reports.checkers.promises.strikes import strikes_of
@@ -172,3 +172,10 @@ def _in_words(model: ModelResult) -> str:
     if model.stale_reads and model.staleness_s:
         facts.insert(0, f"{counted(model.stale_reads, 'stale read')}, up to {latency(1000 * model.staleness_s)} old")
     return f"through {shortened(model.nodes)}, {model.promised} {outcome}; {'; '.join(facts)}"
+
+
+CHECK = Check(
+    check_run,
+    title="Clients got the promised consistency",
+    meaning="The model that the target file gives for a node explains what its clients read.",
+)

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from blackstart.excuses import Excuse, Excused
 from reports.checkers import durability
 from reports.checkers.durability import Losses
-from reports.checkers.evidence import History
+from reports.checkers.evidence import Check, History
 from reports.checkers.promises.allowed import trace_writes, within_window
 from reports.checkers.promises.losses import losses_of
 from reports.checkers.promises.strikes import Strike, Write, strikes_of
@@ -104,3 +104,10 @@ def _as_unanswered(history: History, numbers: Container[int]) -> History:
 def _cost(lost_s: float, window_s: float) -> str:
     limit = f"; the limit is {window_s:g} s" if window_s else ""
     return f"a fault cost {lost_s:g} s of writes{limit}"
+
+
+CHECK = Check(
+    check_run,
+    title="Nothing acknowledged was lost",
+    meaning="Every acknowledged write is present at the end, or a later write replaced it.",
+)

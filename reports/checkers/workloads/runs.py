@@ -6,7 +6,8 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from reports.checkers import History, linearizability, transactions
+from reports.checkers import linearizability, transactions
+from reports.checkers.evidence import History
 from reports.checkers.workloads import register, sessions
 from reports.checkers.workloads.model import LINEARIZABLE, Model
 from reports.checkers.workloads.verdict import recognise_and_judge

@@ -5,9 +5,10 @@ from functools import partial
 from pathlib import Path
 from unittest import mock
 
-from reports.checkers import CHECKERS, History, run_checks
+from reports.checkers.evidence import Check, History
+from reports.checkers.registry import checks, run_checks
 from reports.judge import gather
-from reports.rundir import CHECKS, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
+from reports.rundir import LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
 from reports.rundir.records import Promises
 from tests.helpers.places import DOCS
 from tests.helpers.report_synth import operation, write_history
@@ -16,7 +17,7 @@ PLUG_INS = {"acme.prompt": runpy.run_path(str(DOCS / "example-plug-in/acme/check
 
 
 def registered() -> set[str]:
-    return {*CHECKERS, *CHECKS, *PLUG_INS}
+    return {*checks(), *PLUG_INS}
 
 
 def requiring_everything(name: str, tmp_path: Path) -> RunDir:
@@ -27,7 +28,7 @@ def requiring_everything(name: str, tmp_path: Path) -> RunDir:
         nodes=[NodeInfo(name=role, role=role, az="a") for role in ("storage", "router", "archive", "memds")],
         faults=[PlannedFault(name=kind, kind=kind, targets=[], at_s=0) for kind in ("bit-rot", "deploy", "restore")],
         load=LoadPlan(profile="indexed"),
-        checks=list(CHECKS),
+        checks=list(checks()),
         promises=Promises(consistency={"": "linearizable"}) if name == "consistency" else None,
         extra={"provisioned": {"t": [10, 10, 1]}, "canaries": True},
     )
@@ -36,7 +37,7 @@ def requiring_everything(name: str, tmp_path: Path) -> RunDir:
 
 
 def result_of(name: str, run: RunDir, history: History | None = None) -> str:
-    with mock.patch("reports.checkers.installed", PLUG_INS.copy):
+    with mock.patch("reports.checkers.registry.installed", PLUG_INS.copy):
         found = run_checks(run, gather(run).history if history is None else history, [name])[0]
     assert found.name == name
     assert found.why
@@ -66,11 +67,11 @@ def unanswered(name: str, tmp_path: Path) -> str:
 
 
 def crash(name: str, tmp_path: Path) -> str:
-    with mock.patch.dict(CHECKERS, {name: mock.Mock(side_effect=MemoryError)}):
+    with mock.patch("reports.checkers.registry.checks", {name: Check(mock.Mock(side_effect=MemoryError), "")}.copy):
         return empty(name, tmp_path)
 
 
 CASES = {
     name: {situation.__name__: partial(situation, name) for situation in (empty, truncated, unanswered, crash)}
-    for name in (*CHECKERS, *PLUG_INS)
+    for name in (*checks(), *PLUG_INS)
 }

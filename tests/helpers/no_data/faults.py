@@ -19,6 +19,7 @@ from blackstart.errors import FaultRefused
 from blackstart.fault import Spec
 from blackstart.machine import MachineNode
 from blackstart.nodes import NOTHING
+from chaos.actions import Planned
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.method import ActiveFault, Method, NoTargets
 from chaos.engine.stop import StopRequest
@@ -32,7 +33,6 @@ from chaos.machines.agent.processes import Process
 from chaos.machines.linux import Victim
 from chaos.machines.registry import machine_types
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
-from chaos.planning.planned import Planned
 from cluster.sim.simulation import Simulation
 from tests.helpers.platform.machines import simulate
 

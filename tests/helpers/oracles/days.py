@@ -10,7 +10,7 @@ from collections import defaultdict
 from dataclasses import dataclass, replace
 from random import Random
 
-from reports.checkers import History
+from reports.checkers.evidence import History
 from reports.checkers.workloads.strength import STRICT
 from reports.rundir import Plan, RunDir
 from reports.rundir.history import CONDITION_FAILED, NEVER_NS, UNTOLD, HistoryWriter, Operation

@@ -17,11 +17,12 @@ from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import About, InstrumentedSystem, Parts, RunOptions, Targets
 from chaos.engine.view import EMPTY, View
-from chaos.planning.prepare import prepare
 from cluster.gameday.machines.simulated import SimulatedMachine
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.simulated.clock import HostClock, VirtualTime
 from cluster.sim.simulation import Simulation
-from reports.rundir import CHECKS, HistoryWriter, RunDir
+from reports.checkers.registry import checks
+from reports.rundir import HistoryWriter, RunDir
 
 PLAYBOOK = """
 version: 1
@@ -129,7 +130,7 @@ class Switch:
 class SmallestSystem(InstrumentedSystem):
     def __init__(self, nodes: Sequence[NodeRef], stop: StopRequest) -> None:
         self.sim = Simulation(1)
-        self.about = About("dictionary", "none", (), frozenset(CHECKS) - {"durability", "linearizability"})
+        self.about = About("dictionary", "none", (), frozenset(checks()) - {"durability", "linearizability"})
         self.clock = self.scheduler = VirtualTime(self.sim, stop)
         self.planned_nodes = nodes
         self.machine = SimulatedMachine(self.sim, (), {})

@@ -2,7 +2,6 @@
 
 from unittest.mock import MagicMock
 
-from chaos.commands.run import game_on
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions, unhealthy
 
@@ -19,8 +18,8 @@ report: {before: 1s, after: 1s}
 def play(environment, tmp_path, node, listener=lambda game, event: None):
     (tmp_path / "crash.yaml").write_text(PLAYBOOK)
     prepared = environment.prepare(str(tmp_path / "crash.yaml"), 1, [f"NODE={node}"])
-    options = RunOptions(environment.runtime, tmp_path / "runs")
-    game = game_on(prepared, options, StopRequest(), MagicMock(), lambda event: listener(game, event))
+    options = RunOptions(out=tmp_path / "runs")
+    game = environment.game_day(prepared, options, StopRequest(), lambda event: listener(game, event), MagicMock())
     return game, game.play()
 
 

@@ -16,8 +16,8 @@ from chaos.faults.network import cuts
 from chaos.machines.agent import hostops
 from chaos.nemesis import reaper
 from chaos.nemesis.nemesis import Nemesis
-from chaos.planning.targets import node_refs
 from cluster.gameday.machines.cluster import ClusterMachine
+from cluster.gameday.planning.prepare import node_refs
 from cluster.runtime import attach
 
 

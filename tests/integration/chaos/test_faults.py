@@ -21,8 +21,8 @@ from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, collect, difference
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
-from chaos.planning.targets import node_refs
 from cluster.gameday.machines.cluster import ClusterMachine
+from cluster.gameday.planning.prepare import node_refs
 from cluster.runtime import Cluster
 from cluster.store.files import RealLogDirectory
 from cluster.store.wal import Wal

@@ -5,7 +5,8 @@ import threading
 
 import pytest
 
-from chaos.commands.operating.environment import Environment
+from chaos.systems.external.environment import TargetFileEnvironment
+from cluster.gameday.environment import ClusterEnvironment
 from tests.helpers.places import DOCS
 from tests.helpers.platform.systems import keeps_the_contract, play
 
@@ -33,7 +34,7 @@ def example(tmp_path, monkeypatch):
         ("chaos.machines.registry", "acme.machine:Processes"),
         ("chaos.systems.external.resolve", "acme.system:StoreSystem"),
         ("chaos.planning.prepare", "acme.checker:Prompt"),
-        ("reports.checkers", "acme.checker:Prompt"),
+        ("reports.checkers.registry", "acme.checker:Prompt"),
     ):
         found = pkgutil.resolve_name(name)
         monkeypatch.setattr(f"{module}.installed", {found.name: found}.copy)
@@ -41,7 +42,7 @@ def example(tmp_path, monkeypatch):
     (tmp_path / "targets.yaml").write_text(
         text.replace("client: acme.store", f"client: '{EXAMPLE}/acme/client.py:Store'")
     )
-    return Environment(targets=tmp_path / "targets.yaml")
+    return TargetFileEnvironment(tmp_path / "targets.yaml")
 
 
 def running(game):
@@ -51,7 +52,7 @@ def running(game):
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("runtime", ["simulated", pytest.param("embedded", marks=pytest.mark.slow), *REAL])
 def test_our_database_keeps_the_contract(tmp_path, runtime):
-    keeps_the_contract(Environment(runtime), tmp_path, "storage-b1")
+    keeps_the_contract(ClusterEnvironment(runtime), tmp_path, "storage-b1")
 
 
 def test_a_plug_in_keeps_the_contract_and_adds_its_checker_and_its_section(tmp_path, example, monkeypatch):

@@ -8,8 +8,8 @@ import pytest
 
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
-from chaos.planning.prepare import prepare
 from cluster.core.capacity.peaks import Peak
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.plants import DIRECTORY
 from cluster.gameday.simulated.day import SimulatedDay
 from cluster.node.control.capacity.balancer import Balancer

@@ -11,9 +11,9 @@ import pytest
 
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
-from chaos.planning.prepare import prepare
 from cluster.api import failures
 from cluster.core.api_faults import ActiveApiFault
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.simulated.day import SimulatedDay
 from cluster.node.router.bad_answers import AcceptedRequest, BadAnswers
 from loadgen import retries

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
-from chaos.planning.prepare import prepare
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.simulated.day import SimulatedDay
 
 PLAYBOOK = """

@@ -4,8 +4,8 @@ import pytest
 
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
-from chaos.planning.prepare import prepare
 from cluster.core.partition.retention import SnapshotHolds
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.simulated.day import SimulatedDay
 
 

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from blackstart.errors import InputError
 from chaos import cli
-from chaos.commands import explore as command
 from cluster.core import probes
+from cluster.gameday.commands import explore as command
 from cluster.gameday.explore import workers
 from cluster.gameday.explore.faults import ExploredFaults
 from cluster.gameday.explore.feedback import Corpus

@@ -14,8 +14,7 @@ from cluster.gameday.simulated.scrub import SCRUB_S, SimCalls, SimReader
 from cluster.gameday.watch import placement
 from cluster.sim.deploy import peers
 from cluster.store.scratch import ScratchRows
-from reports.checkers import CheckResult
-from reports.rundir import Scrub
+from reports.rundir import CheckResult, Scrub
 from tests.helpers.database import SimDatabase
 from tests.helpers.programs import slow_except
 

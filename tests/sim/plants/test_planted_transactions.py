@@ -9,7 +9,7 @@ import pytest
 
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
-from chaos.planning.prepare import prepare
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.plants import Plant, catalogue
 from cluster.gameday.simulated.day import SimulatedDay
 from reports.checkers import transactions

@@ -12,9 +12,9 @@ from canaries.dashboard.state import PageState
 from canaries.dashboard.view import releases
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
-from chaos.planning.prepare import prepare
 from chaos.playbook.load import PLAYBOOKS
 from cluster.core.formats import NEWEST
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.plants import DIRECTORY
 from cluster.gameday.reports.deployments import Story, stories
 from cluster.gameday.simulated.day import SimulatedDay

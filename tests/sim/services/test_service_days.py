@@ -8,8 +8,8 @@ import pytest
 
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
-from chaos.planning.prepare import prepare
 from cluster.gameday.checks.dependencies import NAME
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.plants import DIRECTORY, Plant, catalogue
 from cluster.gameday.simulated.day import SimulatedDay
 from reports.rundir import Verdict

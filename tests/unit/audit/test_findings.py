@@ -101,7 +101,7 @@ def test_the_files_of_init_are_valid_and_have_no_password(tmp_path):
         if name.endswith("targets.yaml"):
             assert file.load(path, Variables()).compose == "shop"
         else:
-            assert playbook.load(str(path), Variables(), own_topology=False)[0].method
+            assert playbook.load(str(path), Variables())[0].method
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from cluster.gameday.checks import restores
-from reports.checkers import History
+from reports.checkers.evidence import History
 from reports.rundir.history import NEVER_NS, Operation
 from reports.rundir.restores import RestoredTable, RestoredTables
 

@@ -10,16 +10,16 @@ from types import SimpleNamespace
 import pytest
 
 from blackstart.errors import InputError
-from chaos.planning.prepare import prepare
 from cluster.core.keys import encode_hash, partition_bounds
 from cluster.gameday.actions.surge import Surging
 from cluster.gameday.checks import fair_share
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.reports import throttling
 from loadgen.arrivals import arrival_times
 from loadgen.plan import OperationStream
 from loadgen.profiles import profile_named
 from loadgen.surges import Mix, Surge, shape_of
-from reports.checkers import History
+from reports.checkers.evidence import History
 from tests.helpers.report_synth import operation
 
 SALE = Surge("sale", "other", "puts", "zipfian", 200, 5, 15, 4, (0.25, 0.5))

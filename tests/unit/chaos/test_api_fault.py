@@ -12,9 +12,9 @@ from blackstart.fault import Spec
 from blackstart.nodes import NOTHING, NodeRef
 from chaos.nemesis.one_fault import one_action_playbook
 from chaos.planning.plan import disturbance, make_plan
-from chaos.planning.prepare import prepare
 from cluster.core.api_faults import ITEMS, KINDS, ON_REQUEST
 from cluster.gameday.faults.api_fault import BadRouters, Operation, What, fault_in, judge
+from cluster.gameday.planning.prepare import prepare
 from tests.helpers.places import DOCS
 
 NODES = [NodeRef(f"{role}-{az}", role, az, f"{az}1", "") for az in "abc" for role in ("router", "storage")]

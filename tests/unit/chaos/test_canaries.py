@@ -16,10 +16,10 @@ from chaos.commands.live import ScreenState
 from chaos.commands.watching.availability import line, picture
 from chaos.engine.canary import RealCanaries
 from chaos.errors import FileProblems
-from chaos.planning.prepare import prepare
 from chaos.playbook import parse
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.model import AlarmPromise, CanarySpec
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.watch import Watcher
 from reports.rundir import Probe
 from reports.rundir.clock import boot_s

@@ -26,10 +26,10 @@ from chaos.engine.stop import Stopped, StopRequest, signals
 from chaos.engine.system import Parts, Targets
 from chaos.engine.view import EMPTY, View
 from chaos.nemesis.leftovers import OwnerMarks, collect, difference, set_apart
-from chaos.planning.prepare import prepare
 from chaos.playbook import parse
 from chaos.playbook.probes import holds
 from cluster.gameday.evidence.scrub import scrub
+from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.plants import catalogue, find_plant
 from cluster.gameday.watch import CREATION_ROUNDS, ROUNDS, Memory, Watcher, tell
 from tests.helpers.in_process.monitoring import second
@@ -463,10 +463,10 @@ def test_a_scrub_that_is_stopped_begins_no_further_groups() -> None:
 def test_the_shipped_catalogue_is_true() -> None:
     from chaos.playbook import load
     from cluster.gameday.plants import DIRECTORY
-    from reports.checkers import CHECKERS
+    from reports.checkers.registry import checks
 
     for plant in catalogue():
-        assert plant.caught_by in CHECKERS
+        assert plant.caught_by in checks()
         load(plant.playbook)
         source = next(DIRECTORY.rglob(f"{plant.name.replace('-', '_')}.py")).read_text()
         assert "def install(" in source

@@ -8,8 +8,8 @@ from pathlib import Path
 from blackstart._shared.documents.source import BYTES_MAX
 from blackstart._shared.documents.tree import DEPTH_MAX, VALUES_MAX
 from blackstart.errors import ExitCode
-from chaos.planning.prepare import prepare
 from cluster import topology
+from cluster.gameday.planning.prepare import prepare
 from tests.helpers.places import DOCS
 
 PAGE = (DOCS / "playbooks.md").read_text()

@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from blackstart.errors import InputError
 from blackstart.nodes import GroupView, NodeRef
+from chaos.actions import Planned
 from chaos.engine.method import not_alone
 from chaos.engine.view import View, WatchedGroup
 from chaos.planning.plan import at_once, make_plan
-from chaos.planning.planned import Planned
 from chaos.planning.series import RETURN_S, RETURNS_APART_S, PlannedOutage, random_outages, unroll
 from chaos.playbook import parse
 from chaos.playbook.actions import RandomPowerOffOptions

@@ -11,10 +11,10 @@ from blackstart.errors import InputError
 from blackstart.nodes import Disturbance, GroupView, NodeRef, matches, select, zones_within
 from chaos.planning.guard import assess, enforce, over_budget
 from chaos.planning.plan import at_once, make_plan, resolve_late, to_guard
-from chaos.planning.prepare import prepare
 from chaos.planning.targets import resolve
 from chaos.playbook import parse
 from chaos.playbook.model import Budget, TargetSpec
+from cluster.gameday.planning.prepare import prepare
 from cluster.topology import DIRECTORY
 
 NODES = [

@@ -4,8 +4,8 @@ import pytest
 
 from chaos import cli
 from chaos.engine.records import resolved_playbook
-from chaos.planning.prepare import prepare
 from chaos.playbook.load import PLAYBOOKS
+from cluster.gameday.planning.prepare import prepare
 from tests.helpers.in_process.monitoring import METHOD
 from tests.helpers.platform.smallest_system import PLAYBOOK, game_day
 

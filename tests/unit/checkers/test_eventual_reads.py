@@ -2,7 +2,8 @@
 
 import pytest
 
-from reports.checkers import History, eventual_reads
+from reports.checkers import eventual_reads
+from reports.checkers.evidence import History
 from tests.helpers.report_synth import operation
 
 WRITE = operation("put", 1, 10, 20, value="x")

@@ -7,7 +7,8 @@ from random import Random
 
 import pytest
 
-from reports.checkers import History, durability
+from reports.checkers import durability
+from reports.checkers.evidence import History
 from reports.checkers.promises import consistency, window
 from tests.helpers.oracles.days import WORKLOADS, Day, history_of, plan, random_day, record, worse_days
 

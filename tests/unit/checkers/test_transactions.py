@@ -2,7 +2,8 @@
 
 import pytest
 
-from reports.checkers import History, transactions
+from reports.checkers import transactions
+from reports.checkers.evidence import History
 from reports.checkers.isolation import search
 from reports.checkers.isolation.graph import Graph, cycles
 from reports.rundir import Operation

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from chaos import cli
-from reports.checkers import History
+from reports.checkers.evidence import History
 from reports.checkers.workloads.model import Model
 from reports.checkers.workloads.runs import judge_run
 from reports.histories import edn, files

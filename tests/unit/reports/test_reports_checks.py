@@ -10,10 +10,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cluster.gameday.checks import replicas_agree
-from reports.checkers import CHECKERS, check_safely, eventual_reads, leftovers, run_checks
+from reports.checkers import eventual_reads, leftovers
 from reports.checkers.evidence import FINDINGS_MAX, History
+from reports.checkers.registry import check_safely, checks, run_checks
 from reports.rundir import CheckResult, Leftovers, Operation, RunDir, Scrub, ScrubGroup, ScrubReplica
-from reports.rundir.records import CHECKS, ON_REQUEST
 from tests.helpers.report_runs import Shape, make_run
 from tests.helpers.report_synth import Mix, operation, simulate
 
@@ -119,11 +119,21 @@ def test_a_required_check_that_does_not_exist_is_unknown(tmp_path: Path) -> None
 def test_damaged_scrub_is_unknown_not_a_crash(tmp_path: Path) -> None:
     run = make_run(tmp_path, Shape(rate=40))
     run.scrub.write_text("{")
-    results = {r.name: r for r in run_checks(run, History.read(run.history), CHECKS)}
+    results = {r.name: r for r in run_checks(run, History.read(run.history), checks())}
     assert results["replicas_agree"].result == "unknown"
 
 
-ELSEWHERE = (*ON_REQUEST, "transactions", "indexes")
+ELSEWHERE = (
+    "consistency",
+    "regions",
+    "deployments",
+    "stream",
+    "restores",
+    "dependencies",
+    "fair_share",
+    "transactions",
+    "indexes",
+)
 """Checks whose evidence these made-up runs do not have: modules of their own show that they can fail."""
 
 
@@ -138,15 +148,14 @@ def test_no_checker_always_says_ok(tmp_path: Path) -> None:
         make_run(tmp_path / "bad", bad_shape),
     )
     invent(bad)
-    asked = [name for name in CHECKS if name not in ELSEWHERE]
+    asked = [name for name in checks() if name not in ELSEWHERE]
     fine = {r.name: r.result for r in run_checks(good, History.read(good.history), asked) if r.name in asked}
     broken = {r.name: r for r in run_checks(bad, History.read(bad.history), asked) if r.name in asked}
-    assert set(CHECKS) == set(CHECKERS)
     assert set(fine.values()) == {"ok"}, fine
     assert {r.result for r in broken.values()} == {"failed"}, broken
     assert all(r.findings and r.found >= len(r.findings) <= FINDINGS_MAX for r in broken.values())
     empty = RunDir.create(tmp_path, "empty", 1)
-    assert "ok" not in {r.result for r in run_checks(empty, History.read(empty.history), CHECKS)}
+    assert "ok" not in {r.result for r in run_checks(empty, History.read(empty.history), checks())}
 
 
 def invent(run: RunDir) -> None:

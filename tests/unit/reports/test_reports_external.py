@@ -8,8 +8,9 @@ import pytest
 from markupsafe import Markup
 
 from chaos import cli
+from reports.checkers.registry import checks
 from reports.conclude import conclude
-from reports.rundir import CHECKS, CheckResult, NodeInfo, Plan, RunDir
+from reports.rundir import CheckResult, NodeInfo, Plan, RunDir
 from reports.wording import place, place_in
 from tests.helpers.report_synth import operation, write_history
 
@@ -57,7 +58,7 @@ def test_routes_beyond_the_limit_share_a_row(tmp_path):
 
 def test_database_checks_appear_only_in_the_stored_verdict(tmp_path, capsys):
     run = shop_run(tmp_path)
-    assert {check.name for check in run.read_verdict().checks} == {*CHECKS, "recovered"}
+    assert {check.name for check in run.read_verdict().checks} == {*checks(), "recovered"}
     assert [case.get("name") for case in ElementTree.parse(run.junit).iter("testcase")] == ["recovered"]
     cli.run(["recheck", str(run.path)])
     printed = capsys.readouterr().out

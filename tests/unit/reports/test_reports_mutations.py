@@ -23,7 +23,8 @@ from cluster.gameday.checks import (
     restores,
     stream,
 )
-from reports.checkers import History, corruption
+from reports.checkers import corruption
+from reports.checkers.evidence import History
 from reports.rundir import Operation, RunDir
 from tests.helpers.report_synth import operation
 

@@ -10,7 +10,6 @@ import msgspec
 import pytest
 
 from cluster.gameday.reports.failover import failovers
-from cluster.gameday.reports.partitions import PartitionRange
 from reports.canaries import grade
 from reports.conclude import stored_verdict
 from reports.judge import gather, judge
@@ -69,7 +68,7 @@ def test_who_felt_it() -> None:
         sent(7, az="b", op="twrite", key="", value='[["add", "x", 1], ["add", "waited", -1]]', outcome="unknown"),
         sent(8, az="c", table="other"),
     ]
-    found = impact(load, {"g": PartitionRange("g", "t", 0, b"", b"")}, 0, 5.0)
+    found = impact(load, lambda table, key, at_s: "t/0" if table == "t" else None, 0, 5.0)
     assert found.tables == {"t": Felt(3, 1, 1, 4.5, 7), "other": Felt(1)}
     assert found.partitions == {"t/0": found.tables["t"]}
     assert [name for name, _ in worst_first(found.zones)] == ["a", "b"]
@@ -127,7 +126,7 @@ def test_a_run_of_the_first_release_has_its_chain_and_its_review(tmp_path: Path)
         archive.extractall(tmp_path)
     run = RunDir.open(next(tmp_path.iterdir()))
     evidence, verdict = gather(run), stored_verdict(run)
-    first, _ = pictures(verdict, evidence.plan, evidence.said)
+    first, _ = pictures(verdict, evidence.plan, evidence.system)
     assert [column.cells[0].figure for column in first.columns] == [
         "0.9 s",
         "1.5 s",

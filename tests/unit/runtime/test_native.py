@@ -13,7 +13,8 @@ from typing import Any
 import pytest
 
 from chaos.machines.docker.images import native
-from cluster.runtime.image import LOCAL_RECIPE, RECIPE
+from chaos.machines.docker.images.builder import LOCAL_RECIPE
+from cluster.runtime.image import RECIPE
 
 
 class FakeEngine:

@@ -12,8 +12,8 @@ from botocore.exceptions import ClientError
 
 from blackstart.errors import InputError
 from chaos.cli import run
-from chaos.planning.prepare import prepare
 from cluster import topology
+from cluster.gameday.planning.prepare import prepare
 from cluster.serving import lacking
 from tests.helpers.embedded import KEYED, client_of, serving
 

@@ -15,7 +15,8 @@ from loadgen.custom.driver import PluginDriver, final_reads
 from loadgen.custom.plugin import HANGING_MAX, BadClient, ClientThread, PluginCall
 from loadgen.custom.recorder import Orders
 from loadgen.custom.workload import WRITES_A_KEY, PluginWorkload
-from reports.checkers import History, durability, linearizability, transactions
+from reports.checkers import durability, linearizability, transactions
+from reports.checkers.evidence import History
 from reports.rundir.history import UNTOLD
 
 NODE = Node("n", "127.0.0.1", "a", "r")

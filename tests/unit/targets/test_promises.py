@@ -11,7 +11,7 @@ from blackstart.nodes import NodeRef
 from chaos.commands.show import promise_text
 from chaos.systems.external.file import TargetFile
 from chaos.systems.external.promises import history_checks, promises_of
-from reports.checkers import History
+from reports.checkers.evidence import History
 from reports.judge import gather, judge
 from reports.render.page import render
 from reports.rundir import Plan, RunDir

@@ -12,8 +12,9 @@ from loadgen.custom import driver
 from loadgen.custom.objects import OBJECTS
 from loadgen.custom.plugin import BadClient
 from loadgen.custom.recorder import Orders
-from reports.checkers import History, run_checks
+from reports.checkers.evidence import History
 from reports.checkers.promises.losses import TRACEABLE
+from reports.checkers.registry import run_checks
 from reports.checkers.workloads.model import Model
 from reports.checkers.workloads.registry import WORKLOADS
 from reports.checkers.workloads.verdict import recognise_and_judge

@@ -10,7 +10,7 @@ import pytest
 
 from blackstart.errors import Deviation
 from chaos import cli
-from reports.checkers import History
+from reports.checkers.evidence import History
 from reports.conclude import conclude
 from reports.judge import Evidence, gather, judge
 from reports.rundir import Plan, PlannedFault, RunDir

@@ -22,7 +22,7 @@ from cluster.runtime import Cluster
 from cluster.runtime.control import Control
 
 if TYPE_CHECKING:
-    from chaos.playbook.deploy import DeployOptions
+    from cluster.gameday.playbook.deploy import DeployOptions
     from cluster.gameday.releases.plan import Deployment, Order
     from cluster.gameday.releases.real import RealFleet
 
@@ -96,7 +96,7 @@ def checked(asked: dict[str, Any]) -> DeployOptions:
     from pydantic import ValidationError
 
     from chaos.commands.watching.canaries import describe
-    from chaos.playbook.deploy import DeployOptions
+    from cluster.gameday.playbook.deploy import DeployOptions
 
     try:
         return DeployOptions.model_validate({name: value for name, value in asked.items() if value is not None})

@@ -92,8 +92,9 @@ def undrain(
 def nodes_meant(made: Cluster, what: str) -> list[str]:
     """The nodes that match a name or selector and can hold replicas. Raises :class:`InputError`."""
     from chaos.faults.fields import SELECT_PATTERN, as_selectors
-    from chaos.planning.targets import known, node_refs
+    from chaos.planning.targets import known
     from cluster.gameday.faults.drain import HOLD_REPLICAS
+    from cluster.gameday.planning.prepare import node_refs
 
     nodes = [node for node in node_refs(made) if node.name in made.nodes]
     selector = as_selectors(what if "=" in what else f"node={what}")[0]

@@ -1,14 +1,21 @@
-"""The options of a deployment, in a playbook and on the command line."""
+"""The action ``deploy``, and the options of a deployment, which the command line has too."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Final, Literal
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, ClassVar, Final, Literal
 
 from pydantic import Field
 
+from blackstart.errors import InputError
+from blackstart.nodes import NodeRef
 from blackstart.options import Strict
-from chaos.faults.fields import Duration
+from chaos.actions import Planned, SystemAction
+from chaos.faults.fields import NAME_PATTERN, Duration
+
+if TYPE_CHECKING:
+    from blackstart._shared.documents.tree import Document
+    from chaos.playbook.model import Playbook
 
 INSTALLED: Final = "installed"
 LABEL_PATTERN: Final = r"^[\w.:+/@-]{0,60}$"
@@ -62,3 +69,29 @@ def mistakes(deployments: Mapping[int, tuple[str, DeployOptions]]) -> Iterator[t
             yield place, f"is to come after '{options.after}', but no deployment has that name"
         elif last is not None:
             yield place, "would never begin: deployments wait for each other"
+
+
+class DeployAction(SystemAction):
+    """Deploys a release to the targets in waves, and rolls it back if clients are affected. Its duration varies."""
+
+    undone: ClassVar = "nothing: a release stays unless its alarms or limits take it back"
+
+    action: Literal["deploy"]
+    targets: str = Field(pattern=NAME_PATTERN, description="a name from 'targets'")
+    with_: DeployOptions = DeployOptions()
+
+    def complete(self, planned: Planned, nodes: Sequence[NodeRef]) -> Planned:
+        if planned.late:
+            raise InputError(
+                f"'{planned.name}': a deployment moves leaders, so its targets cannot be chosen by leadership"
+            )
+        return planned._replace(options=self.with_.model_dump(by_alias=True))
+
+    @classmethod
+    def problems(cls, playbook: Playbook, document: Document) -> Iterator[str]:
+        deployments = {}
+        for index, action in enumerate(playbook.method):
+            if isinstance(action, DeployAction):
+                deployments[index] = (action.name, action.with_)
+        for index, text in mistakes(deployments):
+            yield f"{document.where(('method', index))}: {text}"

@@ -1,0 +1,91 @@
+"""Prepares a run on a cluster without changing anything: resolves the playbook, topology, seed and plan."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from blackstart._shared.documents.source import name_of
+from blackstart._shared.documents.variables import Variables, settings
+from blackstart.nodes import CLIENT, NodeRef
+from chaos.planning.prepare import Prepared, check_alarms, planned
+from chaos.playbook import load
+from cluster import serving
+from cluster import topology as topologies
+from cluster.core.placement import REPLICAS
+from cluster.gameday.planning.places import misplaced
+from cluster.gameday.planning.regions import check_regions
+from cluster.gameday.planning.unmet import unmet
+from cluster.runtime.base import Cluster
+from cluster.topology import Topology
+
+
+def prepare(
+    name: str,
+    *,
+    seed: int | None = None,
+    values: Sequence[str] = (),
+    shared: bool = False,
+    running: Topology | None = None,
+    nodes: Sequence[NodeRef] = (),
+) -> Prepared:
+    """Read, validate and plan a playbook. ``values`` (``NAME=VALUE``) set its variables and override the environment.
+    Invalid input raises an error with exit code 2.
+
+    ``shared``: the values also apply to other playbooks. ``running`` and ``nodes``: the topology and current nodes of a
+    running cluster, used instead of the playbook's topology.
+    """
+
+    variables = Variables(os.environ, settings(values))
+    playbook, path = load(name, variables, None if running else misplaced)
+    topology_path = Path(running.name) if running else topologies.find(playbook.topology, path.parent)
+    topology = running or topologies.load(topology_path, variables=variables)
+    if not shared:
+        variables.refuse_unused(name_of(path))
+    serving.refuse([*serving.lacking(topology), *fragile(topology)], name_of(topology_path))
+    if topology_path.parent == topologies.DIRECTORY:
+        playbook = playbook.model_copy(update={"topology": topology_path.stem})
+    check_alarms(playbook, sorted(topology.azs))
+    check_regions(playbook, topology)
+    prepared = planned(playbook, path, topology, topology_path, [*nodes] or topology_nodes(topology), seed, variables)
+    warnings = list(prepared.warnings)
+    for action in prepared.plan.actions:
+        warnings += unmet(action, prepared.playbook)
+    return replace(prepared, warnings=tuple(warnings))
+
+
+def topology_of(prepared: Prepared) -> Topology:
+    """The topology that a game day on a cluster was planned against."""
+    assert isinstance(prepared.subject, Topology)
+    return prepared.subject
+
+
+def fragile(topology: Topology) -> list[str]:
+    """Report a region with too few autoadmin nodes: a game day needs a fully replicated control plane."""
+    zones = [node.az for node in topology.nodes() if node.role == "autoadmin"]
+    admins = min(sum(az in own for az in zones) for own in topology.zones_by_region.values())
+    wanted = min(REPLICAS, len(topology.azs))
+    if not 0 < admins < wanted:
+        return []
+    there = f"there {'is' if admins == 1 else 'are'} {admins}"
+    return [f"the control plane needs {wanted} autoadmin nodes, one for each replica; {there}"]
+
+
+def topology_nodes(topology: Topology) -> list[NodeRef]:
+    """Every node of the topology, and the zones' clients."""
+    nodes = [NodeRef(spec.name, spec.role, spec.az, spec.rack) for spec in topology.nodes()]
+    return in_regions(nodes, topology) + [NodeRef(f"client-{az}", CLIENT, az, "") for az in topology.azs]
+
+
+def in_regions(nodes: Iterable[NodeRef], topology: Topology) -> list[NodeRef]:
+    """A cluster's nodes, each with its region."""
+    return [node._replace(region=topology.region_of(node.az)) if node.az else node for node in nodes]
+
+
+def node_refs(cluster: Cluster) -> list[NodeRef]:
+    """The nodes of a running cluster and its zones' clients, as selectors see them."""
+    nodes = [NodeRef(n.name, n.role, n.az, n.rack, n.address) for n in cluster.nodes.values()]
+    zones = sorted({node.az for node in nodes if node.az})
+    return in_regions(nodes, cluster.topology) + [NodeRef(f"client-{az}", CLIENT, az, "", "") for az in zones]

@@ -1,0 +1,133 @@
+"""The action ``surge``: its validation against the playbook's tables, and its schedule for the load drivers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar, Literal
+
+from pydantic import Field, field_validator, model_validator
+
+from blackstart._shared.documents.problems import suggest
+from blackstart.nodes import NodeRef
+from blackstart.options import Strict
+from chaos.actions import Planned, SystemAction
+from chaos.faults.fields import TABLE, Duration, TableName
+from loadgen.profiles import PROFILES
+from loadgen.surges import EVERYWHERE, Surge, is_within
+
+if TYPE_CHECKING:
+    from blackstart._shared.documents.tree import Document
+    from chaos.playbook.model import LoadSpec, Playbook
+
+
+SURGE_PROFILES: list[Any] = sorted(name for name, profile in PROFILES.items() if not profile.workload)
+
+
+class SurgeOptions(Strict):
+    """Options of a traffic surge: the extra request rate, and the table or partition that receives options."""
+
+    rate: float = Field(gt=0, le=100_000, description="operations a second on top of the load's")
+    ramp: Duration = Field(default=0.0, description="time to rise from zero to the full rate")
+    table: TableName = Field(default=TABLE, description="load, or one of load.neighbours")
+    partition: int | None = Field(
+        default=None,
+        ge=1,
+        le=64,
+        description="only keys of this one of the table's initial partitions; 1 is the first, load/0 in reports",
+    )
+    profile: str = Field(
+        default="mixed", description="the mix of operations", json_schema_extra={"enum": SURGE_PROFILES}
+    )
+    distribution: Literal["uniform", "zipfian", "hot"] = Field(
+        default="uniform", description="of its keys; hot: nine in ten operations on one key in a hundred"
+    )
+
+    @field_validator("profile")
+    @classmethod
+    def known_profile(cls, value: str) -> str:
+        if value not in SURGE_PROFILES:
+            raise ValueError(f"a surge has no profile '{value}'; there are {', '.join(SURGE_PROFILES)}")
+        return value
+
+
+class SurgeAction(SystemAction):
+    """More traffic for a while: on the load's table, on one range of its keys, or on another table."""
+
+    undone: ClassVar = "nothing: the load's drivers end it by their schedule"
+
+    action: Literal["surge"]
+    for_: Duration = Field(description="how long; at least 3s")
+    with_: SurgeOptions
+
+    @model_validator(mode="after")
+    def long_enough(self) -> SurgeAction:
+        if self.for_ < max(3.0, self.with_.ramp):
+            raise ValueError("a surge must last at least 3s, and as long as its ramp")
+        return self
+
+    def complete(self, planned: Planned, nodes: Sequence[NodeRef]) -> Planned:
+        return planned._replace(
+            targets=(f"table {self.with_.table}",), options=self.with_.model_dump(exclude={"table"})
+        )
+
+    @classmethod
+    def problems(cls, playbook: Playbook, document: Document) -> Iterator[str]:
+        return surge_problems(playbook, document)
+
+
+def surges_of(playbook: Playbook) -> list[Surge]:
+    """Build the schedule of traffic surges for the load drivers, which start ``report.before`` ahead of actions."""
+    found, before_s = [], playbook.report.before
+    for number, action in enumerate(playbook.method, 1):
+        if isinstance(action, SurgeAction):
+            options, start_s = action.with_, before_s + action.at
+            name, span = action.name or f"surge {number}", _span(action, playbook.load)
+            end_s = start_s + action.for_
+            found.append(
+                Surge(
+                    name,
+                    options.table,
+                    options.profile,
+                    options.distribution,
+                    options.rate,
+                    start_s,
+                    end_s,
+                    options.ramp,
+                    span,
+                )
+            )
+    return found
+
+
+def _span(action: SurgeAction, load: LoadSpec) -> tuple[float, float]:
+    chosen, partitions = action.with_.partition, load.tables[action.with_.table].partitions
+    return EVERYWHERE if chosen is None else ((chosen - 1) / partitions, chosen / partitions)
+
+
+def surge_problems(playbook: Playbook, document: Document) -> Iterator[str]:
+    """Report surges and expectations that name a nonexistent table, partition or time."""
+    load, names = playbook.load, set()
+    for index, action in enumerate(playbook.method):
+        if not isinstance(action, SurgeAction):
+            continue
+        options, place = action.with_, ("method", index, "with")
+        if action.name and action.name in names:
+            yield f"{document.where(('method', index, 'name'))}: another surge has this name"
+        names.add(action.name)
+        if options.table not in load.tables:
+            yield f"{document.where((*place, 'table'))}: {_no_table(options.table, load)}"
+        elif (options.partition or 0) > (partitions := load.tables[options.table].partitions):
+            yield f"{document.where((*place, 'partition'))}: the table '{options.table}' has only {partitions}"
+        elif not any(is_within(key, _span(action, load)) for key in range(load.keys)):
+            yield f"{document.where((*place, 'partition'))}: none of the load's keys lies there; raise load.keys"
+    for index, promise in enumerate(playbook.expect.throttled):
+        if promise.table not in load.tables:
+            yield f"{document.where(('expect', 'throttled', index, 'table'))}: {_no_table(promise.table, load)}"
+        if promise.from_ >= playbook.method_end + playbook.report.after:
+            yield f"{document.where(('expect', 'throttled', index, 'from'))}: the load has ended by then"
+    if playbook.verify.fair_share == "all" and (load.provisioned is None or PROFILES[load.profile].workload):
+        yield f"{document.where(('verify', 'fair-share'))}: needs load.provisioned, and a profile without transactions"
+
+
+def _no_table(name: str, load: LoadSpec) -> str:
+    return f"no table named '{name}' in load.neighbours{suggest(name, list(load.tables))}"

@@ -1,0 +1,60 @@
+"""The database's part of a run's verdict and report: partitions, elections, replacements, deployments and the scrub."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from cluster.gameday.reports import elections, failover, partitions, replacements, splits, throttling
+from reports.rundir import Event, Expectation, FaultRecord, Operation, Plan, Recovery, RunDir, Verdict, read_node_events
+from reports.system_report import Failover, Sections, SystemReport
+
+if TYPE_CHECKING:
+    from reports.render.charts import Axis
+
+NODE_EVENTS = (*failover.TOLD, *elections.TOLD, *replacements.TOLD, *splits.TOLD)
+
+
+class DatabaseReport(SystemReport):
+    """Reads the partitions from the run's timeline, and what happened to them from the nodes' own events."""
+
+    def __init__(self, run: RunDir, events: Sequence[Event], load: Sequence[Operation], start_ns: int) -> None:
+        super().__init__(run, events, load, start_ns)
+        self.node_events = read_node_events(run.nodes, NODE_EVENTS, run.start_boot_s)
+        self._places = partitions.places(events)
+        self._place_of = partitions.place_finder(self._places)
+
+    def recoveries(
+        self, overall: list[Recovery], faults: Sequence[FaultRecord], steady: Sequence[Operation]
+    ) -> list[Recovery]:
+        return partitions.with_chains(overall, faults, self.events, steady, self.start_ns)
+
+    def write_outages(self, steady: Sequence[Operation], slices: int) -> list[tuple[float, float]]:
+        return partitions.write_outages(self.events, steady, self.start_ns, slices)
+
+    def expectations(self, plan: Plan, ended: str) -> list[Expectation]:
+        return throttling.grade(plan.expect, self.load, self.events, self.start_ns, ended)
+
+    def with_details(self, draft: Verdict) -> Verdict:
+        return msgspec.structs.replace(
+            draft,
+            elections=elections.elections(self.node_events, self._places, draft.faults, draft.recovery),
+            replacements=replacements.replacements(self.node_events, self._places),
+        )
+
+    def failovers(self, fault: FaultRecord, verdict: Verdict) -> Mapping[str, Failover]:
+        return failover.failovers(fault, verdict, self.node_events)
+
+    def partition_of(self, table: str, key: str, at_s: float) -> str | None:
+        place = self._place_of(table, key, at_s)
+        return None if place is None else place.name
+
+    def key_ranges(self) -> Mapping[str, str]:
+        return {place.name: place.keys for place in self._places.values()}
+
+    def sections(self, verdict: Verdict, axis: Axis) -> Sections:
+        from cluster.gameday.reports.sections import render_sections  # a verdict alone needs no templates
+
+        return render_sections(self, self.node_events, verdict, axis)

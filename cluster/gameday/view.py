@@ -1,0 +1,34 @@
+"""A snapshot of a cluster, with what only the database reports."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from chaos.engine.view import View
+
+SYSTEM = "system"
+"""The control plane's own table."""
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterView(View):
+    """The nodes and replication groups of a cluster, with its disk errors, splits, heat and drains."""
+
+    aside: tuple[tuple[str, str], ...] = ()
+    """Nodes that respond but are out of service until their disk works again, each with the disk error."""
+    split: tuple[str, ...] = ()
+    """Groups whose split was first seen in this poll."""
+    heat: Mapping[str, Any] | None = None
+    """Partition load, as reported by the control plane leader."""
+    drained: tuple[str, ...] = ()
+    """Drained nodes, as last reported by the control plane."""
+
+    def serves(self, partitions: int) -> bool:
+        """Whether all groups are fully replicated, and at least ``partitions`` of them hold table data."""
+        data = [group for group in self.groups if group.view.table not in (SYSTEM, "")]
+        return self.lacking == 0 and len(data) >= partitions
+
+
+EMPTY = ClusterView(frozenset(), ())

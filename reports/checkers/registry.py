@@ -1,0 +1,73 @@
+"""The checks by name, and running those that a plan requires."""
+
+from __future__ import annotations
+
+import time
+import traceback
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache, partial
+
+from msgspec.structs import replace
+
+from blackstart._shared.by_name import ByName
+from blackstart.plugins import shipped
+from reports.checkers.evidence import Check, History
+from reports.checkers.plug_ins import installed, run_checker
+from reports.rundir import CheckResult, RunDir
+
+OF_THE_HISTORY = {
+    "durability": "reports.checkers.promises.window:CHECK",
+    "linearizability": "reports.checkers.linearizability:CHECK",
+    "eventual_reads": "reports.checkers.eventual_reads:CHECK",
+    "transactions": "reports.checkers.transactions:CHECK",
+    "consistency": "reports.checkers.promises.consistency:CHECK",
+}
+OF_THE_RUN = {
+    "corruption": "reports.checkers.corruption:CHECK",
+    "canaries": "reports.checkers.canaries:CHECK",
+    "alarms": "reports.checkers.alarms:CHECK",
+    "leftovers": "reports.checkers.leftovers:CHECK",
+}
+
+
+@cache
+def checks() -> Mapping[str, Check]:
+    """The checks that come with Blackstart, in the order of the report. A run requires all that apply to its system."""
+    return ByName(OF_THE_HISTORY | shipped("checker") | OF_THE_RUN)
+
+
+def check_safely(name: str, check: Callable[[], CheckResult]) -> CheckResult:
+    """Run one check; a checker that crashes proves nothing, so its result is unknown. Its time is noted."""
+    began = time.perf_counter()
+    try:
+        result = check()
+    except Exception as error:
+        where = traceback.extract_tb(error.__traceback__)[-1]
+        why = f"the checker itself failed: {type(error).__name__}: {error} ({where.name}, line {where.lineno})"
+        result = CheckResult(name=name, result="unknown", why=why)
+    return replace(result, seconds=round(time.perf_counter() - began, 3))
+
+
+def run_checks(run: RunDir, history: History, required: Sequence[str], known: Sequence[str] = ()) -> list[CheckResult]:
+    """Run the ``required`` checks in order and return their results, followed by all other checks as ``skipped``.
+
+    A required check that does not exist is unknown, not ignored. ``known`` are the checks that existed when the run was
+    recorded, if it says so.
+    """
+    results = [check_safely(name, partial(_run_check, name, run, history)) for name in required]
+    for name in checks():
+        if name in required:
+            continue
+        why = "the run does not ask for it"
+        if name not in known:
+            why += ", or is older than this check"
+        results.append(CheckResult(name=name, result="skipped", why=why))
+    return results
+
+
+def _run_check(name: str, run: RunDir, history: History) -> CheckResult:
+    if name in checks():
+        return checks()[name].run(run, history)
+    if name in installed():
+        return run_checker(installed()[name], run, history)
+    return CheckResult(name=name, result="unknown", why=f"there is no check named {name!r}")

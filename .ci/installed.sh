@@ -34,9 +34,11 @@ cp -r "$root/docs/example-plug-in" "$home/plug-in"
   cd "$home/plug-in"
   export PATH="$home/wheel/bin:$PATH" STORE="$home/store"
   pip install --quiet --disable-pip-version-check .
-  python -c 'import acme.checker, acme.client, acme.fault, acme.machine, acme.system' # also outside the command's own processes
+  python -c 'import acme.checker, acme.client, acme.fault, acme.machine, acme.system, acme.workload' # also outside the command's own processes
   blackstart run day.yaml --targets targets.yaml
   grep -q "<h2>Database files" runs/*/report.html
+  sed 's/{client: acme.store}/{client: acme.store, workload: acme.write-once}/' targets.yaml >write-once.yaml
+  blackstart run day.yaml --targets write-once.yaml
   blackstart run day.yaml --runtime simulated --seed 7
   blackstart explore --seeds 2 --with acme.cascade
 )

@@ -7,17 +7,23 @@ if TYPE_CHECKING:
     from blackstart.capabilities import Disk, Kill, Link, Network, Power
     from blackstart.change import Change, Effect, Lease, step
     from blackstart.checker import Checker, Evidence, Result
-    from blackstart.client import Client, DidNotHappen, Invocation, Node, Replaced
+    from blackstart.client import BadClient, Client, DidNotHappen, Invocation, Node, Replaced
     from blackstart.errors import FaultRefused
     from blackstart.fault import Fault, Spec
+    from blackstart.history import Anomaly, Call, Model, Undecided
     from blackstart.machine import Machine
     from blackstart.options import Options
     from blackstart.system import System
+    from blackstart.workload import Completion, Workload, WorkloadSettings
 
 __all__ = [
+    "Anomaly",
+    "BadClient",
+    "Call",
     "Change",
     "Checker",
     "Client",
+    "Completion",
     "DidNotHappen",
     "Disk",
     "Effect",
@@ -29,6 +35,7 @@ __all__ = [
     "Lease",
     "Link",
     "Machine",
+    "Model",
     "Network",
     "Node",
     "Options",
@@ -37,11 +44,26 @@ __all__ = [
     "Result",
     "Spec",
     "System",
+    "Undecided",
+    "Workload",
+    "WorkloadSettings",
     "__version__",
     "step",
 ]
 __version__: str
-_MODULES = ("client", "errors", "change", "checker", "machine", "system", "capabilities", "options", "fault")
+_MODULES = (
+    "client",
+    "errors",
+    "workload",
+    "history",
+    "change",
+    "checker",
+    "machine",
+    "system",
+    "capabilities",
+    "options",
+    "fault",
+)
 
 
 def __getattr__(name: str) -> Any:

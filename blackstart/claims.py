@@ -21,9 +21,9 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal, NamedTuple
 
+from blackstart._shared.phrases import counted, shortened
 from blackstart.errors import ExitCode
 from blackstart.excuses import Excused
-from blackstart.phrases import counted, shortened
 
 Word = Literal["passed", "failed", "aborted", "interrupted", "invalid"]
 State = Literal["held", "refuted", "untested"]

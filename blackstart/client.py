@@ -18,6 +18,10 @@ class DidNotHappen(Exception):
     """
 
 
+class BadClient(Exception):
+    """The plug-in does not keep to the interface, so its history would mean nothing."""
+
+
 class Node(NamedTuple):
     """The node that a client is to talk to."""
 
@@ -38,7 +42,7 @@ class Invocation(NamedTuple):
 
     function: str
     """``read``, ``write``, ``compare_and_set`` or ``append``; with the target file's ``load.workload``, also ``add``,
-    ``enqueue``, ``dequeue``, ``transfer`` or ``txn``."""
+    ``enqueue``, ``dequeue``, ``transfer``, ``txn``, or a function of a :class:`~blackstart.Workload` plug-in."""
     key: str
     value: Any = None
     """A text, except for a counter's amount, a transfer, and the steps of a transaction."""

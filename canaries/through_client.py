@@ -9,19 +9,31 @@ from __future__ import annotations
 import argparse
 import math
 import os
-import signal
 import threading
 import time
+import traceback
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from functools import partial
 from pathlib import Path
 
+from blackstart.client import Invocation
+from blackstart.workload import WorkloadSettings
 from canaries.config import EXIT_FAILED, EXIT_OK, CanaryConfig, load
 from canaries.plan import Round, Rounds
-from loadgen.custom.plugin import ClientThread, PluginCall, load_client
+from loadgen.arrivals import Arrivals, evenly
+from loadgen.custom.encoding import RegisterEncoding
+from loadgen.custom.loop import Lane, Loop, Step, stop_on_sigterm
+from loadgen.custom.plugin import ClientThread, load_client
 from loadgen.custom.recorder import ORDERS_VARIABLE, read_orders
 from loadgen.translate import RecordedOutcome
+from loadgen.workloads.register import Register
 from reports.rundir.clock import boot_s
 from reports.rundir.history import UNTOLD
 from reports.rundir.probes import Probe, ProbeLog, ProbeOp
+
+ROUNDS_AT_ONCE_MAX = 2000
+"""For one node. More than the longest timeout allows at the shortest interval."""
 
 
 class ClientCanary:
@@ -30,50 +42,46 @@ class ClientCanary:
     def __init__(self, config: CanaryConfig, orders_file: Path, record: ProbeLog) -> None:
         orders = read_orders(orders_file)
         self.stopping = threading.Event()
-        self.failed = False
         self.sent = self.good = 0
         self._config, self._orders_file, self._record = config, orders_file, record
         self._nodes = orders.nodes
         self._client = load_client(orders.client, settings=orders.settings)
         prefix = orders.prefix + orders.name("canary")
         self._rounds = [Rounds(f"{prefix}-{node.name}", config.table, 1) for node in orders.nodes]
-        self._idle: list[list[ClientThread]] = [[] for _ in orders.nodes]
+        self._register = Register(WorkloadSettings())
         self._lock = threading.Lock()
 
     def run(self) -> None:
         """Probe every node each interval until :attr:`stopping` is set; then wait for the probes in flight."""
-        running: list[threading.Thread] = []
-        while not self.stopping.wait(self._config.interval_s):
-            running = [thread for thread in running if thread.is_alive()]
-            for node in range(len(self._nodes)):
-                running.append(threading.Thread(target=self._round, args=(node,)))
-                running[-1].start()
-        for thread in running:
-            thread.join()
+        interval_s = self._config.interval_s
+        lanes = [
+            Lane(Arrivals(evenly(1 / interval_s), interval_s), partial(self._user, node), 1, ROUNDS_AT_ONCE_MAX)
+            for node in range(len(self._nodes))
+        ]
+        Loop(lanes, boot_s(), self.stopping).run()
 
-    def _round(self, node: int) -> None:
+    @contextmanager
+    def _user(self, node: int) -> Iterator[Step]:
+        timeout_s = min(self._config.timeout_s, self._config.overdue_s or math.inf)
+        connection = ClientThread(
+            self._client, self._register, lambda: read_orders(self._orders_file).nodes[node], timeout_s
+        )
+        with closing(connection):
+            yield lambda due_s, skipped: self._round(connection, node)
+
+    def _round(self, connection: ClientThread, node: int) -> None:
         with self._lock:
             current = self._rounds[node].begin()
-            connection = self._idle[node].pop() if self._idle[node] else self._connection(node)
-        try:
-            self._probe(connection, node, current, "put")
-            if not self.stopping.is_set():
-                self._probe(connection, node, current, "get")
-        except Exception:  # a probe that leaves no record must not look like quiet
-            self.failed = True
-            self.stopping.set()
-            raise
+        self._probe(connection, node, current, "put")
+        if not self.stopping.is_set():
+            self._probe(connection, node, current, "get")
         with self._lock:
             self._rounds[node].end(current)
-            self._idle[node].append(connection)
-
-    def _connection(self, node: int) -> ClientThread:
-        timeout_s = min(self._config.timeout_s, self._config.overdue_s or math.inf)
-        return ClientThread(self._client, lambda: read_orders(self._orders_file).nodes[node], timeout_s)
 
     def _probe(self, connection: ClientThread, node: int, current: Round, op: ProbeOp) -> None:
         operation, began_s = current.operation(op), boot_s()
-        answer = connection.perform(PluginCall(op, operation.key, operation.value))
+        invocation = Invocation("write" if op == "put" else "read", operation.key, operation.value)
+        answer = RegisterEncoding().answer(invocation, connection.perform(invocation))
         value = current.key.holds if answer.value == UNTOLD else answer.value
         judged = current.key.judge(operation, RecordedOutcome(answer.outcome, 0, answer.error, value))
         probe = Probe(
@@ -99,12 +107,17 @@ def main() -> int:
     config = load(parser.parse_args().config)
     record = ProbeLog(config.record)
     canary = ClientCanary(config, Path(os.environ[ORDERS_VARIABLE]), record)
-    signal.signal(signal.SIGTERM, lambda *_: canary.stopping.set())
+    stop_on_sigterm(canary.stopping)
     record.append({"event": "ready", "boot": boot_s(), "pid": os.getpid(), "az": config.az})
-    canary.run()
+    code = EXIT_OK
+    try:
+        canary.run()
+    except Exception:
+        traceback.print_exc()
+        code = EXIT_FAILED
     totals = {"sent": canary.sent, "good": canary.good, "cpu_s": round(time.process_time(), 3)}
     record.append({"event": "finished", "boot": boot_s(), **totals})
-    return EXIT_FAILED if canary.failed else EXIT_OK
+    return code
 
 
 if __name__ == "__main__":

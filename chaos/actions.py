@@ -19,7 +19,6 @@ from chaos.faults.fields import Duration
 
 if TYPE_CHECKING:
     from blackstart._shared.documents.tree import Document
-    from chaos.playbook.model import Playbook
 
 
 class Planned(NamedTuple):
@@ -58,8 +57,11 @@ class SystemAction(BaseAction):
         raise NotImplementedError
 
     @classmethod
-    def problems(cls, playbook: Playbook, document: Document) -> Iterable[str]:
-        """The mistakes in a playbook that involve such actions and other fields, each with its line."""
+    def problems(cls, playbook: Any, document: Document) -> Iterable[str]:
+        """The mistakes in a playbook that involve such actions and other fields, each with its line.
+
+        ``playbook`` is a :class:`chaos.playbook.model.Playbook`, a class that is itself built from the actions.
+        """
         return ()
 
     @classmethod

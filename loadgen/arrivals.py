@@ -102,6 +102,11 @@ def arrival_times(shape: LoadCurve, seed: str, *, poisson: bool = True) -> Itera
         yield due
 
 
+def evenly(rate: float) -> Iterator[float]:
+    """Arrival times at a constant rate a second, with equal gaps."""
+    return arrival_times(LoadCurve.constant(rate), "", poisson=False)
+
+
 class Arrivals:
     """The queue of scheduled operations (arrivals), from which a bounded number of simulated users take their work.
 

@@ -17,6 +17,7 @@ from pathlib import Path
 import msgspec
 
 from blackstart._shared.aws import partition_hash
+from blackstart.history import NEVER_NS
 from reports.phrases import distinct
 from reports.rundir import (
     Availability,
@@ -26,7 +27,7 @@ from reports.rundir import (
     Operation,
     Recovery,
 )
-from reports.rundir.history import CHANGES, NEVER_NS
+from reports.rundir.history import CHANGES
 
 SLICES = 4
 """Slices of the key space in which "time without writes" is measured; a new table has this many partitions, of equal

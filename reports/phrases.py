@@ -6,9 +6,9 @@ import math
 import re
 from collections.abc import Container, Sequence
 
-from blackstart.phrases import counted as counted
-from blackstart.phrases import listed as listed
-from blackstart.phrases import shortened as shortened
+from blackstart._shared.phrases import counted as counted
+from blackstart._shared.phrases import listed as listed
+from blackstart._shared.phrases import shortened as shortened
 
 
 def every(count: int, one: str, many: str = "") -> str:

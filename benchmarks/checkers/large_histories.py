@@ -18,9 +18,9 @@ from random import Random
 from typing import Any, NamedTuple
 
 from benchmarks.checkers import jepsen_histories
+from blackstart.history import Model
 from reports.checkers import durability, linearizability, transactions
 from reports.checkers.evidence import History
-from reports.checkers.workloads.model import Model
 from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories.calls import Recording
 from reports.histories.files import read_file

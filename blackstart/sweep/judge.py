@@ -12,8 +12,8 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from blackstart._shared.phrases import shortened
 from blackstart.excuses import Excuse
-from blackstart.phrases import shortened
 from blackstart.sweep.faults import CHANGES, RETRIED
 from blackstart.sweep.final_items import differences, varying, without_times
 from blackstart.sweep.outcome import Finding, Gap, Outcome

@@ -9,9 +9,9 @@ from typing import Any, Final
 
 import pytest
 
+from blackstart._shared.phrases import counted
 from blackstart.claims import Claim, Decision, Stop
 from blackstart.excuses import Excused
-from blackstart.phrases import counted
 from blackstart.sweep.outcome import Finding, Gap, Outcome
 from blackstart.sweep.results import claims_of, conclude, is_accepted, left_out
 from blackstart.sweep.wording import describe, summary

@@ -10,9 +10,9 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
+from blackstart._shared.phrases import counted
 from blackstart.claims import Claim, Decision, Stop, decide
 from blackstart.excuses import Excused
-from blackstart.phrases import counted
 from blackstart.sweep.outcome import Finding, Outcome
 
 TRIED: Final = "faults-tried"

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from statistics import mode
 from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
-from chaos.audit.model import Layout
+from chaos.audit.model import Layout, Traffic
 from chaos.audit.routes import ERRORS_MAX, Observation, Request, Route, Waiting, errors_of
 from chaos.audit.series import SILENT, Experiment
 from loadgen.custom.ports import host_and_port
@@ -16,6 +16,8 @@ from reports.audit.result import Untested
 from reports.phrases import shortened
 
 AMPLIFIED = 2.0
+IDLE_RATE = 2.0
+"""Packets a second that a link is taken to have at least, or any retry on an idle one would seem a storm."""
 LASTING = ("down", "recovery", "overload")
 """The kinds of finding that outlast the fault."""
 
@@ -42,11 +44,21 @@ def _is_entry(experiment: Experiment, layout: Layout, route: str = "") -> bool:
     """Whether the fault stops the very service that the route, or any route, is sent to."""
     if experiment.caller:
         return False
-    traffic, urls = layout.traffic, routes_of(list(layout.traffic.urls))
-    sent_to = [urls[route]] if route in urls else filter(None, [*traffic.urls, traffic.host])
+    ports = layout.traffic.ports
+    return any(ports[port][0] == experiment.service for port in _ports_of(layout.traffic, route) if port in ports)
+
+
+def _ports_of(traffic: Traffic, route: str) -> list[int]:
+    """The published ports that a route is sent to, or that any is if the route is not one of the URLs."""
+    urls = routes_of(list(traffic.urls))
+    sent_to = [urls[route]] if route in urls else [*traffic.urls, traffic.host]
+    ports = []
+    for url in sent_to:
+        if url and not url.startswith("/"):
+            _, port = host_and_port(url)
+            ports.append(port)
     # Before discovery, as in a dry run, a bare path may go to any port.
-    ports = [host_and_port(url)[1] for url in sent_to if not url.startswith("/")] or list(traffic.ports)
-    return any(name == experiment.service for port, (name, _) in traffic.ports.items() if port in ports)
+    return ports or list(traffic.ports)
 
 
 def can_hang(experiment: Experiment, layout: Layout, route: str = "") -> bool:
@@ -54,8 +66,10 @@ def can_hang(experiment: Experiment, layout: Layout, route: str = "") -> bool:
 
 
 def is_cache_outage(experiment: Experiment, layout: Layout) -> bool:
-    store = layout.services[experiment.service].store if experiment.service else None
-    return bool(store and store.cache) and experiment.fault not in ("slow", "disk-full")
+    store = layout.store_of(experiment.service)
+    if store is None or not store.cache:
+        return False
+    return experiment.fault not in ("slow", "disk-full")  # under these, it still answers
 
 
 def services_to_blame(hit: str, down: Mapping[str, str]) -> list[str]:
@@ -77,8 +91,10 @@ class Analysis:
     def __init__(
         self, experiment: Experiment, layout: Layout, seen: Observation, timeout_s: float, recovery_s: float
     ) -> None:
-        self.experiment, self.seen = experiment, seen
-        self._layout, self._timeout_s = layout, timeout_s
+        self.experiment = experiment
+        self.seen = seen
+        self._layout = layout
+        self._timeout_s = timeout_s
         self._waited_in_full = seen.waited_s >= recovery_s
         usual_s = {} if experiment.writes else layout.usual_s
         self._routes = {name: Route(name, usual_s[name], seen, timeout_s) for name in usual_s}
@@ -128,19 +144,23 @@ class Analysis:
                 suspect = f"down:{name}" if name == cause else f"down:{name}:after:{cause}"
                 self._suspect_lasting(suspect, f"{name} is still down", [name], f": {self.seen.down[name]}")
             return
-        if failing := self._failing({name: route.tail for name, route in self._routes.items()}, "at the end"):
+        last_requests = {name: route.tail for name, route in self._routes.items()}
+        if failing := self._failing(last_requests, "at the end"):
             symptom = f"requests for {shortened(list(failing))} still fail"
             self._suspect_lasting(f"recovery:{cause}", symptom, list(failing), f" ({mode(failing.values())})")
             return
-        if unseen := [name for name, route in self._routes.items() if route.last_seen_failing()]:
+        if unseen := self._routes_that(Route.last_seen_failing):
             why = f"after {self.experiment.title}, {shortened(unseen)} had failed and was not requested again"
             self.untested.append(Untested(f"untested:recovery:{cause}", why, blocks=True))
-        if slow := [name for name, route in self._routes.items() if route.is_overloaded()]:
+        if slow := self._routes_that(Route.is_overloaded):
             symptom = f"requests for {shortened(slow)} still take over five times as long"
             if self.seen.busy_host:
                 self.excused.append(Excuse.BUSY_HOST.of(f"after {self.experiment.title}, {symptom}"))
             else:
                 self._suspect_lasting(f"overload:{cause}", symptom, slow)
+
+    def _routes_that(self, condition: Callable[[Route], bool]) -> list[str]:
+        return [name for name, route in self._routes.items() if condition(route)]
 
     def _suspect_lasting(self, suspect: str, symptom: str, affected: Sequence[str], detail: str = "") -> None:
         what = f"After {self.experiment.title}, {symptom} {self.seen.waited_s:.0f} s later{detail}."
@@ -213,6 +233,7 @@ class Analysis:
             return  # under other faults, packets are not sent at all, or TCP repeats them by itself
         for (caller, name), rate in self.seen.rates.items():
             usual = self._layout.links.get((caller, name), 0.0)
-            if (factor := rate / max(usual, 2.0)) >= AMPLIFIED:
+            factor = rate / max(usual, IDLE_RATE)
+            if factor >= AMPLIFIED:
                 sends = f"{caller} sends {name} at least {factor:.1f} times as much"
                 yield f"While {self.experiment.title}, {sends} ({rate:.0f} packets a second, usually {usual:.0f})."

@@ -7,25 +7,31 @@ from collections.abc import Callable, Sequence
 from blackstart.excuses import Excuse, Excused
 from chaos.audit import stores
 from chaos.audit.analysis import LASTING, Analysis, Suspect
+from chaos.audit.model import Store
 from chaos.audit.playbooks import AFTER_S
 from chaos.audit.routes import Observation
 from chaos.audit.runner import Runner
 from chaos.audit.series import Experiment, tiers
 from chaos.audit.sightings import Record
+from chaos.audit.store_discovery import connect
 from reports.audit.result import Audit, Finding, Outcome, ServiceInfo, Untested
 from reports.phrases import listed
 
 SHORT_WAIT_S = 10.0
-MYSQL_RETRY_S = 60.0
-"""How long MySQL waits before it tries a full disk again."""
 CUTS_MAX = 6
 """A store that syncs periodically loses nothing if its power fails just after a sync, so one cut may not show it."""
 
 
 class Auditor:
+    """Adds what experiments show to ``result``. ``found`` is told of each new finding at once."""
+
     def __init__(self, runner: Runner, result: Audit, recovery_s: float, found: Callable[[Finding], None]) -> None:
-        self._runner, self._result, self._recovery_s, self._found = runner, result, recovery_s, found
+        self._runner = runner
+        self._result = result
+        self._recovery_s = recovery_s
+        self._found = found
         self._damaged = False
+        """Whether the copy must be replaced before the next play."""
         layout = self._layout = runner.layout
         result.routes = {route: round(1000 * usual_s, 1) for route, usual_s in layout.usual_s.items()}
         result.dependencies = sorted(layout.links)
@@ -33,9 +39,12 @@ class Auditor:
             result.services += [self._service_info(name, tier) for name in names]
 
     def _service_info(self, name: str, tier: int) -> ServiceInfo:
-        store, written = self._layout.services[name].store, self._runner.sandbox.project.services[name]
+        written = self._runner.sandbox.project.services[name]
         restarts = written.get("restart", "no") != "no" or "restart_policy" in (written.get("deploy") or {})
-        return ServiceInfo(name, tier, store.kind if store else "", bool(store and store.cache), restarts)
+        store = self._layout.store_of(name)
+        if store is None:
+            return ServiceInfo(name, tier, "", False, restarts)
+        return ServiceInfo(name, tier, store.kind, store.cache, restarts)
 
     def examine(self, experiment: Experiment) -> None:
         """Play an experiment, and again for each new suspect. However that ends, the result has what was seen."""
@@ -86,14 +95,14 @@ class Auditor:
             elif clearance := record.clearance():
                 outcome.excused.append(clearance)
             else:
-                why = f"seen in {record.frequency}, which is not conclusive: {suspect.what}"
-                excused = (Excuse.SEEN_ONCE.of(suspect.what),) if suspect.conclusive else ()
-                self._result.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True, excused=excused))
+                self._result.untested.append(_still_open(record))
         return found
 
     def _full_wait_s(self, experiment: Experiment) -> float:
-        store = self._layout.services[experiment.service].store if experiment.fault == "disk-full" else None
-        return self._recovery_s + (MYSQL_RETRY_S if store and store.kind == "mysql" else 0.0)
+        store = self._layout.store_of(experiment.service)
+        if store is not None and experiment.fault == "disk-full":
+            return self._recovery_s + stores.client_of(store.kind).disk_retry_s
+        return self._recovery_s
 
     def _first_wait_s(self, experiment: Experiment) -> float:
         """How long to wait for recovery at first. A play that recovers sooner ends sooner."""
@@ -123,9 +132,10 @@ class Auditor:
                 self._runner.restart()
             analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s, after_s))
             excused += analysis.excused
-            self._damaged = attempt > 0 if analysis.trouble else analysis.recovery_s() is None
             if not analysis.trouble:
+                self._damaged = analysis.recovery_s() is None
                 break
+            self._damaged = attempt > 0
             self._runner.sandbox.say(f"this play of {experiment.name} proved nothing: {analysis.trouble}")
             if attempt == 1:  # an earlier fault may have had a late effect, which a new copy hides
                 why = f"the copy had to be replaced for {experiment.name}: {analysis.trouble}"
@@ -147,16 +157,27 @@ class Auditor:
         return self._play(experiment, wait_s, wait_s if unnoticed else AFTER_S)
 
     def _unsafe_settings(self, experiment: Experiment) -> tuple[str, ...]:
-        store = self._layout.services[experiment.service].store if experiment.writes else None
-        return store.persistence.unsafe if store and not store.cache and experiment.fault == "power-off" else ()
+        """The settings that let a store lose writes in this experiment although it should keep them."""
+        if not experiment.writes or experiment.fault != "power-off":
+            return ()
+        store = self._layout.store_of(experiment.service)
+        if store is None or store.cache:
+            return ()
+        return store.persistence.unsafe
 
     def _record(self, analysis: Analysis) -> Outcome:
         experiment, seen = analysis.experiment, analysis.seen
         outcome = Outcome(
-            name=experiment.name, title=experiment.title, run=seen.run, routes=analysis.cells, writes=seen.writes,
-            recovery_s=analysis.recovery_s(), waited_s=round(seen.waited_s),
-            retries=[*analysis.retries()], settings=list(self._unsafe_settings(experiment)),
-        )  # fmt: skip
+            name=experiment.name,
+            title=experiment.title,
+            run=seen.run,
+            routes=analysis.cells,
+            writes=seen.writes,
+            recovery_s=analysis.recovery_s(),
+            waited_s=round(seen.waited_s),
+            retries=[*analysis.retries()],
+            settings=list(self._unsafe_settings(experiment)),
+        )
         if analysis.trouble:
             why = f"{experiment.name} proved nothing: {analysis.trouble}"
             gap = Untested(f"untested:{experiment.name}", why, blocks=True, excused=tuple(analysis.excused))
@@ -168,8 +189,10 @@ class Auditor:
     def _known(self, suspect: Suspect, experiment: Experiment) -> Finding | None:
         """The finding that a suspect is already. Restarting everything repeats what restarting one has shown."""
         for finding in self._result.findings:
-            repeated = not experiment.service and finding.kind == suspect.kind
-            if finding.id == suspect.id or (repeated and set(suspect.affected) <= set(finding.affected)):
+            if finding.id == suspect.id:
+                return finding
+            restarts_all = not experiment.service
+            if restarts_all and finding.kind == suspect.kind and set(suspect.affected) <= set(finding.affected):
                 return finding
         return None
 
@@ -200,31 +223,52 @@ class Auditor:
 
     def _compare_safe_settings(self, experiment: Experiment) -> str:
         """Play again with the settings that sync every write, and say what that changed."""
-        name, runner, store = experiment.service, self._runner, self._layout.services[experiment.service].store
-        if store is None or not (unsafe := self._unsafe_settings(experiment)):
+        name = experiment.service
+        store = self._layout.store_of(name)
+        unsafe = self._unsafe_settings(experiment)
+        if store is None or not unsafe:
             return ""
-        safe = [*map(stores.made_safe, unsafe)]
+        safe = [stores.made_safe(store.kind, setting) for setting in unsafe]
         has = f"{name} has {listed(unsafe)}."
-        runner.sandbox.say(f"playing {experiment.name} again with {listed(safe)}")
-        command = stores.safe_command(store.kind, runner.sandbox.containers()[name][0]["Config"]["Cmd"] or [])
+        self._runner.sandbox.say(f"playing {experiment.name} again with {listed(safe)}")
         self._damaged = True  # it no longer has the user's settings
         try:
-            runner.restart({name: command} if command else {})
-            if runner.discovery.client(name, store).persistence().unsafe:
-                runner.discovery.client(name, store).sync_every_write()
-            if runner.discovery.client(name, store).persistence().unsafe:
+            if not self._restart_safely(name, store):
                 return f"{has} Its start script does not let the audit try {listed(safe)}."
         except Exception as error:  # each driver has its own
-            return f"{has} Trying {listed(safe)} failed: {runner.sandbox.project.redact(str(error))}"
-        again = self._analyse(experiment, runner.play(experiment, self._recovery_s))
+            return f"{has} Trying {listed(safe)} failed: {self._runner.sandbox.project.redact(str(error))}"
+        again = self._analyse(experiment, self._runner.play(experiment, self._recovery_s))
         if again.seen.writes is None:
             return f"{has} The run with {listed(safe)} proved nothing."
         outcome = self._record(again)
-        outcome.name, outcome.settings = f"{experiment.name}:safe", safe
+        outcome.name = f"{experiment.name}:safe"
+        outcome.settings = safe
         return f"{has} With {listed(safe)}, {again.seen.writes.summary}."
+
+    def _restart_safely(self, name: str, store: Store) -> bool:
+        """Replace the copy by one whose store syncs every write. Returns whether that worked."""
+        sandbox = self._runner.sandbox
+        container = sandbox.containers()[name][0]
+        command = stores.safe_command(store.kind, container["Config"]["Cmd"] or [])
+        self._runner.restart({name: command} if command else {})
+        if connect(sandbox, name, store).persistence().unsafe:
+            connect(sandbox, name, store).sync_every_write()
+        # A new connection, because some settings apply only to later sessions.
+        return not connect(sandbox, name, store).persistence().unsafe
 
 
 def _records(plays: Sequence[Analysis]) -> list[Record]:
     """The record of each suspect that the plays have raised."""
-    ids = [suspect.id for play in plays if not play.trouble for suspect in play.suspects]
+    ids = []
+    for play in plays:
+        if not play.trouble:
+            ids += [suspect.id for suspect in play.suspects]
     return [Record(suspect_id, plays) for suspect_id in dict.fromkeys(ids)]
+
+
+def _still_open(record: Record) -> Untested:
+    """The gap for a suspect that is neither confirmed nor cleared."""
+    suspect = record.best.suspect
+    why = f"seen in {record.frequency}, which is not conclusive: {suspect.what}"
+    excused = (Excuse.SEEN_ONCE.of(suspect.what),) if suspect.conclusive else ()
+    return Untested(f"untested:{suspect.id}", why, blocks=True, excused=excused)

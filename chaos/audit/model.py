@@ -15,7 +15,9 @@ Link = tuple[str, str]
 def role_of(service: str) -> str:
     """A service's name in target files, which allow fewer names than Compose."""
     role = service.lower()
-    return role if role != CLIENT and role[0].isalnum() else f"service-{role}"
+    if role == CLIENT or not role[0].isalnum():
+        return f"service-{role}"
+    return role
 
 
 @dataclass(frozen=True)
@@ -52,6 +54,14 @@ class Traffic:
     def __bool__(self) -> bool:
         return bool(self.urls or self.locustfile)
 
+    def destinations(self) -> dict[int, str]:
+        """``ports`` as a target file has them."""
+        return {port: f"{role_of(service)}:{inside}" for port, (service, inside) in self.ports.items()}
+
+    def services(self) -> set[str]:
+        """The services that publish a port."""
+        return {service for service, _ in self.ports.values()}
+
 
 @dataclass
 class Layout:
@@ -63,3 +73,7 @@ class Layout:
     """The median latency of each route that works without a fault."""
     availability: float = 1.0
     """Without a fault."""
+
+    def store_of(self, service: str) -> Store | None:
+        """The data store that a service is; None also for a name that is no service."""
+        return self.services[service].store if service in self.services else None

@@ -11,6 +11,7 @@ from chaos.audit.analysis import can_hang, is_cache_outage
 from chaos.audit.model import Layout, role_of
 from chaos.audit.routes import slow_above_s
 from chaos.audit.series import Experiment, tiers
+from chaos.audit.stores import client_of
 from chaos.engine.records import written
 from loadgen.distributions import KEYS_MAX
 
@@ -28,26 +29,37 @@ Document = dict[str, Any]
 
 def target_file(experiment: Experiment, layout: Layout, timeout_s: float) -> Document:
     """The target file, without the project's name."""
-    nodes: Document = {}
-    for name, service in layout.services.items():
-        if name == experiment.service or not experiment.writes:
-            node = nodes[role_of(name)] = {"service": name}
-            node |= {"health": {"tcp": service.port}} if service.port and not service.has_health_check else {}
-            node |= {"data": service.store.data} if service.store and service.store.data else {}
     if experiment.writes:
-        store = layout.services[experiment.service].store
-        assert store is not None
-        promise = {"consistency": "at-least-once"} if store.kind == "rabbitmq" else {}
-        load = {"client": store.kind, "settings": dict(store.settings or {}), "timeout": 3, "settle": "1s"}
-        return {"nodes": nodes, "load": load, "durability": "all", **promise}
-    if not (traffic := layout.traffic):
-        return {"nodes": nodes}
-    ports = {port: f"{role_of(name)}:{inside}" for port, (name, inside) in traffic.ports.items()}
-    source = {"urls": list(traffic.urls), "locustfile": traffic.locustfile, "host": traffic.host}
+        return _store_target_file(experiment.service, layout)
+    document: Document = {"nodes": {role_of(name): _node(name, layout) for name in layout.services}}
+    traffic = layout.traffic
+    if traffic:
+        source = {"urls": list(traffic.urls), "locustfile": traffic.locustfile, "host": traffic.host}
+        load = {field: value for field, value in source.items() if value}
+        document["load"] = {**load, "ports": traffic.destinations(), "timeout": timeout_s}
+    return document
+
+
+def _store_target_file(name: str, layout: Layout) -> Document:
+    """A store alone, with its client as the load."""
+    store = layout.store_of(name)
+    assert store is not None
     return {
-        "nodes": nodes,
-        "load": {key: it for key, it in source.items() if it} | {"ports": ports, "timeout": timeout_s},
+        "nodes": {role_of(name): _node(name, layout)},
+        "load": {"client": store.kind, "settings": dict(store.settings or {}), "timeout": 3, "settle": "1s"},
+        "durability": "all",
+        **client_of(store.kind).promises,
     }
+
+
+def _node(name: str, layout: Layout) -> Document:
+    service = layout.services[name]
+    node: Document = {"service": name}
+    if service.port and not service.has_health_check:
+        node["health"] = {"tcp": service.port}
+    if service.store and service.store.data:
+        node["data"] = service.store.data
+    return node
 
 
 def playbook(
@@ -55,13 +67,15 @@ def playbook(
 ) -> Document:
     targets, method = _method(experiment, layout, timeout_s)
     load, before_s = _load(experiment, layout)
-    return {
-        "title": experiment.title[:120],
-        **({"load": load} if load else {}),
+    containers = sum(service.replicas for service in layout.services.values())
+    document: Document = {"title": experiment.title[:120]}
+    if load:
+        document["load"] = load
+    return document | {
         "steady-state-hypothesis": {"within": recovery_s, "probes": _probes(experiment, layout, timeout_s)},
         "targets": targets,
         "safety": {
-            "budget": {"az": sum(it.replicas for it in layout.services.values())},
+            "budget": {"az": containers},  # each counts as a zone, and all may be down
             "max-duration": 600 + timeout_s + experiment.longer_s + recovery_s,
         },
         "method": method,
@@ -71,21 +85,27 @@ def playbook(
 
 def duration_s(experiment: Experiment, layout: Layout, timeout_s: float) -> float:
     """About how long the experiment takes if it finds nothing."""
-    longest_s: float = max(action["for"] for action in _method(experiment, layout, timeout_s)[1])
-    return _load(experiment, layout)[1] + longest_s + AFTER_S + OVERHEAD_S
+    _, method = _method(experiment, layout, timeout_s)
+    _, before_s = _load(experiment, layout)
+    longest_s: float = max(action["for"] for action in method)
+    return before_s + longest_s + AFTER_S + OVERHEAD_S
 
 
 def _load(experiment: Experiment, layout: Layout) -> tuple[Document, float]:
     """The load, and how long it runs before the fault."""
-    if experiment.writes and (store := layout.services[experiment.service].store):
-        if store.kind == "rabbitmq":  # slowly, so that one queue lasts until the fault
+    store = layout.store_of(experiment.service)
+    if experiment.writes and store is not None:
+        if client_of(store.kind).workload == "queue":
+            # Slowly, so that one queue lasts until the fault.
             return {"rate": 20, "users": 8, "keys": 1}, 10.0
         # With so many keys, no later write hides a lost one.
         return {"profile": "puts", "rate": 100, "users": 8, "keys": KEYS_MAX}, BEFORE_S
     if layout.traffic.locustfile:
         return {"users": LOCUST_USERS}, BASELINE_S
-    rate = min(RATE_A_ROUTE * len(layout.traffic.urls), RATE_MAX)
-    return {"rate": rate} if rate else {}, BASELINE_S if experiment.fault == "baseline" else BEFORE_S
+    before_s = BASELINE_S if experiment.fault == "baseline" else BEFORE_S
+    if not layout.traffic.urls:
+        return {}, before_s
+    return {"rate": min(RATE_A_ROUTE * len(layout.traffic.urls), RATE_MAX)}, before_s
 
 
 def _probes(experiment: Experiment, layout: Layout, timeout_s: float) -> list[Document]:
@@ -95,51 +115,79 @@ def _probes(experiment: Experiment, layout: Layout, timeout_s: float) -> list[Do
         return [*probes, {"name": "writable", "query": "operations-per-second", "tolerance": ">= 1"}]
     if not layout.usual_s:
         return probes
-    least = 1 if layout.availability == 1 else max(0.01, round(layout.availability - 0.2, 2))
+    available = f">= {_least_availability(layout)}"
     limit_ms = math.ceil(1000 * slow_above_s(max(layout.usual_s.values())))
-    probes.append({"name": "available", "query": "availability", "tolerance": f">= {least}"})
+    probes.append({"name": "available", "query": "availability", "tolerance": available})
     probes.append({"name": "prompt", "query": "latency", "tolerance": f"p50 <= {limit_ms}ms"})
     if can_hang(experiment, layout):
         tolerance = f"p99.9 < {timeout_s * 950:.0f}ms"
         probes.append({"name": "no-hang", "query": "latency", "tolerance": tolerance, "mode": "continuous"})
     if is_cache_outage(experiment, layout):
-        probes.append(
-            {"name": "without-cache", "query": "availability", "tolerance": f">= {least}", "mode": "continuous"}
-        )
+        probes.append({"name": "without-cache", "query": "availability", "tolerance": available, "mode": "continuous"})
     return probes
 
 
+def _least_availability(layout: Layout) -> float:
+    if layout.availability == 1:
+        return 1
+    # Some requests fail even without a fault, and their share varies from window to window.
+    return max(0.01, round(layout.availability - 0.2, 2))
+
+
 def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[Document, list[Document]]:
-    fault = experiment.fault
-    # With patience, 'for' counts from the injection, however long a service takes to stop.
-    common = {"name": fault, "action": fault, "targets": "victim", "patience": 1}
-    if fault == "baseline":
+    """The target sets and the actions."""
+    if experiment.fault == "baseline":
         # A playbook needs an action. The audit asks nobody, so this one does nothing.
         return {}, [{"action": "human", "prompt": "Does everything work?"}]
-    if fault == "restart-all":
-        groups = {
-            f"tier-{n}": {"select": [f"role={role_of(it)}" for it in tier]} for n, tier in enumerate(tiers(layout))
-        }
-        return groups, [
-            common | {"name": name, "action": "restart", "targets": name, "at": n / 4, "for": STOP_S + n * TIER_S}
-            for n, name in enumerate(groups)
-        ]
-    caller = f"role={role_of(experiment.caller)}" if experiment.caller else ""
-    on_links: dict[str, Document] = {
+    if experiment.fault == "restart-all":
+        return _restart_all(layout)
+    # A link is that to every replica; other faults strike one, so that the rest can show that they take over.
+    mode = "all" if experiment.caller else "one"
+    target = {"select": f"role={role_of(experiment.service)}", "mode": mode}
+    action = _action(experiment.fault, experiment.fault, "victim")
+    if experiment.caller:
+        action |= _on_link(experiment)
+    action["for"] = _length_s(experiment, layout, timeout_s)
+    return {"victim": target}, [action]
+
+
+def _action(name: str, fault: str, targets: str) -> Document:
+    # With patience, 'for' counts from the injection, however long a service takes to stop.
+    return {"name": name, "action": fault, "targets": targets, "patience": 1}
+
+
+def _restart_all(layout: Layout) -> tuple[Document, list[Document]]:
+    targets, method = {}, []
+    for number, tier in enumerate(tiers(layout)):
+        name = f"tier-{number}"
+        targets[name] = {"select": [f"role={role_of(service)}" for service in tier]}
+        method.append(_action(name, "restart", name) | {"at": number / 4, "for": STOP_S + number * TIER_S})
+    return targets, method
+
+
+def _on_link(experiment: Experiment) -> Document:
+    """The action and its options for a fault between a service and its caller."""
+    caller = f"role={role_of(experiment.caller)}"
+    actions = {
         "slow": {"action": "latency", "with": {"peers": caller, "delay": f"{DELAY_S:g}s"}},
         "cut": {"action": "partition", "with": {"from": caller}},
         "reset": {"action": "connection-reset", "with": {"peers": caller}},
     }
-    silent = any(can_hang(experiment, layout, route) for route in layout.usual_s or [""])
-    length_s = BRIEF_S
-    if silent:
-        length_s = timeout_s + 2 + experiment.longer_s
-    elif fault == "disk-full":
+    return actions[experiment.fault]
+
+
+def _length_s(experiment: Experiment, layout: Layout, timeout_s: float) -> float:
+    """How long the fault lasts."""
+    routes = layout.usual_s or [""]
+    if any(can_hang(experiment, layout, route) for route in routes):
+        length_s = timeout_s + 2 + experiment.longer_s  # long enough for a request to run into the time limit
+    elif experiment.fault == "disk-full":
         length_s = 2 * BRIEF_S
-    victim = {"select": f"role={role_of(experiment.service)}", "mode": "all" if caller else "one"}
-    return {"victim": victim}, [
-        common | on_links.get(fault, {}) | {"for": length_s + BRIEF_S * bool(layout.traffic.locustfile)}
-    ]
+    else:
+        length_s = BRIEF_S
+    if layout.traffic.locustfile:
+        length_s += BRIEF_S  # its users may pause between requests
+    return length_s
 
 
 def as_yaml(document: Document) -> str:
@@ -148,4 +196,7 @@ def as_yaml(document: Document) -> str:
 
 def file_names(experiment: Experiment) -> tuple[str, str]:
     """The names of the playbook and of its target file."""
-    return experiment.name.replace(":", ".") + ".yaml", f"{experiment.service}." * experiment.writes + "targets.yaml"
+    playbook_name = experiment.name.replace(":", ".") + ".yaml"
+    if experiment.writes:
+        return playbook_name, f"{experiment.service}.targets.yaml"
+    return playbook_name, "targets.yaml"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from chaos.audit import playbooks
 from chaos.audit.model import Layout
 from chaos.audit.series import series
-from loadgen.clients import PASSWORD_VARIABLE
+from loadgen.clients.base import PASSWORD_VARIABLE
 
 COMMENTS = {
     "nodes": "Only these services are ever touched. One without 'health' is judged by its container's health check.",
@@ -20,8 +20,12 @@ COMMENTS = {
 
 
 def _commented(document: playbooks.Document) -> str:
-    parts = ((COMMENTS.get(key), playbooks.as_yaml({key: value})) for key, value in document.items())
-    return "".join(f"\n# {comment}\n{text}" if comment else text for comment, text in parts)
+    text = ""
+    for key, value in document.items():
+        if key in COMMENTS:
+            text += f"\n# {COMMENTS[key]}\n"
+        text += playbooks.as_yaml({key: value})
+    return text
 
 
 def files(project: str, layout: Layout, timeout_s: float, recovery_s: float) -> Iterator[tuple[str, str]]:
@@ -30,9 +34,9 @@ def files(project: str, layout: Layout, timeout_s: float, recovery_s: float) -> 
     calls = "".join(f"# {caller} calls {name}.\n" for caller, name in sorted(layout.links))
     for experiment in series(layout):
         name, targets = playbooks.file_names(experiment)
-        about = (
-            f"# On your running project, give the password in {PASSWORD_VARIABLE}.\n" if experiment.writes else calls
-        )
+        about = calls
+        if experiment.writes:
+            about = f"# On your running project, give the password in {PASSWORD_VARIABLE}.\n"
         yield targets, about + head + _commented(playbooks.target_file(experiment, layout, timeout_s))
         usage = f"# On a private copy: blackstart audit COMPOSE_FILE --play {name} --targets {targets}\n"
         if experiment.fault not in ("power-off", "disk-full"):  # ordinary volumes do not allow these

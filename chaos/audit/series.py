@@ -38,58 +38,79 @@ class Experiment(NamedTuple):
 
     @property
     def name(self) -> str:
-        return ":".join(filter(None, (self.fault, self.caller, self.service, "writes" * self.writes)))
+        return ":".join(filter(None, (self.fault, self.caller, self.service, self._suffix)))
+
+    @property
+    def _suffix(self) -> str:
+        return "writes" if self.writes else ""
 
     @property
     def title(self) -> str:
         return TITLES[self.fault].format(service=self.service, caller=self.caller)
 
     def matches(self, pattern: str) -> bool:
-        return any(
-            fnmatchcase(it.lower(), pattern.lower())
-            for it in (self.name, self.fault, self.service, "writes" * self.writes)
-        )
+        """Whether a pattern of ``--only`` selects this experiment."""
+        names = (self.name, self.fault, self.service, self._suffix)
+        return any(fnmatchcase(name.lower(), pattern.lower()) for name in names)
 
 
 def series(layout: Layout) -> Iterator[Experiment]:
+    """All experiments for a project, in the order in which they are played."""
     for name in layout.services:
-        yield from (Experiment(fault, name) for fault in ("crash", "pause", "restart"))
+        for fault in ("crash", "pause", "restart"):
+            yield Experiment(fault, name)
     for (caller, name), rate in sorted(layout.links.items()):
-        # An idle connection meets no reset.
-        yield from (
-            Experiment(fault, name, caller) for fault in ("slow", "cut", "reset") if rate >= 1 or fault != "reset"
-        )
-    stores = {name: it.store for name, it in layout.services.items() if it.store and it.store.data}
+        yield Experiment("slow", name, caller)
+        yield Experiment("cut", name, caller)
+        if rate >= 1:  # an idle connection meets no reset
+            yield Experiment("reset", name, caller)
+    has_several_services = len(layout.services) > 1
+    stores = _stores_with_disks(layout)
     for name, store in stores.items():
-        if len(layout.services) > 1 or store.settings is None:
-            yield from (Experiment(fault, name) for fault in ("power-off", "disk-full"))
-    if len(layout.services) > 1:
+        # For a store that is alone and has a client, the experiments on writes show all that these would.
+        if has_several_services or store.settings is None:
+            yield Experiment("power-off", name)
+            yield Experiment("disk-full", name)
+    if has_several_services:
         yield Experiment("restart-all")
     # Last, because they watch only the store, and may leave the other services in any state.
     for name, store in stores.items():
-        if store.settings is not None:
-            faults = ["power-off"] if store.cache and len(layout.services) > 1 else ["disk-full", "power-off"]
-            yield from (Experiment(fault, name, writes=True) for fault in faults)
+        if store.settings is None:
+            continue
+        if not (store.cache and has_several_services):
+            yield Experiment("disk-full", name, writes=True)
+        yield Experiment("power-off", name, writes=True)
+
+
+def _stores_with_disks(layout: Layout) -> dict[str, Store]:
+    return {name: service.store for name, service in layout.services.items() if service.store and service.store.data}
 
 
 def chosen(experiments: Sequence[Experiment], only: Sequence[str]) -> list[Experiment]:
     """Apply ``--only``. Raises :class:`InputError` for a pattern that matches nothing."""
+    if not only:
+        return list(experiments)
     for pattern in only:
-        if not any(it.matches(pattern) for it in experiments):
+        if not any(experiment.matches(pattern) for experiment in experiments):
             hint = "Give a fault, a service or an experiment, such as pause, db or cut:web:db; --dry-run lists them."
             raise InputError(f"--only {pattern} matches no experiment", hint=hint)
-    return [it for it in experiments if not only or any(map(it.matches, only))]
+    return [experiment for experiment in experiments if any(map(experiment.matches, only))]
 
 
 def conceivable(services: Sequence[str]) -> list[Experiment]:
     """The experiments that discovery could lead to, so that a mistake in ``--only`` is found before it."""
-    anything = dict.fromkeys(services, Service(store=Store("", False, "/", {})))
-    return list(series(Layout(anything, Traffic(), dict.fromkeys(permutations(services, 2), 1.0))))
+    any_store = Service(store=Store("", cache=False, data="/", settings={}))
+    all_links = dict.fromkeys(permutations(services, 2), 1.0)
+    return list(series(Layout(dict.fromkeys(services, any_store), Traffic(), all_links)))
 
 
 def tiers(layout: Layout) -> list[list[str]]:
     """The services in up to three groups, callers first."""
-    callers, called = {a for a, _ in layout.links}, {b for _, b in layout.links}
-    called |= {name for name, it in layout.services.items() if it.store}
-    groups = (layout.services.keys() - called, called & callers, called - callers)
-    return [sorted(group) for group in groups if group]
+    callers = {caller for caller, _ in layout.links}
+    called = {name for _, name in layout.links}
+    # A store is there to be called, also if the load did not reach it.
+    called.update(filter(layout.store_of, layout.services))
+    front = layout.services.keys() - called
+    middle = called & callers
+    back = called - callers
+    return [sorted(tier) for tier in (front, middle, back) if tier]

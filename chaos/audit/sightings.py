@@ -23,9 +23,11 @@ class Record:
 
     def __init__(self, suspect_id: str, plays: Sequence[Analysis]) -> None:
         self.plays = [play for play in plays if not play.trouble]
-        self.sightings = [
-            Sighting(suspect, play) for play in self.plays for suspect in play.suspects if suspect.id == suspect_id
-        ]
+        self.sightings: list[Sighting] = []
+        for play in self.plays:
+            for suspect in play.suspects:
+                if suspect.id == suspect_id:
+                    self.sightings.append(Sighting(suspect, play))
         self._conclusive = [sighting for sighting in self.sightings if sighting.suspect.conclusive]
         self.best = (self._conclusive or self.sightings)[-1]
         """The sighting to show."""

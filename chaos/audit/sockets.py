@@ -12,26 +12,16 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-LISTEN = "0A"
+from chaos.audit.stores import greetings
+from loadgen.clients.base import GET_VERSION, HTTP_HEAD, PING
+
+LISTEN, ESTABLISHED = "0A", "01"
+"""States in ``/proc/net/tcp``."""
+HTTP = "http"
+PIECES_MAX = 8
 WAIT_S = 1.5
 FIRST_REQUEST_S = 30.0
 """Many applications compile or load themselves when the first request comes."""
-_HEAD = b" HTTP/1.0\r\nHost: localhost\r\n"
-_LIST_TABLES = b"X-Amz-Target: DynamoDB_20120810.ListTables\r\nContent-Type: application/x-amz-json-1.0\r\n"
-PROBES: tuple[tuple[bytes, dict[str, bytes]], ...] = (
-    (
-        b"PING\r\n\r\n",
-        {
-            "redis": rb"\+PONG|-(NOAUTH|DENIED|LOADING|MISCONF)",
-            "mysql": rb"..\0\0(\n\d+\.\d|\xff)",
-            "rabbitmq": rb"AMQP",
-            "memcached": rb"ERROR\r\n",
-        },
-    ),
-    (b"GET /version" + _HEAD + b"\r\n", {"etcd": rb'HTTP/.*"etcdserver"', "http": rb"HTTP/"}),
-    (struct.pack("!II", 8, 80877103), {"postgres": rb"[SN]\Z"}),  # SSLRequest
-)
-"""What to send, and the answers by protocol."""
 
 
 class Socket(NamedTuple):
@@ -44,33 +34,57 @@ class Socket(NamedTuple):
 def sockets_of(pid: int) -> Iterator[Socket]:
     """The sockets in a process's network namespace, except those on loopback."""
     for table in ("tcp", "tcp6"):
-        with suppress(OSError):  # the process has ended, or there is no IPv6
-            for line in Path(f"/proc/{pid}/net/{table}").read_text().splitlines()[1:]:
-                _, local, remote, state, *_ = line.split()
-                (address, port), (peer, peer_port) = _endpoint(local), _endpoint(remote)
-                if not address.is_loopback and state in (LISTEN, "01"):
-                    yield Socket(state == LISTEN, port, str(peer), peer_port)
+        try:
+            _, *lines = Path(f"/proc/{pid}/net/{table}").read_text().splitlines()
+        except OSError:
+            continue  # the process has ended, or there is no IPv6
+        for line in lines:
+            _, local, remote, state, *_ = line.split()
+            address, port = _endpoint(local)
+            peer, peer_port = _endpoint(remote)
+            if not address.is_loopback and state in (LISTEN, ESTABLISHED):
+                yield Socket(state == LISTEN, port, str(peer), peer_port)
 
 
 def _endpoint(text: str) -> tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, int]:
     digits, _, port = text.partition(":")
-    address = ipaddress.ip_address(b"".join(struct.pack("=I", int(it, 16)) for it in re.findall(".{8}", digits)))
+    # The kernel prints an address as words of 32 bits, each in the host's byte order.
+    words = [struct.pack("=I", int(word, 16)) for word in re.findall(".{8}", digits)]
+    address = ipaddress.ip_address(b"".join(words))
     return getattr(address, "ipv4_mapped", None) or address, int(port, 16)
 
 
 def listening(pid: int) -> list[int]:
-    return sorted({it.port for it in sockets_of(pid) if it.listening})
+    return sorted({found.port for found in sockets_of(pid) if found.listening})
 
 
 def protocol_at(address: str, port: int) -> str:
     """The kind of data store that answers, or ``http``; empty for anything else."""
-    for request, answers in PROBES:
-        if found := _ask(address, port, request, answers):
-            break
-    if found != "http":
-        return found
-    request = b"POST /" + _HEAD + _LIST_TABLES + b"Content-Length: 2\r\n\r\n{}"
-    return _ask(address, port, request, {"dynamodb": rb'.*("TableNames"|"__type": ?"com\.amazon)'}) or found
+    protocol = _first_answer(address, port, _requests(over_http=False))
+    if protocol != HTTP:
+        return protocol
+    return _first_answer(address, port, _requests(over_http=True)) or HTTP
+
+
+def _requests(*, over_http: bool) -> dict[bytes, dict[str, bytes]]:
+    """What to send, each with the answers by protocol."""
+    requests: dict[bytes, dict[str, bytes]] = {}
+    if not over_http:
+        # Text first: a server that waits for the end of a line would let a binary request time out.
+        requests = {PING: {}, GET_VERSION: {}}
+    for kind, greeting in greetings().items():
+        if greeting.needs_http == over_http:
+            requests.setdefault(greeting.request, {})[kind] = greeting.answer
+    if not over_http:
+        requests[GET_VERSION][HTTP] = rb"HTTP/"  # last, because the answers of some stores match it too
+    return requests
+
+
+def _first_answer(address: str, port: int, requests: dict[bytes, dict[str, bytes]]) -> str:
+    for request, answers in requests.items():
+        if protocol := _ask(address, port, request, answers):
+            return protocol
+    return ""
 
 
 def scheme_at(address: str, port: int) -> str:
@@ -78,16 +92,22 @@ def scheme_at(address: str, port: int) -> str:
     with suppress(OSError), socket.create_connection((address, port), WAIT_S) as connection:
         ssl._create_unverified_context().wrap_socket(connection, server_hostname="localhost").close()
         return "https"
-    return _ask(address, port, b"GET /" + _HEAD + b"\r\n", {"http": rb"HTTP/"}, FIRST_REQUEST_S)
+    return _ask(address, port, b"GET /" + HTTP_HEAD + b"\r\n", {HTTP: rb"HTTP/"}, FIRST_REQUEST_S)
 
 
 def _ask(address: str, port: int, request: bytes, answers: dict[str, bytes], wait_s: float = WAIT_S) -> str:
+    """Send a request, and return the name of the first pattern that the answer matches; empty if none does."""
     answer = b""
     with suppress(OSError), socket.create_connection((address, port), wait_s) as connection:
         connection.sendall(request)
-        for _ in range(8):
-            answer += (part := connection.recv(8192))
-            connection.settimeout(WAIT_S)
-            if not part or not answer.startswith(b"HTTP/"):
+        for _ in range(PIECES_MAX):
+            piece = connection.recv(8192)
+            answer += piece
+            # Only in HTTP does the telling part come later, in the body.
+            if not piece or not answer.startswith(b"HTTP/"):
                 break
-    return next((name for name, pattern in answers.items() if re.match(pattern, answer, re.DOTALL)), "")
+            connection.settimeout(WAIT_S)
+    for name, pattern in answers.items():
+        if re.match(pattern, answer, re.DOTALL):
+            return name
+    return ""

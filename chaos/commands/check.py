@@ -12,11 +12,12 @@ import typer
 
 from blackstart.claims import Claim, Decision, decide
 from blackstart.errors import InputError
+from blackstart.history import Model
 from chaos.commands.options import AsJson
 from chaos.commands.which_run import LATEST, PREVIOUS, RUNS, game_day
+from loadgen.workloads import BUILT_IN, workload_named
 from reports.checkers.evidence import History
-from reports.checkers.workloads.model import Model
-from reports.checkers.workloads.registry import MODELS, WORKLOADS
+from reports.checkers.workloads.recognition import built_in_models
 from reports.checkers.workloads.runs import judge_run, operations_for
 from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories import runs
@@ -29,7 +30,7 @@ app = typer.Typer(add_completion=False)
 
 _VALIDITY = {"passed": ("valid", True), "failed": ("not valid", False), "invalid": ("unknown", None)}
 """Jepsen's terms for each verdict, in text and in JSON."""
-_MODELS = ", ".join(MODELS).replace("bounded-staleness", "bounded-staleness(5s)")
+_MODELS = ", ".join(built_in_models()).replace("bounded-staleness", "bounded-staleness(5s)")
 _VALUE_WIDTH = 300
 
 
@@ -38,7 +39,7 @@ def check(
     file: Annotated[str, typer.Argument(help="A Jepsen history (EDN, JSON or log), a run directory, or 'latest'.")],
     model: Annotated[str, typer.Option(help=f"One of {_MODELS}.")],
     workload: Annotated[
-        str | None, typer.Option(help=f"One of {', '.join(WORKLOADS)}. By default it is recognised.")
+        str | None, typer.Option(help=f"One of {', '.join(BUILT_IN)}, or a plug-in. By default it is recognised.")
     ] = None,
     export: Annotated[
         Path | None, typer.Option(help="Also write a run's history to this new .edn or .json file, in Jepsen's form.")
@@ -50,10 +51,7 @@ def check(
     The exit code is 0 if it is valid, 1 if it is not, 2 if it is unreadable, and 3 if the answer is unknown.
     """
     promised, path = Model.parse(model), Path(file)
-    if promised.name not in MODELS:
-        raise InputError(f"there is no model {model!r}", hint=f"Use one of {_MODELS}.")
-    if workload is not None and workload not in WORKLOADS:
-        raise InputError(f"there is no workload {workload!r}", hint=f"Use one of {', '.join(WORKLOADS)}.")
+    _refuse_unknown(promised, workload)
     if path.is_dir() or (not path.exists() and (file in (LATEST, PREVIOUS) or (RUNS / file).is_dir())):
         directory = game_day(file).history
         history = History.read(directory) if directory.is_dir() else History([])
@@ -78,6 +76,16 @@ def check(
         for finding in result.findings:
             show_finding(finding, map(_describe, finding["operations"]))
     raise typer.Exit(decision.exit_code)
+
+
+def _refuse_unknown(model: Model, workload: str | None) -> None:
+    if workload is not None and "." in workload:
+        workload_named(workload)  # a plug-in has models of its own, which are checked with the history
+        return
+    if model.name not in built_in_models():
+        raise InputError(f"there is no model {model.name!r}", hint=f"Use one of {_MODELS}.")
+    if workload is not None and workload not in BUILT_IN:
+        raise InputError(f"there is no workload {workload!r}", hint=f"Use one of {', '.join(BUILT_IN)}.")
 
 
 def decision_on(result: CheckResult) -> Decision:

@@ -10,13 +10,13 @@ from typing import Annotated, Any
 import typer
 
 from blackstart.errors import ExitCode, InputError
+from blackstart.history import Model
 from chaos.commands.check import show_finding
 from chaos.commands.options import AsJson
 from chaos.commands.terminal import at_terminal
-from loadgen.sql.database import database_at
-from loadgen.sql.rounds import Transaction, run_rounds, scratch_table
-from reports.checkers.workloads.model import Model
-from reports.checkers.workloads.registry import WORKLOADS
+from loadgen.isolation.database import database_at
+from loadgen.isolation.rounds import Transaction, run_rounds, scratch_table
+from loadgen.workloads.list_append import ListAppend
 from reports.checkers.workloads.strength import strongest
 from reports.checkers.workloads.transactional import MODELS
 from reports.checkers.workloads.verdict import judge
@@ -51,7 +51,7 @@ def isolation(
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the table is dropped then, too
     reports = []
     with scratch_table(database, table):
-        for level in database.levels:
+        for level in database.dialect.levels:
             reports.append(_examine(level, run_rounds(database, table, level)))
             if not as_json:
                 _show(reports[-1])
@@ -66,7 +66,7 @@ def _examine(level: str, transactions: list[Transaction]) -> dict[str, Any]:
     seen: dict[str, Finding] = {}
 
     def holds(name: str) -> bool:
-        result = judge(Recording(calls, timed=True), WORKLOADS["list-append"], Model(name))
+        result = judge(Recording(calls, timed=True), ListAppend, Model(name))
         for finding in result.findings:
             sql = sorted(each for operation in finding["operations"] for each in statements[operation["index"]])
             seen.setdefault(finding["anomaly"], {**finding, "sql": [f"/* {it.transaction} */ {it.text}" for it in sql]})

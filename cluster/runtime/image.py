@@ -15,6 +15,7 @@ RECIPE = Path(__file__).with_name("recipe") / "Dockerfile"
 NODE_CODE = ("cluster/", "blackstart/__init__.py", "blackstart/_shared/")
 CONTROLLER_ONLY = (
     "blackstart/_shared/documents",
+    "blackstart/_shared/phrases.py",
     "cluster/documents",  # of earlier releases
     "cluster/gameday",
     "cluster/runtime",
@@ -34,7 +35,8 @@ def load_image() -> Image:
     code = node_files()
     for package in ("loadgen", "canaries", "reports"):
         code |= _files_below(ROOT / package, ROOT)
-    code |= _modules_of(_public_package(ROOT))
+    public = _public_package(ROOT)
+    code |= _modules_of(public) | _files_below(public / "_shared", public.parent)
     base = Base("load", tuple(requirements("node")), extra=tuple(requirements("load")))
     return _image(base, code, NODE_CODE="stub", LOAD_CODE="code")
 

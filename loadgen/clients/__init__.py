@@ -1,27 +1,29 @@
-"""The clients that target files can name without a plug-in. Each imports its driver, which is an extra."""
+"""The clients that target files can name without a plug-in. Each is a file with a ``StoreClient``, and a line here.
+
+Drivers are extras, so a client imports its own only when it connects.
+"""
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
-PASSWORD_VARIABLE = "BLACKSTART_CLIENT_PASSWORD"
-"""A password is no setting, because settings are stored with the run."""
+from blackstart._shared.by_name import ByName
 
-
-class Shipped(NamedTuple):
-    path: str
-    extra: str
+if TYPE_CHECKING:
+    from loadgen.clients.base import StoreClient
 
 
-SHIPPED = {
-    name: Shipped(path, names[0])
-    for path, names in {
-        "loadgen.clients.postgresql:PostgreSQL": ("postgresql", "postgres"),
-        "loadgen.clients.mysql:MySQL": ("mysql", "mariadb"),
-        "loadgen.clients.redis:Redis": ("redis", "valkey"),
-        "loadgen.clients.etcd:Etcd": ("etcd",),
-        "loadgen.clients.rabbitmq:RabbitMQ": ("rabbitmq",),
-        "loadgen.clients.dynamodb:DynamoDB": ("dynamodb",),
-    }.items()
-    for name in names
-}
+SHIPPED: Mapping[str, type[StoreClient]] = ByName(
+    {
+        "postgresql": "loadgen.clients.postgresql:PostgreSQL",
+        "postgres": "loadgen.clients.postgresql:PostgreSQL",
+        "mysql": "loadgen.clients.mysql:MySQL",
+        "mariadb": "loadgen.clients.mysql:MySQL",
+        "redis": "loadgen.clients.redis:Redis",
+        "valkey": "loadgen.clients.redis:Redis",
+        "etcd": "loadgen.clients.etcd:Etcd",
+        "rabbitmq": "loadgen.clients.rabbitmq:RabbitMQ",
+        "dynamodb": "loadgen.clients.dynamodb:DynamoDB",
+    }
+)

@@ -3,14 +3,53 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import ClassVar, NamedTuple
 
 from blackstart import Client
-from loadgen.clients import PASSWORD_VARIABLE
 
+PASSWORD_VARIABLE = "BLACKSTART_CLIENT_PASSWORD"
+"""A password is no setting, because settings are stored with the run."""
 TABLE = "blackstart_load"
 TIMEOUT_S = 5
+
+PING = b"PING\r\n\r\n"
+"""A request that most servers answer in their own way, if only with an error."""
+HTTP_HEAD = b" HTTP/1.0\r\nHost: localhost\r\n"
+GET_VERSION = b"GET /version" + HTTP_HEAD + b"\r\n"
+
+
+class Greeting(NamedTuple):
+    """How to recognise a server on a port: a harmless request, and a pattern for the start of its answer."""
+
+    request: bytes
+    answer: bytes
+    needs_http: bool = False
+    """Whether to send it only to a port that has answered another HTTP request."""
+
+
+class Login(NamedTuple):
+    """Empty fields stand for the client's defaults."""
+
+    user: str = ""
+    password: str = ""
+    database: str = ""
+
+
+class Container(NamedTuple):
+    """What a server's container says about its logins."""
+
+    variable: Callable[[str], str]
+    """Reads its environment; empty for a variable that is not set."""
+    command: Sequence[str]
+
+    def first(self, prefixes: Sequence[str], *names: str) -> str:
+        """The first of the variables ``PREFIX_NAME`` that has a value."""
+        for prefix in prefixes:
+            for name in names:
+                if value := self.variable(f"{prefix}_{name}"):
+                    return value
+        return ""
 
 
 class Persistence(NamedTuple):
@@ -24,9 +63,45 @@ class Persistence(NamedTuple):
 
 
 class StoreClient(Client):
-    """A client that can also report its server's persistence. ``defaults`` lists the settings that it takes."""
+    """A client, with all that an audit needs to know about its server."""
 
+    name: ClassVar[str]
+    """The kind of store, in an audit's results."""
+    driver: ClassVar[str]
+    """The module that it imports."""
+    extra: ClassVar[str]
+    """The extra of Blackstart that installs the driver."""
     defaults: ClassVar[Mapping[str, str]]
+    """The settings that it takes."""
+    workload: ClassVar[str] = "register"
+    """Its workload, unless a target file names one."""
+
+    images: ClassVar[str]
+    """A pattern for the names of the server's images."""
+    greeting: ClassVar[Greeting]
+    programs: ClassVar[str] = ""
+    """A pattern for the names of the server's programs, which take :attr:`safe_arguments`."""
+    safe_arguments: ClassVar[Sequence[str]] = ()
+    """They make the server sync every write."""
+    safe_values: ClassVar[Mapping[str, str]] = {}
+    """The safe value of each setting in :attr:`Persistence.unsafe`, if it is not ``on``."""
+    promises: ClassVar[Mapping[str, str]] = {}
+    """What an audit expects of it, as fields of a target file, if that differs from the workload's strongest model."""
+    is_often_a_cache: ClassVar[bool] = False
+    disk_retry_s: ClassVar[float] = 0.0
+    """How long the server waits before it tries a full disk again."""
+    health_interval: ClassVar[str] = ""
+    """The shortest time after its start at which its health check does no harm, if there is one."""
+
+    @classmethod
+    def logins(cls, container: Container) -> Iterator[Login]:
+        """The logins that the server's usual images create, the most privileged first."""
+        yield from ()
+
+    @classmethod
+    def is_set_up_to_last(cls, persistence: Persistence) -> bool:
+        """Whether the settings of a server that is often a cache show that somebody wants its data kept."""
+        return False
 
     def setting(self, name: str) -> str:
         return self.settings.get(name, self.defaults[name])

@@ -3,26 +3,50 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import Iterator
 from contextlib import suppress
+from functools import cache
 from typing import Any, ClassVar
 
-import botocore.session
-from botocore.config import Config
-
 from blackstart import Node, Replaced
-from loadgen.clients.base import TABLE, TIMEOUT_S, StoreClient
+from loadgen.clients.base import HTTP_HEAD, TABLE, TIMEOUT_S, Container, Greeting, Login, StoreClient
 
-_session, _lock = botocore.session.get_session(), threading.Lock()
-"""Shared, because each session loads the API's model again. A session is not thread-safe."""
+_LIST_TABLES = (
+    b"X-Amz-Target: DynamoDB_20120810.ListTables\r\nContent-Type: application/x-amz-json-1.0\r\n"
+    b"Content-Length: 2\r\n\r\n{}"
+)
+_lock = threading.Lock()
+"""A session is not thread-safe."""
+
+
+@cache
+def _session() -> Any:
+    """Shared, because each session loads the API's model again."""
+    import botocore.session
+
+    return botocore.session.get_session()
 
 
 class DynamoDB(StoreClient):
+    name = "dynamodb"
+    driver = "botocore.session"
+    extra = "dynamodb"
     defaults: ClassVar = {"port": "8000", "user": "blackstart", "region": "us-east-1"}
+    images = "dynamodb-local"
+    greeting = Greeting(
+        b"POST /" + HTTP_HEAD + _LIST_TABLES, rb'.*("TableNames"|"__type": ?"com\.amazon)', needs_http=True
+    )
+
+    @classmethod
+    def logins(cls, container: Container) -> Iterator[Login]:
+        yield Login(container.variable("AWS_ACCESS_KEY_ID"), container.variable("AWS_SECRET_ACCESS_KEY"))
 
     def open(self, node: Node) -> None:
+        from botocore.config import Config
+
         once = Config(retries={"total_max_attempts": 1}, connect_timeout=TIMEOUT_S, read_timeout=TIMEOUT_S, proxies={})
         with _lock:
-            self.api = _session.create_client(
+            self.api = _session().create_client(
                 "dynamodb",
                 self.setting("region"),
                 endpoint_url=f"http://{node.address}:{self.port}",

@@ -2,30 +2,64 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
-
-import psycopg
+import struct
+from collections.abc import Iterator
+from typing import Any, ClassVar
 
 from blackstart import Node
-from loadgen.clients.base import TIMEOUT_S, Persistence
+from loadgen.clients.base import TIMEOUT_S, Container, Greeting, Login, Persistence
 from loadgen.clients.sql import SqlClient
+
+SSL_REQUEST = struct.pack("!II", 8, 80877103)
 
 
 class PostgreSQL(SqlClient):
+    name = "postgres"
+    driver = "psycopg"
+    extra = "postgresql"
     defaults: ClassVar = {"port": "5432", "user": "postgres", "database": "postgres"}
-    on_conflict, current_schema = "ON CONFLICT (k) DO UPDATE SET", "current_schema()"
+    images = "postgres|postgresql|postgis|pgvector|pgvecto-rs|timescaledb(-ha)?|pgautoupgrade"
+    greeting = Greeting(SSL_REQUEST, rb"[SN]\Z")
+    programs = "postgres"
+    safe_arguments = ("-c", "synchronous_commit=on", "-c", "fsync=on")
+
+    on_conflict = "ON CONFLICT (k) DO UPDATE SET"
+    current_schema = "current_schema()"
+    identify = "SELECT concat('database ', current_database(), ' of PostgreSQL ', current_setting('server_version'))"
+    levels = ("read committed", "repeatable read", "serializable")  # its read uncommitted is read committed
+    set_level = "SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL"
+    # It looks for a deadlock only after a second, and only a superuser may change that.
+    set_timeouts = "SET lock_timeout = '100ms'; SET statement_timeout = '10s'"
+
+    @classmethod
+    def logins(cls, container: Container) -> Iterator[Login]:
+        prefixes = ("POSTGRES", "POSTGRESQL")
+        user = container.first(prefixes, "USER", "USERNAME")
+        database = container.first(prefixes, "DB", "DATABASE") or user
+        yield Login(user, container.first(prefixes, "PASSWORD"), database)
+
+    @classmethod
+    def connect(cls, database: str, timeout_s: int, **options: Any) -> Any:
+        import psycopg
+
+        options.setdefault("connect_timeout", timeout_s)
+        # A client-side cursor prepares no statements, which poolers lose.
+        return psycopg.connect(dbname=database, autocommit=True, cursor_factory=psycopg.ClientCursor, **options)
+
+    @classmethod
+    def is_conflict(cls, error: Any) -> bool:
+        # Serialization failure, deadlock, and a lock timeout, which a race can turn into a cancellation.
+        return error.sqlstate in ("40001", "40P01", "55P03", "57014")
 
     def open(self, node: Node) -> None:
-        self.connection = psycopg.connect(
+        self.connection = self.connect(
+            self.setting("database"),
+            TIMEOUT_S,
             host=node.address,
             hostaddr=node.address,  # or PGHOSTADDR could name another server
             port=self.port,
             user=self.setting("user"),
             password=self.password,
-            dbname=self.setting("database"),
-            connect_timeout=TIMEOUT_S,
-            autocommit=True,
-            cursor_factory=psycopg.ClientCursor,  # no prepared statements, which poolers lose
         )
         self.create_table()
 

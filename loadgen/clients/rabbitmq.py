@@ -2,27 +2,45 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, ClassVar
 
-import pika
-from pika.exceptions import AMQPError
-
 from blackstart import DidNotHappen, Invocation, Node
-from loadgen.clients.base import StoreClient
+from loadgen.clients.base import PING, Container, Greeting, Login, StoreClient
 
 
 class RabbitMQ(StoreClient):
+    name = "rabbitmq"
+    driver = "pika"
+    extra = "rabbitmq"
     defaults: ClassVar = {"port": "5672", "user": "guest", "database": "/", "queue": "quorum"}
     functions = ("enqueue", "dequeue")
+    workload = "queue"
+    images = "rabbitmq"
+    greeting = Greeting(PING, rb"AMQP")
+    promises: ClassVar = {"consistency": "at-least-once"}
+    # Run before the server has written its cookie, RabbitMQ's tools write one that it cannot read.
+    health_interval = "10s"
+
+    @classmethod
+    def logins(cls, container: Container) -> Iterator[Login]:
+        prefixes = ("RABBITMQ_DEFAULT", "RABBITMQ")
+        user = container.first(prefixes, "USER", "USERNAME")
+        yield Login(user, container.first(prefixes, "PASS", "PASSWORD"), container.first(prefixes, "VHOST"))
 
     def open(self, node: Node) -> None:
+        import pika
+
         login = pika.PlainCredentials(self.setting("user"), self.password or "guest")
         server = pika.ConnectionParameters(node.address, self.port, self.setting("database"), login, socket_timeout=1)
         self.channel: Any = pika.BlockingConnection(server).channel()
         self.channel.confirm_delivery()
 
     def invoke(self, operation: Invocation) -> str | None:
+        import pika
+        from pika.exceptions import AMQPError
+
         durable = self.setting("queue") != "transient"
         arguments = {"x-queue-type": self.setting("queue") if durable else "classic"}
         self.channel.queue_declare(operation.key, durable=durable, arguments=arguments)

@@ -2,22 +2,54 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterator
 from typing import Any, ClassVar
 
-import redis
-from redis.backoff import NoBackoff
-from redis.retry import Retry
-
 from blackstart import Node
-from loadgen.clients.base import TABLE, TIMEOUT_S, Persistence, StoreClient
+from loadgen.clients.base import (
+    PING,
+    TABLE,
+    TIMEOUT_S,
+    Container,
+    Greeting,
+    Login,
+    Persistence,
+    StoreClient,
+)
 
 SWAP = "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('SET', KEYS[1], ARGV[2]) return 1 end return 0"
 
 
 class Redis(StoreClient):
+    name = "redis"
+    driver = "redis"
+    extra = "redis"
     defaults: ClassVar = {"port": "6379", "user": "", "database": "0"}
+    images = "redis|valkey|redis-stack(-server)?|keydb"
+    greeting = Greeting(PING, rb"\+PONG|-(NOAUTH|DENIED|LOADING|MISCONF)")
+    programs = "(redis|valkey|keydb)-server"
+    safe_arguments = ("--appendonly", "yes", "--appendfsync", "always")
+    safe_values: ClassVar = {"appendonly": "yes", "appendfsync": "always"}
+    is_often_a_cache = True
+
+    @classmethod
+    def logins(cls, container: Container) -> Iterator[Login]:
+        prefixes = ("REDIS", "VALKEY")
+        arguments = [*container.command, container.first(prefixes, "ARGS", "EXTRA_FLAGS")]
+        yield Login(password=_requirepass(arguments, container))
+        yield Login(password=container.first(prefixes, "PASSWORD"))
+
+    @classmethod
+    def is_set_up_to_last(cls, persistence: Persistence) -> bool:
+        is_known = bool(persistence.directory)
+        return is_known and "appendonly=no" not in persistence.unsafe
 
     def open(self, node: Node) -> None:
+        import redis
+        from redis.backoff import NoBackoff
+        from redis.retry import Retry
+
         self.connection: Any = redis.Redis(
             node.address,
             self.port,
@@ -45,15 +77,30 @@ class Redis(StoreClient):
         self.connection.append(key, value)
 
     def persistence(self) -> Persistence:
+        import redis
+
         try:
             found = self.connection.config_get()
         except redis.ResponseError:  # CONFIG is often disabled
             return Persistence()
-        safe = {"appendonly": "yes", "appendfsync": "always"}
-        unsafe = tuple(f"{name}={found[name]}" for name, value in safe.items() if found.get(name, value) != value)
+        unsafe = tuple(
+            f"{name}={found[name]}" for name, value in self.safe_values.items() if found.get(name, value) != value
+        )
         saves = found.get("appendonly") == "yes" or found.get("save")
-        return Persistence(found.get("dir", ""), unsafe, not saves or "allkeys" in found.get("maxmemory-policy", ""))
+        evicts = "allkeys" in found.get("maxmemory-policy", "")
+        return Persistence(found.get("dir", ""), unsafe, volatile=evicts or not saves)
 
     def sync_every_write(self) -> None:
         # Not appendonly: after the power cut, the server would start without reading that file.
         self.connection.config_set("appendfsync", "always")
+
+
+def _requirepass(arguments: list[str], container: Container) -> str:
+    """The password among the server's arguments, or in a shell script that is one of them."""
+    if "--requirepass" in arguments[:-1]:
+        return arguments[arguments.index("--requirepass") + 1]
+    in_script = re.search(r"""--requirepass +(?:"([^"]*)"|'([^']*)'|(\S+))""", " ".join(arguments))
+    if in_script is None:
+        return ""
+    text = "".join(in_script.groups(""))
+    return re.sub(r"\$\{?(\w+)(?:[:?][^}]*)?\}?", lambda use: container.variable(use[1]), text)

@@ -1,4 +1,4 @@
-"""Registers and lists in one table of a SQL database."""
+"""The base of the clients of SQL databases: their dialect, and registers and lists in one table."""
 
 from __future__ import annotations
 
@@ -8,9 +8,29 @@ from loadgen.clients.base import TABLE, StoreClient
 
 
 class SqlClient(StoreClient):
+    """Its class attributes are the dialect, which ``blackstart isolation`` uses too."""
+
     connection: Any
     on_conflict: ClassVar[str]
     current_schema: ClassVar[str]
+    identify: ClassVar[str]
+    """A query for the database's name and the server's version."""
+    levels: ClassVar[tuple[str, ...]]
+    """The isolation levels that differ, the weakest first."""
+    set_level: ClassVar[str]
+    set_timeouts: ClassVar[str]
+    """Makes a statement that waits for a lock fail soon."""
+    table_options: ClassVar[str] = ""
+
+    @classmethod
+    def connect(cls, database: str, timeout_s: int, **options: Any) -> Any:
+        """A connection that commits each statement. ``options`` are the driver's, such as ``host`` and ``user``."""
+        raise NotImplementedError
+
+    @classmethod
+    def is_conflict(cls, error: Any) -> bool:
+        """Whether an error of the driver means that a concurrent transaction was in the way."""
+        raise NotImplementedError
 
     def execute(self, statement: str, *values: str) -> Any:
         cursor = self.connection.cursor()

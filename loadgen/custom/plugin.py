@@ -1,11 +1,9 @@
-"""A user's :class:`blackstart.Client`: loading it, calling it with a time limit, and reading its answers."""
+"""A user's :class:`blackstart.Client`: loading it, and calling it with a time limit."""
 
 from __future__ import annotations
 
 import importlib.util
 import itertools
-import json
-import pkgutil
 import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
@@ -13,45 +11,19 @@ from concurrent.futures import Future, wait
 from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
-from typing import Any, NamedTuple
+from typing import Any
 
-from blackstart import Client, DidNotHappen, Invocation, Node, Replaced
+from blackstart import Client, DidNotHappen, Invocation, Node
+from blackstart.client import BadClient
 from blackstart.plugins import plug_ins
+from blackstart.workload import Completion, Workload
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import StoreClient
 from loadgen.custom.recorder import in_words
-from loadgen.stats import OutcomeName
-from reports.rundir.history import CONDITION_FAILED, UNTOLD
 
-VALUE_CHARACTERS = 4000
-"""More than any value of ours; what is longer is wrong, and stays so when it is cut."""
 HANGING_MAX = 8
 """Calls of one user that may hang at once; each keeps a thread."""
 _sessions = itertools.count(1)
-
-
-class BadClient(Exception):
-    """The plug-in does not keep to the interface, so its history would mean nothing."""
-
-
-class PluginCall(NamedTuple):
-    """One operation for a client plug-in to perform; ``op`` is its name in histories."""
-
-    op: str
-    key: str
-    value: str | None = None
-    expect: str | None = None
-
-    def recorded(self) -> PluginCall:
-        """This call in the form that histories record: a list operation becomes a one-step transaction."""
-        step = {"twrite": "append", "tread": "r"}.get(self.op)
-        return self if step is None else PluginCall(self.op, "", json.dumps([[step, self.key, self.value]]))
-
-
-class PluginAnswer(NamedTuple):
-    outcome: OutcomeName
-    value: str | None = None
-    error: str | None = None
 
 
 def _defines(client: type[Client], method: str) -> bool:
@@ -67,6 +39,13 @@ def has(client: type[Client], method: str) -> bool:
     return method in client.functions if method != "open" and _uses_invoke(client) else _defines(client, method)
 
 
+def invoke(client: Client, invocation: Invocation) -> object:
+    """Perform a register's operation, through the client's ``invoke`` or its method of that name."""
+    if _uses_invoke(type(client)):
+        return client.invoke(invocation)
+    return Client.invoke(client, invocation)
+
+
 def load_client(
     named: str, functions: Sequence[str] = ("read", "write"), settings: Mapping[str, str] | None = None
 ) -> type[Client]:
@@ -78,7 +57,7 @@ def load_client(
         client = _from_file(named) if ":" in named else plug_ins("client", (Client,)).get(named)
     if client is None:
         raise BadClient(f"no client plug-in '{named}' is installed; for a file, write FILE.py:CLASS")
-    if missing := [it for it in dict.fromkeys(["open", *functions]) if not has(client, it)]:
+    if missing := [name for name in dict.fromkeys(["open", *functions]) if not has(client, name)]:
         hint = "; list what invoke supports in 'functions'" if _uses_invoke(client) else ""
         hint += "; load.workload in the target file decides which are needed" if missing != ["open"] else ""
         raise BadClient(f"{client.__name__} lacks the method {', '.join(missing)}{hint}")
@@ -86,12 +65,11 @@ def load_client(
 
 
 def _shipped(named: str, settings: Mapping[str, str]) -> type[StoreClient]:
+    client = SHIPPED[named]
     try:
-        client: type[StoreClient] = pkgutil.resolve_name(SHIPPED[named].path)
+        importlib.import_module(client.driver)  # now, so that it does not count against an operation's time limit
     except ImportError:
-        raise BadClient(
-            f"the driver for {named} is missing: pip install 'blackstart[{SHIPPED[named].extra}]'"
-        ) from None
+        raise BadClient(f"the driver for {named} is missing: pip install 'blackstart[{client.extra}]'") from None
     if unknown := sorted(settings.keys() - client.defaults.keys()):
         raise BadClient(f"{named} has no setting '{unknown[0]}'; it has {', '.join(client.defaults)}")
     return client
@@ -111,49 +89,13 @@ def _from_file(named: str) -> type[Client]:
     return client
 
 
-def perform(client: Client, call: PluginCall) -> PluginAnswer:
-    """Run one operation on a client plug-in and validate its result. Raises its errors, or :class:`BadClient`."""
-    invoke = client.invoke if _uses_invoke(type(client)) else partial(Client.invoke, client)
-    if call.op == "twrite":
-        invoke(Invocation("append", call.key, f"{call.value},"))
-        return PluginAnswer("ok")
-    if call.op == "put":
-        result = invoke(Invocation("write", call.key, str(call.value)))
-        if not isinstance(result, Replaced | None):
-            raise BadClient(f"write returned {result!r:.60}: return Replaced(previous value), or None")
-        return PluginAnswer("ok", UNTOLD if result is None else _text(result.value, "write"))
-    if call.op == "cput":
-        result = invoke(Invocation("compare_and_set", call.key, str(call.value), str(call.expect)))
-        if not isinstance(result, bool):
-            raise BadClient(f"compare_and_set returned {result!r:.60}: return True or False")
-        return PluginAnswer("ok", call.expect) if result else PluginAnswer("fail", UNTOLD, CONDITION_FAILED)
-    text = _text(invoke(Invocation("read", call.key)), "read")
-    if call.op == "tread":
-        return PluginAnswer("ok", json.dumps([["r", call.key, text.removesuffix(",").split(",") if text else []]]))
-    return PluginAnswer("ok", text)
-
-
-def _text(value: object, method: str) -> str | None:
-    if isinstance(value, bytes):
-        value = value.decode(errors="replace")
-    if value is None or isinstance(value, str):
-        return value and value[:VALUE_CHARACTERS]
-    raise BadClient(f"{method} gave the value {value!r:.60}: it must be a string, or None")
-
-
 class ClientThread:
     """A client in a thread of its own, which is abandoned if it hangs. ``node`` says where the node is now."""
 
-    def __init__(
-        self,
-        kind: type[Client],
-        node: Callable[[], Node],
-        timeout_s: float,
-        perform: Callable[[Client, PluginCall], PluginAnswer] = perform,
-    ) -> None:
+    def __init__(self, kind: type[Client], workload: Workload, node: Callable[[], Node], timeout_s: float) -> None:
         self.session = next(_sessions)
         """Changes with the client: a new connection knows nothing of what the old one saw."""
-        self._perform = perform
+        self._workload = workload
         self._kind = kind
         self._node = node
         self._timeout_s = timeout_s
@@ -161,19 +103,18 @@ class ClientThread:
         self._calls: SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = SimpleQueue()
         self._hanging: list[Future[Any]] = []
 
-    def perform(self, call: PluginCall) -> PluginAnswer:
+    def perform(self, invocation: Invocation) -> Completion:
         """Run one operation on the client with a timeout; errors other than :class:`BadClient` become outcomes."""
         try:
             if self._client is None:
                 self._client = self._open()
-            answer: PluginAnswer = self._in_time(partial(self._perform, self._client, call))
-            return answer
+            return Completion("ok", self._in_time(partial(self._workload.perform, self._client, invocation)))
         except BadClient:
             raise
         except Exception as error:
             sent = self._client is not None and not isinstance(error, DidNotHappen)
             self.close()
-            return PluginAnswer("unknown" if sent else "fail", error=in_words(error))
+            return Completion("unknown" if sent else "fail", error=in_words(error))
 
     def close(self) -> None:
         self.session = next(_sessions)

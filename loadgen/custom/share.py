@@ -6,26 +6,28 @@ move on to new keys at about the same time. Otherwise a zone that was cut off wo
 
 from __future__ import annotations
 
-from copy import copy
 from random import Random
 
-from loadgen.custom.objects import ObjectWorkload
-from loadgen.custom.plugin import PluginCall
+from blackstart.client import Invocation
+from blackstart.workload import Workload
 from loadgen.custom.recorder import Orders
-from loadgen.custom.workload import PluginWorkload
 
 
 class WorkloadShare:
-    def __init__(self, workload: PluginWorkload | ObjectWorkload, orders: Orders) -> None:
-        self._workload, self._parts, self._part = workload, len(orders.zones), orders.zones.index(orders.zone)
-        self._reader = copy(workload)
-        """Shares the workload's current keys, but leaves its sequence alone."""
-        self._reader.rng = Random(f"{orders.seed}/{orders.zone}")
+    def __init__(self, workload: Workload, orders: Orders) -> None:
+        self._workload = workload
+        self._parts = len(orders.zones)
+        self._part = orders.zones.index(orders.zone)
+        self._shared_random = Random(orders.seed)
+        self._own_random = Random(f"{orders.seed}/{orders.zone}")
+        """For the reads through read-only nodes, which must leave the shared sequence alone."""
 
-    def next(self, skipped: int, *, read_only: bool) -> PluginCall:
+    def next(self, skipped: int, *, read_only: bool) -> Invocation:
         """The operation for an arrival, after so many that were not served."""
         if read_only:
-            return self._reader.next(read_only=True)
-        for _ in range(skipped * self._parts if self._parts > 1 else 0):
-            self._workload.next()
-        return [self._workload.next() for _ in range(self._parts)][self._part]
+            return self._workload.next(self._own_random, read_only=True)
+        if self._parts > 1:  # keep in step with the other zones
+            for _ in range(skipped * self._parts):
+                self._workload.next(self._shared_random)
+        turn = [self._workload.next(self._shared_random) for _ in range(self._parts)]
+        return turn[self._part]

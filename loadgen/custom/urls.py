@@ -6,21 +6,23 @@ Each request has a thread and a connection of its own, so that a route that hang
 from __future__ import annotations
 
 import itertools
+import math
 import os
-import signal
 import socket
 import ssl
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, nullcontext
 from pathlib import Path
 from urllib.parse import urlsplit
 
 from blackstart._shared.web.client import ExchangeFailed, exchange
 from blackstart._shared.web.network import connect_tcp
+from loadgen.arrivals import Arrivals, evenly
+from loadgen.custom.loop import Lane, Loop, stop_on_sigterm
 from loadgen.custom.ports import destination
 from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Orders, Recorder, in_words, read_orders
 from reports.phrases import distinct
-from reports.rundir.clock import boot_ns, boot_s
+from reports.rundir.clock import boot_ns
 from reports.rundir.history import REQUEST
 
 RATE_MAX = 300
@@ -32,7 +34,8 @@ def routes_of(urls: list[str]) -> dict[str, str]:
     routes: dict[str, str] = {}
     for url in urls:
         parts = urlsplit(url)
-        routes[distinct(f"GET {parts.netloc * several}{parts.path or '/'}", routes)] = url
+        host = parts.netloc if several else ""
+        routes[distinct(f"GET {host}{parts.path or '/'}", routes)] = url
     return routes
 
 
@@ -63,23 +66,24 @@ def get(url: str, orders: Orders) -> str | None:
 def drive(path: Path, stopping: threading.Event) -> None:
     orders = read_orders(path)
     recorder = Recorder(orders, "urls")
+    routes = itertools.cycle(list(routes_of(orders.urls).items()))
+    turn = threading.Lock()
 
-    def request(route: str, url: str) -> None:
+    def request(due_s: float, skipped: int) -> None:
+        with turn:
+            route, url = next(routes)
         number = recorder.invoke(OUTSIDE, REQUEST, route, due_ns=boot_ns())
         error = get(url, read_orders(path))
         recorder.complete(number, "unknown" if error else "ok", error=error)
 
-    with ThreadPoolExecutor(int(2 * orders.rate * orders.timeout_s) + 1) as pool:
-        for sent, (route, url) in enumerate(itertools.cycle(routes_of(orders.urls).items())):
-            if stopping.wait(max(0.0, recorder.began_s + sent / orders.rate - boot_s())):
-                break
-            pool.submit(request, route, url)
-            recorder.flush()
-    recorder.close()
+    # Twice as many users as are busy when every request runs into its time limit, so that none is ever skipped.
+    users_max = int(2 * orders.rate * orders.timeout_s) + 1
+    lane = Lane(Arrivals(evenly(orders.rate), math.inf), lambda: nullcontext(request), 1, users_max)
+    with closing(recorder):
+        Loop([lane], recorder.began_s, stopping).run(recorder.flush)
 
 
 if __name__ == "__main__":
     terminated = threading.Event()
-    # Not set in the handler itself, which could interrupt wait() while that holds the event's lock.
-    signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=terminated.set).start())
+    stop_on_sigterm(terminated)
     drive(Path(os.environ[ORDERS_VARIABLE]), terminated)

@@ -26,12 +26,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
-from reports.checkers.evidence import describe, item_text
-from reports.rundir.history import ANY_ITEM, NEVER_NS, NO_ITEM, UNTOLD, WRITES, Operation
+from blackstart.history import NEVER_NS
+from reports.checkers.access import Access, Terms
+from reports.rundir.history import ANY_ITEM, NO_ITEM, UNTOLD, WRITES
 
 ANYTHING = "\x00anything"
 """A fragment's need: any state at all. (Needs are otherwise NO_ITEM, ANY_ITEM or a value id.)"""
@@ -41,8 +42,9 @@ class Contradiction(NamedTuple):
     """A linearizability violation in one item's history: its description and the operations involved."""
 
     what: str
-    operation: Operation
-    related: tuple[Operation, ...] = ()
+    operation: Any
+    """The :class:`Access` as it was given, like the related ones."""
+    related: tuple[Any, ...] = ()
 
 
 class Fragment(NamedTuple):
@@ -57,9 +59,9 @@ class Fragment(NamedTuple):
     first_end: int
     last_start: int
     optional: bool
-    head: Operation
-    ends_first: Operation
-    starts_last: Operation
+    head: Access
+    ends_first: Access
+    starts_last: Access
 
     @property
     def read_only(self) -> bool:
@@ -73,10 +75,10 @@ class FoldedReads(msgspec.Struct, gc=False):
     Hundreds of thousands of them live at once and none is part of a cycle: the garbage collector need not look.
     """
 
-    starts_last: Operation
-    ends_first: Operation
+    starts_last: Access
+    ends_first: Access
 
-    def add(self, operation: Operation) -> None:
+    def add(self, operation: Access) -> None:
         if operation.invoked_ns > self.starts_last.invoked_ns:
             self.starts_last = operation
         if operation.ended_ns < self.ends_first.ended_ns:
@@ -87,16 +89,17 @@ class FoldedReads(msgspec.Struct, gc=False):
 class Sorted:
     """One item's operations, classified for the linearizability check: by the value written, read or replaced."""
 
-    writers: dict[str, Operation] = field(default_factory=dict)
-    refused: dict[str, Operation] = field(default_factory=dict)
+    terms: Terms
+    writers: dict[str, Access] = field(default_factory=dict)
+    refused: dict[str, Access] = field(default_factory=dict)
     seen: dict[str, FoldedReads] = field(default_factory=dict)
-    absences: list[Operation] = field(default_factory=list)
-    successor: dict[str, Operation] = field(default_factory=dict)
-    forks: dict[str, list[Operation]] = field(default_factory=dict)
+    absences: list[Access] = field(default_factory=list)
+    successor: dict[str, Access] = field(default_factory=dict)
+    forks: dict[str, list[Access]] = field(default_factory=dict)
     """Further operations that claim to have replaced a value which ``successor`` says another one replaced."""
-    heads: list[Operation] = field(default_factory=list)
-    unknown: list[Operation] = field(default_factory=list)
-    blind: list[Operation] = field(default_factory=list)
+    heads: list[Access] = field(default_factory=list)
+    unknown: list[Access] = field(default_factory=list)
+    blind: list[Access] = field(default_factory=list)
     """Acknowledged writes whose predecessor was not reported."""
     wrong: list[Contradiction] = field(default_factory=list)
     """Operations that contradict their own condition."""
@@ -112,12 +115,12 @@ def holds(expect: str, state: str | None) -> bool:
     return state is not None if expect == ANY_ITEM else state == expect
 
 
-def sort_operations(operations: Iterable[Operation]) -> Sorted:
+def sort_operations(operations: Iterable[Access], terms: Terms) -> Sorted:
     """Classify one item's operations by the value that each wrote, read or replaced.
 
     The innermost loop of the checkers (a million operations in seconds): the usual cases are written out in line.
     """
-    into = Sorted()
+    into = Sorted(terms)
     writers, successor, seen_of = into.writers, into.successor, into.seen
     looked_at = 0
     for operation in operations:
@@ -135,7 +138,7 @@ def sort_operations(operations: Iterable[Operation]) -> Sorted:
             if expect is not None:
                 observed = _predecessor(operation)
                 if observed != UNTOLD and not holds(expect, observed):
-                    what = f"{describe(operation)} took effect on {item_text(observed)}"
+                    what = f"{terms.describe(operation)} took effect on {terms.state(observed)}"
                     into.wrong.append(Contradiction(f"{what}, but expected {expect!r}", operation))
             if observed is not None:
                 looked_at += 1
@@ -164,14 +167,14 @@ def sort_operations(operations: Iterable[Operation]) -> Sorted:
     return into
 
 
-def _predecessor(write: Operation) -> str | None:
+def _predecessor(write: Access) -> str | None:
     """The value that an acknowledged write replaced: from its response, or else as implied by its condition."""
     if write.observed != UNTOLD or write.expect in (None, ANY_ITEM):
         return write.observed
     return None if write.expect == NO_ITEM else write.expect
 
 
-def _take_other(into: Sorted, operation: Operation) -> bool:
+def _take_other(into: Sorted, operation: Access) -> bool:
     """Record a refused or unanswered write in ``into``; return whether it observed the item's state."""
     value = operation.value
     if operation.outcome == "unknown":
@@ -184,17 +187,17 @@ def _take_other(into: Sorted, operation: Operation) -> bool:
     if not operation.observes:
         return False
     if operation.expect is not None and holds(operation.expect, operation.observed):
-        what = f"{describe(operation)} was refused though it found {item_text(operation.observed)}"
+        what = f"{into.terms.describe(operation)} was refused though it found {into.terms.state(operation.observed)}"
         into.wrong.append(Contradiction(f"{what}, which meets its condition", operation))
     return True
 
 
-def _both_replaced(before: str, first: Operation, second: Operation) -> Contradiction:
-    what = f"{describe(first)} and {describe(second)} both replaced {before!r}: one of the two was lost"
+def _both_replaced(terms: Terms, before: str, first: Access, second: Access) -> Contradiction:
+    what = f"{terms.describe(first)} and {terms.describe(second)} both replaced {before!r}: one of the two was lost"
     return Contradiction(what, second, (first,))
 
 
-def resolve_unknown(into: Sorted) -> tuple[list[Operation], list[Operation]]:
+def resolve_unknown(into: Sorted) -> tuple[list[Access], list[Access]]:
     """Infer which unanswered writes happened. Returns (writes with unknown predecessor, writes still in doubt).
 
     Those with a predecessor they expected join the chain (``into.successor``, ``into.heads``). Acknowledged writes
@@ -227,10 +230,15 @@ def resolve_unknown(into: Sorted) -> tuple[list[Operation], list[Operation]]:
             happened[value] = None
             optional.append(candidates[value])
             wanted.append(candidates[value].expect or "")
-    if any(o.expect == ANY_ITEM and (o.value is not None or o.outcome == "ok") for o in (*floating, *optional)):
+    if any(map(_needs_any_item, (*floating, *optional))):
         kept = {operation.value for operation in optional}
         optional.extend(candidates[value] for value in candidates if value not in happened and value not in kept)
     return floating, optional
+
+
+def _needs_any_item(write: Access) -> bool:
+    """Whether a write depends on some item being there. An unanswered delete does not: it may have found none."""
+    return write.expect == ANY_ITEM and (write.value is not None or write.outcome == "ok")
 
 
 def unexplained_values(into: Sorted) -> Iterator[Contradiction]:
@@ -239,29 +247,31 @@ def unexplained_values(into: Sorted) -> Iterator[Contradiction]:
     for value, seen in into.seen.items():
         writer = writer_of(value)
         if writer is None or writer.invoked_ns > seen.ends_first.ended_ns:
-            yield _unexplained(into, seen.ends_first, f"{describe(seen.ends_first)} found {value!r}", value)
+            yield _unexplained(into, seen.ends_first, f"{into.terms.describe(seen.ends_first)} found {value!r}", value)
     for value, operation in into.successor.items():
         writer = writer_of(value)
         if writer is None or writer.invoked_ns > operation.ended_ns:
-            yield _unexplained(into, operation, f"{describe(operation)} replaced {value!r}", value)
+            yield _unexplained(into, operation, f"{into.terms.describe(operation)} replaced {value!r}", value)
 
 
-def _unexplained(into: Sorted, operation: Operation, did: str, value: str) -> Contradiction:
+def _unexplained(into: Sorted, operation: Access, did: str, value: str) -> Contradiction:
     writer = into.writers.get(value)
     if writer is not None:
-        return Contradiction(f"{did} before {describe(writer)} began", operation, (writer,))
+        return Contradiction(f"{did} before {into.terms.describe(writer)} began", operation, (writer,))
     refused = into.refused.get(value)
     if refused is None:
         return Contradiction(f"{did}, which was never written", operation)
-    return Contradiction(f"{did}, although {describe(refused)} was refused", operation, (refused,))
+    return Contradiction(f"{did}, although {into.terms.describe(refused)} was refused", operation, (refused,))
 
 
-def fragments_of(into: Sorted, operations: Sequence[Operation]) -> tuple[list[Fragment], list[Contradiction]]:
+def fragments_of(into: Sorted, operations: Sequence[Access]) -> tuple[list[Fragment], list[Contradiction]]:
     """Split an item's history into fragments of fixed order. Returns (fragments, []) or ([], violations)."""
     if into.repeats:
         return _single_operations(into, operations)
     floating, optional = resolve_unknown(into)
-    forks = [_both_replaced(value, into.successor[value], o) for value, others in into.forks.items() for o in others]
+    forks = []
+    for value, others in into.forks.items():
+        forks += [_both_replaced(into.terms, value, into.successor[value], other) for other in others]
     if wrong := [*into.wrong, *forks, *unexplained_values(into)]:
         return [], wrong
     fragments = [_single(operation, NO_ITEM, None) for operation in into.absences]
@@ -279,7 +289,7 @@ def fragments_of(into: Sorted, operations: Sequence[Operation]) -> tuple[list[Fr
     return [*fragments, *map(_optional, optional)], []
 
 
-def _single_operations(into: Sorted, operations: Sequence[Operation]) -> tuple[list[Fragment], list[Contradiction]]:
+def _single_operations(into: Sorted, operations: Sequence[Access]) -> tuple[list[Fragment], list[Contradiction]]:
     """Make one fragment per operation, for histories that write a value twice. Returns (fragments, violations)."""
     fragments = [_optional(operation) for operation in into.unknown]
     wrong = list(into.wrong)
@@ -295,21 +305,21 @@ def _single_operations(into: Sorted, operations: Sequence[Operation]) -> tuple[l
         elif found is None or found in into.writers:
             fragments.append(_single(operation, NO_ITEM if found is None else found, leaves))
         else:
-            wrong.append(_unexplained(into, operation, f"{describe(operation)} found {found!r}", found))
+            wrong.append(_unexplained(into, operation, f"{into.terms.describe(operation)} found {found!r}", found))
     return ([], wrong) if wrong else (fragments, [])
 
 
-def _single(operation: Operation, needs: str, leaves: str | None) -> Fragment:
+def _single(operation: Access, needs: str, leaves: str | None) -> Fragment:
     return Fragment(needs, leaves, operation.ended_ns, operation.invoked_ns, False, operation, operation, operation)
 
 
-def _optional(operation: Operation) -> Fragment:
+def _optional(operation: Access) -> Fragment:
     """Make an optional fragment of an unanswered write. A delete requires an item, since it is otherwise a no-op."""
     needs = operation.expect or (ANY_ITEM if operation.value is None else ANYTHING)
     return Fragment(needs, operation.value, NEVER_NS, operation.invoked_ns, True, operation, operation, operation)
 
 
-def _walk(into: Sorted, head: Operation, needs: str) -> tuple[Fragment, Contradiction | None, int]:
+def _walk(into: Sorted, head: Access, needs: str) -> tuple[Fragment, Contradiction | None, int]:
     """Build the fragment of successive writes from ``head``; return it, any real-time violation, and its length."""
     seen_of, successor_of = into.seen, into.successor
     starts_last = ends_first = operation = head
@@ -317,7 +327,7 @@ def _walk(into: Sorted, head: Operation, needs: str) -> tuple[Fragment, Contradi
     while True:
         length += 1
         if operation.ended_ns < starts_last.invoked_ns:
-            problem = problem or _out_of_order(starts_last, operation)
+            problem = problem or _out_of_order(into.terms, starts_last, operation)
         if operation.ended_ns < ends_first.ended_ns:
             ends_first = operation
         if operation.invoked_ns > starts_last.invoked_ns:
@@ -328,7 +338,7 @@ def _walk(into: Sorted, head: Operation, needs: str) -> tuple[Fragment, Contradi
         seen = seen_of.get(value)
         if seen is not None:
             if seen.ends_first.ended_ns < starts_last.invoked_ns:
-                problem = problem or _out_of_order(starts_last, seen.ends_first)
+                problem = problem or _out_of_order(into.terms, starts_last, seen.ends_first)
             if seen.ends_first.ended_ns < ends_first.ended_ns:
                 ends_first = seen.ends_first
             if seen.starts_last.invoked_ns > starts_last.invoked_ns:
@@ -343,13 +353,16 @@ def _walk(into: Sorted, head: Operation, needs: str) -> tuple[Fragment, Contradi
     return fragment, problem, length
 
 
-def _out_of_order(earlier: Operation, later: Operation) -> Contradiction:
+def _out_of_order(terms: Terms, earlier: Access, later: Access) -> Contradiction:
     """Describe the violation that ``earlier`` precedes ``later`` in the value chain but began after it had ended."""
     if earlier.is_write and not earlier.condition_failed:
-        what = f"{describe(later)} saw or replaced the result of {describe(earlier)}, but ended before it began"
+        what = (
+            f"{terms.describe(later)} saw or replaced the result of {terms.describe(earlier)}, "
+            "but ended before it began"
+        )
         return Contradiction(what, later, (earlier,))
     what = (
-        f"{describe(earlier)} found {item_text(earlier.observed)} although {describe(later)}, later in the item's "
-        f"chain, had been acknowledged before it began: a stale read"
+        f"{terms.describe(earlier)} found {terms.state(earlier.observed)} although {terms.describe(later)}, later in "
+        f"{terms.chain}, had been acknowledged before it began: a stale read"
     )
     return Contradiction(what, earlier, (later,))

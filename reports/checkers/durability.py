@@ -16,21 +16,23 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from heapq import heappop, heappush
 from itertools import accumulate
 from operator import attrgetter
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import msgspec
 
+from blackstart.history import NEVER_NS
+from reports.checkers.access import Access, Terms
 from reports.checkers.chains import Sorted, resolve_unknown, sort_operations
 from reports.checkers.evidence import History, Item, conclude, describe, finding, item_text
 from reports.checkers.linearizability import Judge, gave_up_on, judged_items
 from reports.checkers.search import STEPS_MAX
 from reports.phrases import counted, every
 from reports.rundir import CheckResult, Finding
-from reports.rundir.history import NEVER_NS, WRITES, Operation
+from reports.rundir.history import WRITES, Operation
 
 NAME = "durability"
 
@@ -111,9 +113,9 @@ def _losses(writes: list[Operation], final: Operation, judge: Judge, start_ns: i
     """Findings for the acknowledged writes that one item lost; None if the search gave up."""
     # A write acts on the latest state and the closing read comes after any delay, so what they miss is gone.
     lost = list(_missed(writes, [final, *(write for write in writes if write.observes)]))
-    into = sort_operations([*writes, final])
+    into = sort_operations([*writes, final], Terms())
     if not into.repeats:
-        lost += _off_the_chain(into, final)
+        lost += cast("Iterator[Operation]", _off_the_chain(into, final))  # it yields what it was given
     if not lost:
         result = judge([*writes, final])
         if not result.contradictions:
@@ -207,7 +209,7 @@ def _missed(writes: Sequence[Operation], observations: Sequence[Operation]) -> I
             yield heappop(acknowledged)[2]
 
 
-def _off_the_chain(into: Sorted, final: Operation) -> Iterator[Operation]:
+def _off_the_chain(into: Sorted, final: Operation) -> Iterator[Access]:
     """Yield acknowledged writes missing from the value chain that leads to the final read. Values must be unique.
 
     Of several writes that replaced one value only one stands: that which leads to the closing read, or else to the
@@ -215,22 +217,38 @@ def _off_the_chain(into: Sorted, final: Operation) -> Iterator[Operation]:
     """
     floating, optional = resolve_unknown(into)
     children = {value: [first, *into.forks.get(value, ())] for value, first in into.successor.items()}
-    parent = {id(write): value for value, writes in children.items() for write in writes}
-    heir: dict[str | None, Operation | None] = {final.observed: None}
-    latest_first = sorted((write for writes in children.values() for write in writes), key=_invoked, reverse=True)
-    for write in (into.writers.get(final.observed or ""), *latest_first):
-        while write is not None and id(write) in parent and parent[id(write)] not in heir:
-            heir[parent[id(write)]] = write
-            write = into.writers.get(parent[id(write)])
-    cut = [write for value, writes in children.items() for write in writes if write is not heir[value]]
+    heirs = _heirs(into, children, final)
+    cut = []
+    for value, writes in children.items():
+        cut += [write for write in writes if write is not heirs[value]]
     if not floating and not optional:  # nothing can have replaced a value without saying so
-        cut += [write for value, write in into.writers.items() if value not in heir]
+        cut += [write for value, write in into.writers.items() if value not in heirs]
     while cut:
         write = cut.pop()
         if write.outcome == "ok":
             yield write
         if write.value is not None:
             cut += children.pop(write.value, ())
+
+
+def _heirs(into: Sorted, children: Mapping[str, list[Access]], final: Operation) -> dict[str | None, Access | None]:
+    """For each value, the one that stands of the writes that replaced it."""
+    replaced_by_write: dict[int, str] = {}
+    replacing: list[Access] = []
+    for value, writes in children.items():
+        replacing += writes
+        replaced_by_write.update(dict.fromkeys(map(id, writes), value))
+    heirs: dict[str | None, Access | None] = {final.observed: None}
+    # The ancestors of the final value choose first, then those of the latest write, and so on.
+    latest_first = sorted(replacing, key=_invoked, reverse=True)
+    for write in (into.writers.get(final.observed or ""), *latest_first):
+        while write is not None and id(write) in replaced_by_write:
+            replaced = replaced_by_write[id(write)]
+            if replaced in heirs:
+                break
+            heirs[replaced] = write
+            write = into.writers.get(replaced)
+    return heirs
 
 
 def _explain(operation: Operation, final: Operation, start_ns: int) -> Finding:

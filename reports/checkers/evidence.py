@@ -10,8 +10,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from blackstart.history import NEVER_NS
 from reports.rundir import CheckResult, Finding, Operation, PlannedFault, Problem, RunDir, read_events, read_history
-from reports.rundir.history import NEVER_NS, TRANSACTIONS
+from reports.rundir.history import TRANSACTIONS
 
 FINDINGS_MAX = 20
 """How many findings a result carries; ``found`` counts all."""

@@ -10,15 +10,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from reports.checkers.access import Access, Terms
 from reports.checkers.arrange import Impossible, NeverEnded, arrange
 from reports.checkers.chains import Contradiction, fragments_of, sort_operations
-from reports.checkers.evidence import Check, History, Item, conclude, describe, finding, item_text
+from reports.checkers.evidence import Check, History, Item, conclude, finding
 from reports.checkers.search import STEPS_MAX, Exhausted, Stuck
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding
 from reports.rundir.history import NO_ITEM, Operation
 
 NAME = "linearizability"
+DYNAMODB = Terms()
 EXHAUSTED_FULLY = 10
 """So many items get the whole search budget; when they have used it up, further ones get a fiftieth."""
 
@@ -38,20 +40,26 @@ class ItemResult(NamedTuple):
 class Judge:
     """Checks items for linearizability one at a time, reducing the search budget once many have exhausted it."""
 
-    def __init__(self, steps_max: int = STEPS_MAX) -> None:
+    def __init__(self, steps_max: int = STEPS_MAX, terms: Terms = DYNAMODB) -> None:
+        self._terms = terms
         self._steps_max = steps_max
         self._exhausted = 0
 
-    def __call__(self, operations: Sequence[Operation]) -> ItemResult:
-        into = sort_operations(operations)
+    def __call__(self, operations: Sequence[Access]) -> ItemResult:
+        into = sort_operations(operations, self._terms)
         fragments, contradictions = fragments_of(into, operations)
         if contradictions or not fragments:
             return ItemResult(contradictions, False, into.looked_at)
-        outcome = arrange(fragments, self._steps_max // (1 if self._exhausted < EXHAUSTED_FULLY else 50))
+        budget = self._steps_max
+        if self._exhausted >= EXHAUSTED_FULLY:
+            budget //= 50
+        outcome = arrange(fragments, budget)
+        if outcome is None:
+            return ItemResult((), False, into.looked_at)
         if isinstance(outcome, Exhausted):
             self._exhausted += 1
             return ItemResult((), True, into.looked_at)
-        return ItemResult(() if outcome is None else (_explain(outcome),), False, into.looked_at)
+        return ItemResult((_explain(outcome, self._terms),), False, into.looked_at)
 
 
 def judged_items(history: History, steps_max: int = STEPS_MAX) -> Iterator[tuple[Item, list[Operation], ItemResult]]:
@@ -95,32 +103,33 @@ def gave_up_on(items: Sequence[Item]) -> str:
     )
 
 
-def _explain(stuck: Impossible) -> Contradiction:
+def _explain(stuck: Impossible, terms: Terms) -> Contradiction:
+    describe = terms.describe
     if isinstance(stuck, Stuck):
         operation = stuck.step.ends_first
         what = (
-            f"no order explains {describe(operation)}: {_saw(operation)}; the best order ends before it, with "
-            f"{item_text(None if stuck.state == NO_ITEM else stuck.state)}"
+            f"no order explains {describe(operation)}: {_saw(operation, terms)}; the best order ends before it, with "
+            f"{terms.state(None if stuck.state == NO_ITEM else stuck.state)}"
         )
         return Contradiction(what, operation, (stuck.step.starts_last,))
     fragment, against = stuck
     if isinstance(stuck, NeverEnded):
         what = (
-            f"{describe(fragment.head)} found no item, although what {describe(against.head)} put there was "
+            f"{describe(fragment.head)} found {terms.absent}, although what {describe(against.head)} put there was "
             f"never removed"
         )
         return Contradiction(what, fragment.head, (against.head,))
     operation = fragment.ends_first
     what = (
-        f"{describe(operation)}: {_saw(operation)}, but the result of {describe(against.head)} was there both "
+        f"{describe(operation)}: {_saw(operation, terms)}, but the result of {describe(against.head)} was there both "
         f"before ({describe(against.ends_first)}) and after ({describe(against.starts_last)})"
     )
     return Contradiction(what, operation, (against.head, against.ends_first, against.starts_last))
 
 
-def _saw(operation: Operation) -> str:
+def _saw(operation: Access, terms: Terms) -> str:
     if operation.observes:
-        return f"it saw {item_text(operation.observed)}"
+        return f"it saw {terms.state(operation.observed)}"
     return "it was acknowledged" if operation.outcome == "ok" else "its answer never came"
 
 

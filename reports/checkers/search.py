@@ -21,7 +21,7 @@ from itertools import accumulate, count
 from operator import attrgetter, le
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
-from reports.rundir.history import NEVER_NS
+from blackstart.history import NEVER_NS
 
 STEPS_MAX = 200_000
 """The default budget. Dead ends use it up; progress is free."""

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from reports.checkers.anomaly import Anomaly
+from blackstart.history import Anomaly
 from reports.checkers.evidence import Check, History, conclude, finding
 from reports.checkers.isolation.bank import violations
 from reports.checkers.isolation.dependencies import Step

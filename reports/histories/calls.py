@@ -8,10 +8,8 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable
 from typing import Any, NamedTuple
 
-import msgspec
-
 from blackstart.errors import InputError
-from reports.rundir.history import NEVER_NS
+from blackstart.history import NEVER_NS, Call
 
 _OUTCOMES = {"ok": "ok", "fail": "fail", "info": "unknown"}
 OBSERVING = frozenset({"read", "get", "dequeue", "drain", "txn"})
@@ -24,27 +22,6 @@ class Unreadable(InputError):
 
     def __init__(self, line: int, problem: str) -> None:
         super().__init__(f"line {line}: {problem}")
-
-
-class Call(msgspec.Struct, gc=False):
-    """One operation of a client. ``value`` is the result of a successful read, and otherwise the argument."""
-
-    index: int
-    line: int
-    process: Hashable
-    f: str
-    value: Any
-    invoked_ns: int
-    ended_ns: int = NEVER_NS
-    outcome: str = "unknown"
-    key: Hashable = None
-    final: bool = False
-    """Whether it is a read that was made after the system had been given time to converge."""
-    mismatch: bool = False
-
-    @property
-    def name(self) -> str:
-        return f"#{self.index}"
 
 
 class Recording(NamedTuple):

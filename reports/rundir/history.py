@@ -21,6 +21,7 @@ Payloads::
   ``["balance", key, first]``, an account read, with what it holds at first. A ``tread`` that succeeded completes with
   the same steps, with what was read in their third places.
   :data:`FUNCTIONS` are those of Jepsen's workloads, with arguments and results in JSON; ``rtxn`` only reads.
+  Any other function of a workload plug-in is a ``change`` or a ``query``, whose value is ``[function, argument]``.
 * ``session`` numbers the connections of a client plug-in, from 1. Each has one operation under way at a time.
 * ``value`` of an Invoke is the unique id the operation writes (nil for reads and deletes).
 * ``expect`` makes a write conditional, whatever its op: the id it expects as its predecessor, :data:`NO_ITEM` ("-") for
@@ -49,6 +50,7 @@ from pathlib import Path
 import google_crc32c
 import msgspec
 
+from blackstart.history import NEVER_NS
 from reports.rundir.clock import HERE, Offset, boot_ns
 
 MAGIC = b"BSH1"
@@ -58,8 +60,9 @@ FRAME_BYTES_MAX = 64 * 1024
 READS = frozenset({"get", "eget", "final"})
 WRITES = frozenset({"put", "cput", "update", "delete"})
 TRANSACTIONS = frozenset({"twrite", "tread"})
-FUNCTIONS = frozenset({"add", "enqueue", "transfer", "txn", "read", "dequeue", "rtxn"})
-CHANGES = WRITES | {"twrite", "add", "enqueue", "transfer", "txn"}
+CHANGE, QUERY = "change", "query"
+FUNCTIONS = frozenset({"add", "enqueue", "transfer", "txn", "read", "dequeue", "rtxn", CHANGE, QUERY})
+CHANGES = WRITES | {"twrite", "add", "enqueue", "transfer", "txn", CHANGE}
 OUTCOMES = frozenset({"ok", "fail", "unknown"})
 
 SWEEP = "sweep"
@@ -73,8 +76,6 @@ CONDITION_FAILED = "ConditionalCheckFailedException"
 CANCELLED = ("TransactionCanceledException", "TransactionConflictException")
 """Errors of a healthy database under contention: nothing was applied."""
 THROTTLES = ("ProvisionedThroughputExceededException", "ThrottlingException", "RequestLimitExceeded")
-NEVER_NS = sys.maxsize
-"""The completion time of an operation that was never answered: it stays open to infinity."""
 
 _crc = google_crc32c.value
 _encode = msgspec.msgpack.Encoder().encode

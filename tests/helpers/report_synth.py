@@ -11,8 +11,8 @@ import random
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from blackstart.history import NEVER_NS
 from reports.rundir import CONDITION_FAILED, NO_ITEM, HistoryWriter, Operation
-from reports.rundir.history import NEVER_NS
 
 MS = 1_000_000
 

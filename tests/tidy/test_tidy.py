@@ -163,8 +163,8 @@ def unused(names: Iterable[str], paths: Iterable[Path]) -> list[str]:
 
 
 def test_no_module_is_dead() -> None:
-    """Every module is imported by another one, by a test, or is a program."""
-    text = "".join(path.read_text() for path in sources(*PACKAGES))
+    """Every module is imported by another one, by a test, or by its name, or is a program."""
+    text = "".join(path.read_text() for path in [*sources(*PACKAGES), ROOT / "pyproject.toml"])
     names = [".".join(path.relative_to(ROOT).with_suffix("").parts) for path in sources(*PACKAGES)]
     names = [name.removesuffix(".__init__") for name in names if not name.endswith("__main__")]
     names = [name for name in names if name not in {*PACKAGES, *ENTRY_POINTS} and f'"{name}' not in text]

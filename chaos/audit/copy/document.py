@@ -6,10 +6,10 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from chaos.audit.copy.policy import BUILD_KEPT, KEPT, used
+from chaos.audit.copy.policy import BUILD_KEPT, FILE_SECTIONS, KEPT, used
 from chaos.audit.copy.project import Project, Service
 from chaos.audit.copy.storage import Mount, Storage
-from chaos.audit.stores import kind_by_image
+from chaos.audit.stores import client_of, kind_by_image
 
 IMAGE_LABEL = "blackstart.audit"
 QUICK_CHECKS = {"interval": "2s", "retries": 1000}
@@ -25,11 +25,14 @@ def boot_mark(copy_id: str) -> str:
 
 
 def _tagged(image: str) -> str:
-    return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
+    has_tag = ":" in image.rpartition("/")[2]  # before the last slash, a colon belongs to the registry's port
+    return image if has_tag else f"{image}:latest"
 
 
 @dataclass(frozen=True)
 class Copy:
+    """A project under a new name. ``allowed`` are the places outside that it may reach."""
+
     project: Project
     id: str
     allowed: Collection[str] = ()
@@ -37,13 +40,21 @@ class Copy:
 
     def image_of(self, name: str) -> str:
         """The service's image. One that the project builds gets a new tag, also where another service uses it."""
+        builder = self._builder_of(name)
+        if builder is None:
+            return str(self.project.services[name].get("image", ""))
+        return f"{self.id}-{list(self.project.services).index(builder)}"
+
+    def _builder_of(self, name: str) -> str | None:
+        """The service that builds this one's image, if any does."""
         services = self.project.services
-        image: str = services[name].get("image", "")
-        builders = [
-            it for it, one in services.items() if "build" in one and _tagged(one.get("image", "")) == _tagged(image)
-        ]
-        builder = name if "build" in services[name] else next(iter(builders), None)
-        return image if builder is None else f"{self.id}-{list(services).index(builder)}"
+        if "build" in services[name]:
+            return name
+        image = _tagged(services[name].get("image", ""))
+        for other, service in services.items():
+            if "build" in service and _tagged(service.get("image", "")) == image:
+                return other
+        return None
 
     def for_images(self) -> dict[str, Any]:
         services: dict[str, Service] = {}
@@ -54,24 +65,33 @@ class Copy:
         return {"services": services, **self._files()}
 
     def for_running(self, storage: Storage, devices: Mapping[str, str]) -> dict[str, Any]:
-        names = sorted({network for service in self.project.services.values() for network in service["networks"]})
-        written = self.project.document.get("networks") or {}
-        networks = {
-            name: {
-                "driver_opts": {"com.docker.network.bridge.name": f"{self.id}-{number}"},
-                "internal": not self.allowed or bool((written.get(name) or {}).get("internal")),
-            }
-            for number, name in enumerate(names)
-        }
-        volumes = {
-            name: {"driver_opts": {"type": "ext4", "device": devices[name]}} if name in devices else {}
-            for name in storage.volumes
-        }
+        """``devices`` has the block device of each volume that has a disk of its own."""
+        volumes: dict[str, Any] = {}
+        for name in storage.volumes:
+            volumes[name] = {}
+            if name in devices:
+                volumes[name]["driver_opts"] = {"type": "ext4", "device": devices[name]}
         mark = {"type": "bind", "source": boot_mark(self.id), "target": "/dev/.blackstart", "read_only": True}
         services = {}
         for name, mounts in storage.mounts.items():
-            services[name] = self._service(name) | {"volumes": [self._strict(mount) for mount in (*mounts, mark)]}
-        return {"services": services, "networks": networks, "volumes": volumes, **self._files()}
+            services[name] = self._service(name)
+            services[name]["volumes"] = [self._strict(mount) for mount in (*mounts, mark)]
+        return {"services": services, "networks": self._networks(), "volumes": volumes, **self._files()}
+
+    def _networks(self) -> dict[str, Any]:
+        used_names: set[str] = set()
+        for service in self.project.services.values():
+            used_names.update(service["networks"])
+        written = self.project.document.get("networks") or {}
+        networks = {}
+        for number, name in enumerate(sorted(used_names)):
+            was_internal = bool((written.get(name) or {}).get("internal"))
+            networks[name] = {
+                # The firewall knows the copy's bridges by this name.
+                "driver_opts": {"com.docker.network.bridge.name": f"{self.id}-{number}"},
+                "internal": was_internal or not self.allowed,
+            }
+        return networks
 
     def _strict(self, mount: Mount) -> Mount:
         """A mount that fails if its source is missing. Docker would otherwise create a directory there."""
@@ -83,34 +103,53 @@ class Copy:
         return mount | {"bind": {"create_host_path": False}}
 
     def _service(self, name: str) -> Service:
-        service, present = self.project.services[name], self.project.services
-        known_as = [service["container_name"]] if "container_name" in service else []
-        health = service.get("healthcheck") or {}
-        # Run before the server has written its cookie, RabbitMQ's tools write one that it cannot read.
-        checks = QUICK_CHECKS | ({"interval": "10s"} if kind_by_image(service.get("image", "")) == "rabbitmq" else {})
-        return _only(service, KEPT) | {
-            "image": self.image_of(name),
-            "depends_on": _only(service.get("depends_on") or {}, present),
-            "links": [link for link in service.get("links", ()) if link.partition(":")[0] in present],
-            "deploy": _only(service.get("deploy") or {}, {"replicas", "resources", "restart_policy"}),
-            **(_only(service, {"dns"}) if "dns" in self.allowed else NO_DNS),
-            "healthcheck": health if health.get("disable") else _only(health, {"test", "timeout"}) | checks,
-            "logging": {"driver": "json-file", "options": {"max-size": "20m"}},
-            "networks": {
-                network: {"aliases": sorted({*(settings or {}).get("aliases", ()), *known_as})}
-                for network, settings in service["networks"].items()
-            },
-        }
+        written = self.project.services[name]
+        present = self.project.services  # some may have been skipped
+        service = _only(written, KEPT)
+        service["image"] = self.image_of(name)
+        service["depends_on"] = _only(written.get("depends_on") or {}, present)
+        service["links"] = [link for link in written.get("links", ()) if link.partition(":")[0] in present]
+        service["deploy"] = _only(written.get("deploy") or {}, {"replicas", "resources", "restart_policy"})
+        if "dns" in self.allowed:
+            service |= _only(written, {"dns"})
+        else:
+            service |= NO_DNS
+        service["healthcheck"] = _health_check(written)
+        service["logging"] = {"driver": "json-file", "options": {"max-size": "20m"}}
+        service["networks"] = _networks_with_aliases(written)
+        return service
 
     def _files(self) -> dict[str, Any]:
-        return {
-            section: {
-                name: _only(definition, {"file", "environment", "content"})
-                for service in self.project.services.values()
-                for name, definition in used(self.project, service, section)
-            }
-            for section in ("secrets", "configs")
-        }
+        """The secrets and configs that the services use."""
+        sections: dict[str, dict[str, Any]] = {}
+        for section in FILE_SECTIONS:
+            sections[section] = {}
+            for service in self.project.services.values():
+                for name, definition in used(self.project, service, section):
+                    sections[section][name] = _only(definition, {"file", "environment", "content"})
+        return sections
+
+
+def _health_check(service: Service) -> dict[str, Any]:
+    written: dict[str, Any] = service.get("healthcheck") or {}
+    if written.get("disable"):
+        return written
+    check = _only(written, {"test", "timeout"}) | QUICK_CHECKS
+    kind = kind_by_image(service.get("image", ""))
+    if interval := client_of(kind).health_interval:
+        check["interval"] = interval
+    return check
+
+
+def _networks_with_aliases(service: Service) -> dict[str, Any]:
+    networks = {}
+    for network, settings in service["networks"].items():
+        aliases = set((settings or {}).get("aliases", ()))
+        # The copy's container has another name, but others may call it by the original's.
+        if "container_name" in service:
+            aliases.add(service["container_name"])
+        networks[network] = {"aliases": sorted(aliases)}
+    return networks
 
 
 def _only(mapping: Mapping[str, Any], keys: Collection[str]) -> dict[str, Any]:

@@ -16,9 +16,11 @@ ALLOWANCES = ("dns", "outside", "host")
 
 def isolate(copy_id: str, allowed: Collection[str]) -> str:
     """The host may connect to the copy. The copy may connect only to itself, and nothing else to it."""
-    ours, table = f'"{copy_id}-*"', f"{copy_id}_audit"
+    ours = f'"{copy_id}-*"'
+    table = f"{copy_id}_audit"
     dns = "meta l4proto { tcp, udp } th dport 53 accept" if "dns" in allowed else ""
-    host, outside = ("accept" if it in allowed else "goto refuse" for it in ("host", "outside"))
+    host = _verdict("host", allowed)
+    outside = _verdict("outside", allowed)
     return f"""table inet {table} {{
     chain refuse {{
         {dns}
@@ -39,6 +41,10 @@ def isolate(copy_id: str, allowed: Collection[str]) -> str:
     }}
 }}
 """
+
+
+def _verdict(destination: str, allowed: Collection[str]) -> str:
+    return "accept" if destination in allowed else "goto refuse"
 
 
 def count_requests(copy_id: str, subnets: Collection[str], ports: Collection[int]) -> str:

@@ -6,6 +6,7 @@ A key is kept only if it cannot reach anything outside the container, whatever i
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from itertools import chain
 from pathlib import PurePosixPath
 from typing import Any
 
@@ -38,29 +39,55 @@ CAPABILITIES = {
 }  # fmt: skip
 SECTIONS = {"configs", "name", "networks", "secrets", "services", "version", "volumes"}
 OF_THE_HOST = ("/dev", "/proc", "/run", "/sys", "/var/run", "/var/lib/docker")
+FILE_SECTIONS = ("secrets", "configs")
 
 
 def refusals(project: Project) -> Iterator[tuple[str, str]]:
-    """Each service that cannot be copied safely, with the setting at fault."""
-    yield from (("", key) for key in project.document if key not in SECTIONS and not key.startswith("x-"))
+    """Each service that cannot be copied safely, with the setting at fault. The top level has an empty name."""
+    for key in project.document:
+        if key not in SECTIONS and not _is_extension(key):
+            yield "", key
     for name, service in project.services.items():
-        yield from ((name, setting) for setting in _refused(service, project))
+        refused = chain(
+            _unknown_keys(service),
+            _privileges(service),
+            _unsafe_mounts(service),
+            _external_files(project, service),
+        )
+        for setting in refused:
+            yield name, setting
 
 
-def _refused(service: Service, project: Project) -> Iterator[str]:
+def _is_extension(key: str) -> bool:
+    """Whether Compose ignores a key."""
+    return key.startswith("x-")
+
+
+def _unknown_keys(service: Service) -> Iterator[str]:
     for key, value in service.items():
-        known = key in KEPT | REPLACED | LEFT_OUT or key.startswith("x-") or value in HARMLESS.get(key, ())
-        if value and not known:
-            yield f"{key}: {value}" if isinstance(value, str) else key
-    for key in service.get("build", {}).keys() - BUILD_KEPT - BUILD_LEFT_OUT:
-        if not key.startswith("x-"):
+        if key in KEPT | REPLACED | LEFT_OUT or _is_extension(key):
+            continue
+        if not value or value in HARMLESS.get(key, ()):
+            continue
+        yield f"{key}: {value}" if isinstance(value, str) else key
+    for key in service.get("build", {}):
+        if key not in BUILD_KEPT | BUILD_LEFT_OUT and not _is_extension(key):
             yield f"build.{key}"
+
+
+def _privileges(service: Service) -> Iterator[str]:
     for capability in service.get("cap_add", ()):
         if capability.upper().removeprefix("CAP_") not in CAPABILITIES:
             yield f"cap_add: {capability}"
-    yield from (f"security_opt: {it}" for it in service.get("security_opt", ()) if not it.startswith("no-new-priv"))
-    if (service.get("deploy") or {}).get("resources", {}).get("reservations", {}).get("devices"):
+    for option in service.get("security_opt", ()):
+        if not option.startswith("no-new-priv"):  # the only one that takes rights away
+            yield f"security_opt: {option}"
+    resources = (service.get("deploy") or {}).get("resources", {})
+    if resources.get("reservations", {}).get("devices"):
         yield "deploy.resources.reservations.devices"
+
+
+def _unsafe_mounts(service: Service) -> Iterator[str]:
     for mount in service["volumes"]:
         if mount["type"] not in ("bind", "volume", "tmpfs"):
             yield f"volumes: type {mount['type']}"
@@ -68,19 +95,30 @@ def _refused(service: Service, project: Project) -> Iterator[str]:
             yield "volumes: subpath"
         elif mount["type"] == "bind" and _of_the_host(PurePosixPath(mount["source"])):
             yield f"volumes: {mount['source']}"
-    for section in ("secrets", "configs"):
-        yield from (
-            f"{section}: {it} is external" for it, one in used(project, service, section) if one.get("external")
-        )
+
+
+def _external_files(project: Project, service: Service) -> Iterator[str]:
+    for section in FILE_SECTIONS:
+        for name, definition in used(project, service, section):
+            if definition.get("external"):
+                yield f"{section}: {name} is external"
 
 
 def _of_the_host(path: PurePosixPath) -> bool:
-    overlaps = any(path.is_relative_to(it) or PurePosixPath(it).is_relative_to(path) for it in OF_THE_HOST)
-    return path.name == "docker.sock" or (overlaps and not path.is_relative_to("/run/media"))
+    """Whether mounting a path would give a container the host's devices, processes or Docker engine."""
+    if path.name == "docker.sock":
+        return True
+    if path.is_relative_to("/run/media"):
+        return False  # removable disks, on which a project may lie
+    for directory in map(PurePosixPath, OF_THE_HOST):
+        if path.is_relative_to(directory) or directory.is_relative_to(path):
+            return True
+    return False
 
 
 def used(project: Project, service: Service, section: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
     """The secrets or configs that a service uses, with their definitions."""
+    definitions = project.document.get(section, {})
     for entry in (*service.get(section, ()), *service.get("build", {}).get(section, ())):
         name = entry if isinstance(entry, str) else entry["source"]
-        yield name, project.document.get(section, {}).get(name, {})
+        yield name, definitions.get(name, {})

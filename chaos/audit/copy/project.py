@@ -19,6 +19,8 @@ from blackstart.errors import InputError
 
 FILES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
 SERVICES_MAX = 50
+SECRET_LENGTH_MIN = 4
+"""Replacing shorter ones would garble ordinary words."""
 SECRET_NAME = re.compile("PASS|PWD|SECRET|TOKEN|KEY|CREDENTIAL", re.IGNORECASE)
 SECRET_INSIDE = re.compile(
     r""":([^@\s:/]+)@ | (?:password|pwd|requirepass|token)[=\ ]+['"]?([^\s'";&]+) | \s-p['"]?([^\s'"]+)""",
@@ -51,41 +53,75 @@ class Project:
 
     def jobs(self) -> set[str]:
         """The services whose completion others wait for."""
-        conditions = (it for service in self.services.values() for it in service.get("depends_on", {}).items())
-        return {name for name, how in conditions if how["condition"] == "service_completed_successfully"}
+        jobs = set()
+        for service in self.services.values():
+            for name, dependency in service.get("depends_on", {}).items():
+                if dependency["condition"] == "service_completed_successfully":
+                    jobs.add(name)
+        return jobs
 
     def ports(self) -> Iterator[Port]:
         for name, service in self.services.items():
-            for port in service.get("ports", ()):
-                if not isinstance(port, dict):
-                    mapping, _, protocol = str(port).partition("/")
-                    port = dict(zip(("target", "published"), mapping.split(":")[::-1], strict=False), protocol=protocol)
-                if (port.get("protocol") or "tcp") == "tcp":
-                    yield Port(name, int(port["target"]), int(str(port.get("published") or 0).partition("-")[0]))
+            for port in map(_long_port, service.get("ports", ())):
+                if (port.get("protocol") or "tcp") != "tcp":
+                    continue
+                first_of_range = str(port.get("published") or 0).partition("-")[0]
+                yield Port(name, int(port["target"]), int(first_of_range))
 
     @cached_property
     def secrets(self) -> set[str]:
         """Values that look like credentials. Discovery adds those of the stores' images."""
-        found = set()
+        found: set[str] = set()
         for service in self.services.values():
-            commands = (service.get("command") or "", (service.get("healthcheck") or {}).get("test", ""))
-            lines = [("", it if isinstance(it, str) else " ".join(it)) for it in commands]
-            for name, value in [*(service.get("environment") or {}).items(), *lines]:
-                text = literal(str(value or ""))
-                found |= {text} if SECRET_NAME.search(name) else set(map("".join, SECRET_INSIDE.findall(text)))
+            found.update(_secrets_in(service))
         for secret in (self.document.get("secrets") or {}).values():
-            found |= {_setting(secret["environment"], self.directory)} if "environment" in secret else set()
-            if os.path.isfile(file := literal(secret.get("file", ""))) and os.access(file, os.R_OK):
-                found |= set(Path(file).read_text(errors="replace").splitlines())
+            if "environment" in secret:
+                found.add(_setting(secret["environment"], self.directory))
+            file = literal(secret.get("file", ""))
+            if os.path.isfile(file) and os.access(file, os.R_OK):
+                found.update(Path(file).read_text(errors="replace").splitlines())
         return found
 
     def redact(self, text: str) -> str:
+        """Replace the project's secrets. One that is also a service's name stays, or no message could be read."""
+        # The longest first, because it may contain a shorter one.
         for secret in sorted(self.secrets - self.services.keys(), key=len, reverse=True):
-            text = text.replace(secret, "***") if len(secret) > 3 else text
+            if len(secret) >= SECRET_LENGTH_MIN:
+                text = text.replace(secret, "***")
         return text
 
 
+def _long_port(port: dict[str, Any] | str | int) -> dict[str, Any]:
+    """A port of the form ``[[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL]`` as a mapping."""
+    if isinstance(port, dict):
+        return port
+    mapping, _, protocol = str(port).partition("/")
+    outside, _, target = mapping.rpartition(":")
+    return {"target": target, "published": outside.rpartition(":")[2], "protocol": protocol}
+
+
+def _secrets_in(service: Service) -> Iterator[str]:
+    """The credentials in a service's variables, command and health check."""
+    for name, value in (service.get("environment") or {}).items():
+        text = literal(str(value or ""))
+        if SECRET_NAME.search(name):
+            yield text
+        else:
+            yield from _secrets_inside(text)
+    health_check = service.get("healthcheck") or {}
+    for command in (service.get("command") or "", health_check.get("test", "")):
+        line = command if isinstance(command, str) else " ".join(command)
+        yield from _secrets_inside(literal(line))
+
+
+def _secrets_inside(text: str) -> Iterator[str]:
+    """The passwords in a URL or a command line."""
+    for groups in SECRET_INSIDE.findall(text):
+        yield "".join(groups)  # one of the alternatives matched
+
+
 def literal(text: str) -> str:
+    """Text of a Compose file without the doubling of dollar signs."""
     return text.replace("$$", "$")
 
 
@@ -107,69 +143,110 @@ def is_compose_1() -> bool:
 def load(paths: Sequence[Path], profiles: Sequence[str] = (), skip: Sequence[str] = ()) -> Project:
     """Resolve Compose files, or those that Compose finds in a directory. Raises :class:`InputError`."""
     paths = [path.absolute() for path in paths] or [Path.cwd()]
-    if missing := [path for path in paths if not path.exists()]:
-        raise InputError(f"there is no file {missing[0]}")
+    for path in paths:
+        if not path.exists():
+            raise InputError(f"there is no file {path}")
     directory = paths[0] if paths[0].is_dir() else paths[0].parent
-    usual = [directory / name for name in FILES if (directory / name).exists()]
-    if paths == [directory] and not usual and not _setting("COMPOSE_FILE", directory):
-        raise InputError(f"there is no {FILES[0]} in {directory}", hint="Name the Compose file, or its directory.")
-    # Compose merges the override file only if no file is named.
-    found_anyway = paths == [directory] or (
-        paths == usual and len(usual) == 1 and not _setting("COMPOSE_FILE", directory)
-    )
-    files = [] if found_anyway else [f"--file={path}" for path in paths]
-    named = set(profiles)
-    profiles = profiles or [it.strip() for it in _setting("COMPOSE_PROFILES", directory).split(",") if it.strip()]
-    argv = [*compose_command(), *files, *(f"--profile={it}" for it in profiles), "config"]
+    active = profiles or _default_profiles(directory)
+    options = [*_file_options(paths, directory), *(f"--profile={profile}" for profile in active)]
+    argv = [*compose_command(), *options, "config"]
     done = subprocess.run(argv, cwd=directory, capture_output=True, text=True, errors="replace")
     if done.returncode:
         raise InputError("Compose cannot read the project", hint="\n".join(done.stderr.strip().splitlines()[-8:]))
     document = yaml.safe_load(done.stdout)
-    if unknown := named.difference("*", *(it.get("profiles", ()) for it in document["services"].values())):
-        raise InputError(f"no service has the profile '{min(unknown)}'")
+    _refuse_unknown_profiles(document, profiles)
     name = document.get("name") or _setting("COMPOSE_PROJECT_NAME", directory) or directory.resolve().name
-    return Project(re.sub("[^-_a-z0-9]", "", name.lower()), directory, normalized(document, profiles, skip))
+    return Project(re.sub("[^-_a-z0-9]", "", name.lower()), directory, normalized(document, active, skip))
+
+
+def _file_options(paths: list[Path], directory: Path) -> list[str]:
+    """The options that name the files. There are none if Compose finds the same by itself, because only then does it
+    merge the override file."""
+    usual = [directory / name for name in FILES if (directory / name).exists()]
+    named_by_variable = bool(_setting("COMPOSE_FILE", directory))
+    if paths == [directory]:
+        if not usual and not named_by_variable:
+            raise InputError(f"there is no {FILES[0]} in {directory}", hint="Name the Compose file, or its directory.")
+        return []
+    if len(usual) == 1 and paths == usual and not named_by_variable:
+        return []
+    return [f"--file={path}" for path in paths]
+
+
+def _default_profiles(directory: Path) -> list[str]:
+    names = _setting("COMPOSE_PROFILES", directory).split(",")
+    return [name.strip() for name in names if name.strip()]
+
+
+def _refuse_unknown_profiles(document: Mapping[str, Any], profiles: Sequence[str]) -> None:
+    known = {"*"}
+    for service in document["services"].values():
+        known.update(service.get("profiles", ()))
+    if unknown := set(profiles) - known:
+        raise InputError(f"no service has the profile '{min(unknown)}'")
 
 
 def _setting(name: str, directory: Path) -> str:
     """A variable of the environment or of ``.env`` that the output of ``config`` does not show."""
-    text = (directory / ".env").read_text(errors="replace") if (directory / ".env").is_file() else ""
-    found = re.findall(rf"^(?:export )?{name} *= *['\"]?([^'\"#\n]*)", text, re.MULTILINE)
-    return os.environ.get(name, found[-1].strip() if found else "")
+    if name in os.environ:
+        return os.environ[name]
+    file = directory / ".env"
+    if not file.is_file():
+        return ""
+    pattern = rf"^(?:export )?{name} *= *['\"]?([^'\"#\n]*)"
+    values: list[str] = re.findall(pattern, file.read_text(errors="replace"), re.MULTILINE)
+    return values[-1].strip() if values else ""
 
 
 def normalized(document: Mapping[str, Any], profiles: Sequence[str] = (), skip: Sequence[str] = ()) -> dict[str, Any]:
+    """The document with only the services that would run, each with its volumes and networks in their long form."""
     written: dict[str, Service] = document.get("services") or {}
     for name in skip:
         if name not in written:
             raise InputError(f"--skip: there is no service '{name}'{suggest(name, list(written))}")
-    services = {
-        name: service
-        | {
-            "volumes": [*map(_mount, service.get("volumes", ()))],
-            "networks": service.get("networks") or {"default": {}},
-        }
-        for name, service in written.items()
-        if name not in skip
-        and (not service.get("profiles") or {"*", *service["profiles"]} & set(profiles))
-        and replicas(service)
-    }
+    services = {}
+    for name, service in written.items():
+        if name in skip or not _is_active(service, profiles) or replicas(service) == 0:
+            continue
+        volumes = [_mount(volume) for volume in service.get("volumes", ())]
+        networks = service.get("networks") or {"default": {}}
+        services[name] = service | {"volumes": volumes, "networks": networks}
     if not 0 < len(services) <= SERVICES_MAX:
         hint = "Choose services with --profile and --skip."
         raise InputError(f"the project has {len(services)} services; an audit takes 1 to {SERVICES_MAX}", hint=hint)
     return {**document, "services": services}
 
 
+def _is_active(service: Service, profiles: Sequence[str]) -> bool:
+    if not service.get("profiles") or "*" in profiles:
+        return True
+    return not set(profiles).isdisjoint(service["profiles"])
+
+
 def replicas(service: Service) -> int:
-    return int(service.get("scale", (service.get("deploy") or {}).get("replicas", 1)))
+    if "scale" in service:
+        return int(service["scale"])
+    return int((service.get("deploy") or {}).get("replicas", 1))
 
 
 def _mount(volume: str | dict[str, Any]) -> dict[str, Any]:
+    """A mount in its long form, with paths that can be compared."""
     if isinstance(volume, str):
-        source, target, mode = [*volume.split(":"), ""][:3] if ":" in volume else ("", volume, "")
-        kind, options = "bind" if source.startswith("/") else "volume", mode.split(",")
-        volume = {"type": kind, "source": source, "target": target, "read_only": "ro" in options}
-        volume |= {"volume": {"nocopy": True}} if "nocopy" in options else {}
+        volume = _long_mount(volume)
     source = literal(volume.get("source") or "")
-    source = os.path.realpath(source) if volume["type"] == "bind" else source
+    if volume["type"] == "bind":
+        source = os.path.realpath(source)
     return volume | {"source": source, "target": os.path.normpath(volume["target"])}
+
+
+def _long_mount(text: str) -> dict[str, Any]:
+    """A mount of the form ``[SOURCE:]TARGET[:OPTIONS]`` as a mapping."""
+    if ":" not in text:
+        return {"type": "volume", "source": "", "target": text, "read_only": False}
+    source, target, *rest = text.split(":")
+    options = rest[0].split(",") if rest else []
+    kind = "bind" if source.startswith("/") else "volume"
+    mount: dict[str, Any] = {"type": kind, "source": source, "target": target, "read_only": "ro" in options}
+    if "nocopy" in options:
+        mount["volume"] = {"nocopy": True}
+    return mount

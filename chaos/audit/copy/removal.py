@@ -40,7 +40,9 @@ def home() -> Path:
 
 def for_agent(path: str) -> str:
     """A path of the host as the privileged agent sees it, which without root runs in a container."""
-    return path if is_root() or not path else f"/proc/{os.getpid()}/root{path}"
+    if is_root() or not path:
+        return path
+    return f"/proc/{os.getpid()}/root{path}"
 
 
 @contextmanager
@@ -85,14 +87,10 @@ def clear(api: Any, host: Host, copy_id: str) -> None:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
     ours = {"label": f"{PROJECT}={copy_id}"}
-    while containers := {it["Id"] for it in api.containers(all=True, filters=ours)}:
-        for record in records():
-            if containers.issuperset(member.container for member in record.members):
-                heal_all(
-                    machine := registry.connect(record), Journal(record.directory)
-                )  # a frozen one cannot be killed
-                registry.release(machine)
-        for container in containers:  # one by one: see cluster.runtime.docker_network
+    # Again until none is left, because the engine may still be creating one for a Compose that was just killed.
+    while containers := {container["Id"] for container in api.containers(all=True, filters=ours)}:
+        _revert_faults(containers)  # a frozen container cannot be killed
+        for container in containers:  # one by one, or the engine may miscount a network's endpoints
             engine.remove(api.remove_container, container, force=True, v=True)
     for volume in api.volumes(filters=ours)["Volumes"] or ():
         engine.remove(api.remove_volume, volume["Name"], force=True)
@@ -100,7 +98,16 @@ def clear(api: Any, host: Host, copy_id: str) -> None:
     host.call("remove_tree", path=str(home() / copy_id / "files"))
 
 
+def _revert_faults(containers: set[str]) -> None:
+    for record in records():
+        if containers.issuperset(member.container for member in record.members):
+            machine = registry.connect(record)
+            heal_all(machine, Journal(record.directory))
+            registry.release(machine)
+
+
 def remove(copy_id: str) -> None:
+    """Remove all of a copy: its containers, data, networks, firewall, images and directory."""
     directory = home() / copy_id
     with engine.connect() as api:
         with closing(helper_for(api, copy_id, directory)) as host:

@@ -11,6 +11,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -38,17 +39,20 @@ FILES_MAX = 500_000
 COPY_S = 1800.0
 START_S = 300.0
 PROGRESS_S = 20.0
+PAUSES_BEFORE_RETRY_S = (5, 15)
 CHANGE_IT = "Or change the setting in a second Compose file, and name both."
 ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
 
 
 def refuse_unsafe(project: Project) -> None:
     """Raise :class:`InputError` for the settings with which a copy could affect anything but itself."""
-    if refused := list(policy.refusals(project)):
-        lines = "".join(f"\n  {service or 'top level'}: {setting}" for service, setting in refused)
-        skip = " ".join(f"--skip {service}" for service in dict(refused) if service)
-        hint = f"To leave these services out: {skip}\n{CHANGE_IT}" if skip else None
-        raise InputError(f"a copy with these settings would not be private:{lines}", hint=hint)
+    refused = list(policy.refusals(project))
+    if not refused:
+        return
+    lines = "".join(f"\n  {service or 'top level'}: {setting}" for service, setting in refused)
+    skip = " ".join(f"--skip {service}" for service in dict(refused) if service)
+    hint = f"To leave these services out: {skip}\n{CHANGE_IT}" if skip else None
+    raise InputError(f"a copy with these settings would not be private:{lines}", hint=hint)
 
 
 @contextmanager
@@ -71,9 +75,16 @@ def private_copy(project: Project, allowed: Collection[str], say: Callable[[str]
 
 
 class Sandbox:
+    """A private copy of a Compose project, with the engine's client and the privileged agent that serve it."""
+
     def __init__(self, copy: Copy, directory: Path, api: Any, host: Host, say: Callable[[str], None]) -> None:
-        self.id, self.project, self.api, self.host, self.say = copy.id, copy.project, api, host, say
-        self._copy, self._directory = copy, directory
+        self.id = copy.id
+        self.project = copy.project
+        self.api = api
+        self.host = host
+        self.say = say
+        self._copy = copy
+        self._directory = directory
         self._check_mounts()
         declared = {name: list(image["Config"].get("Volumes") or ()) for name, image in self._images().items()}
         self.storage = Storage(self.project, declared, directory / "files")
@@ -81,37 +92,55 @@ class Sandbox:
         host.call("nft", text=firewall.isolate(self.id, copy.allowed))
 
     def _check_mounts(self) -> None:
-        sizes: dict[str, int] = {}
-        for name, service in self.project.services.items():
-            sources = [(it["source"], not it.get("read_only")) for it in service["volumes"] if it["type"] == "bind"]
-            files = (it for section in ("secrets", "configs") for _, it in policy.used(self.project, service, section))
-            for file in (os.path.realpath(literal(it["file"])) for it in files if "file" in it):
-                if not os.path.exists(file):  # Docker would create a directory there
-                    raise InputError(f"{name}: there is no file {file}")
-                sources.append((file, False))
-            for source, writable in sources:
-                found = self.host.call("survey_tree", root=for_agent(source), files_max=FILES_MAX)
-                sizes |= {source: found["bytes"]} if writable else {}
-                if found["special"] == "." or (found["special"] and not writable):
-                    why = f"{Path(source, found['special'])} is a socket, pipe, device or mount of the host"
-                elif found["files"] > FILES_MAX:
+        """Refuse bind mounts that lead to the host, or that are too large to copy."""
+        copied_bytes: dict[str, int] = {}
+        for name in self.project.services:
+            for source, writable in self._bind_sources(name):
+                tree = self.host.call("survey_tree", root=for_agent(source), files_max=FILES_MAX)
+                if writable:
+                    copied_bytes[source] = tree["bytes"]
+                # A copy leaves out the special files in a directory; a read-only mount would show them.
+                if tree["special"] == "." or (tree["special"] and not writable):
+                    why = f"{Path(source, tree['special'])} is a socket, pipe, device or mount of the host"
+                elif tree["files"] > FILES_MAX:
                     why = f"it has more than {FILES_MAX:,} files"
-                elif sum(sizes.values()) > COPIED_BYTES_MAX:
+                elif sum(copied_bytes.values()) > COPIED_BYTES_MAX:
                     why = f"writable bind mounts are copied, and together may hold {format_size(COPIED_BYTES_MAX)}"
                 else:
                     continue
                 raise InputError(f"{name} cannot mount {source}: {why}", hint=f"Use --skip {name}. {CHANGE_IT}")
 
+    def _bind_sources(self, name: str) -> list[tuple[str, bool]]:
+        """The host's paths that a service mounts, each with whether it is writable."""
+        service = self.project.services[name]
+        sources = []
+        for mount in service["volumes"]:
+            if mount["type"] == "bind":
+                sources.append((mount["source"], not mount.get("read_only")))
+        for section in policy.FILE_SECTIONS:
+            for _, definition in policy.used(self.project, service, section):
+                if "file" not in definition:
+                    continue
+                file = os.path.realpath(literal(definition["file"]))
+                if not os.path.exists(file):  # Docker would create a directory there
+                    raise InputError(f"{name}: there is no file {file}")
+                sources.append((file, False))
+        return sources
+
     def _images(self) -> dict[str, Inspected]:
         """Build the project's images under new tags, and pull those that are missing."""
-        services, document, images = self.project.services, self._copy.for_images(), {}
-        for name in (name for name, service in services.items() if "build" in service):
+        document = self._copy.for_images()
+        for name, service in self.project.services.items():
+            if "build" not in service:
+                continue
             self.say(f"building {name}")
             if why := self._compose(document, "build", "--force-rm", name):
                 raise InputError(f"{name} cannot be built", hint=why)
-        for name in services:
+        images = {}
+        for name in self.project.services:
+            image = self._copy.image_of(name)
             try:
-                self.api.inspect_image(image := self._copy.image_of(name))
+                self.api.inspect_image(image)
             except docker.errors.NotFound:
                 self.say(f"pulling {image}")
                 if why := self._compose(document, "pull", name):
@@ -126,56 +155,78 @@ class Sandbox:
         state_dir.write_private(file, json.dumps(document, ensure_ascii=False, default=str).encode(), durable=False)
         project = [f"--project-name={self.id}", f"--project-directory={self.project.directory}", f"--file={file}"]
         env = os.environ | {removal.MARK_VARIABLE: self.id, "DOCKER_HOST": engine.place().url}
-        argv, began = [*compose_command(), *project, *words], time.monotonic()
+        argv = [*compose_command(), *project, *words]
         with (
-            log.open("wb") as out,
-            subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=out, stderr=out, env=env) as it,
+            log.open("wb") as output,
+            subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=env) as process,
         ):
             try:
-                while time.monotonic() < began + timeout_s:
-                    with suppress(subprocess.TimeoutExpired):
-                        code = it.wait(PROGRESS_S)
-                        return (self.project.redact(tail(log, 8)) or f"Compose exited with {code}") if code else ""
-                    awaited = [f"waiting for {self.log_tail(name, 1) or name}" for name in self._awaited()]
-                    for line in awaited or [f"'compose {words[0]}' has run for {time.monotonic() - began:.0f} s"]:
-                        self.say(line)
-                return f"Compose was still waiting after {timeout_s:g} s"
+                code = self._await_exit(process, words[0], timeout_s)
             finally:
-                it.kill()
+                process.kill()
+        if code is None:
+            return f"Compose was still waiting after {timeout_s:g} s"
+        if code == 0:
+            return ""
+        return self.project.redact(tail(log, 8)) or f"Compose exited with {code}"
+
+    def _await_exit(self, process: subprocess.Popen[bytes], command: str, timeout_s: float) -> int | None:
+        """Wait for Compose, and say what it waits for. Returns its exit code; None if it takes too long."""
+        began = time.monotonic()
+        while time.monotonic() < began + timeout_s:
+            with suppress(subprocess.TimeoutExpired):
+                return process.wait(PROGRESS_S)
+            awaited = self._awaited()
+            for name in awaited:
+                self.say(f"waiting for {self.log_tail(name, 1) or name}")
+            if not awaited:
+                self.say(f"'compose {command}' has run for {time.monotonic() - began:.0f} s")
+        return None
 
     def _awaited(self) -> list[str]:
         """The services that have started, but are not yet healthy, or as jobs not yet done."""
-        first = {name: each[0] for name, each in self.containers().items() if each[0]["State"]["Status"] != "created"}
         jobs = self.project.jobs()
-        return [name for name, it in first.items() if trouble_of(it) or (name in jobs and it["State"]["Running"])]
+        awaited = []
+        for name, (container, *_) in self.containers().items():
+            if container["State"]["Status"] == "created":
+                continue  # it waits for another one
+            is_running_job = name in jobs and container["State"]["Running"]
+            if is_running_job or trouble_of(container):
+                awaited.append(name)
+        return awaited
 
     def start(self, commands: Mapping[str, Sequence[str]]) -> None:
         """Start the copy with new containers and new data, and with other ``commands`` for some services."""
         removal.clear(self.api, self.host, self.id)
+        document = self._copy.for_running(self.storage, self._make_storage())
+        for name, command in commands.items():
+            document["services"][name]["command"] = [word.replace("$", "$$") for word in command]
+        deadline = time.monotonic() + START_S
+        pauses_s = list(PAUSES_BEFORE_RETRY_S)
+        while why := self._compose(document, "up", "--detach", "--no-build", timeout_s=START_S):
+            if not pauses_s or time.monotonic() >= deadline:
+                hint = "\n".join([why, *map(self.log_tail, self._awaited()), ISOLATED])
+                raise Deviation("the copy did not start", hint=hint)
+            # A database may look healthy while it initialises itself, and a migration then fails.
+            self.say("the copy did not start; trying again")
+            time.sleep(pauses_s.pop(0))
+        self._check_boot_mark()
+
+    def _make_storage(self) -> dict[str, str]:
+        """Copy the writable bind mounts and make the disks. Returns the device of each volume that has a disk."""
         for name in ("disks", "files"):
             (self._directory / name).mkdir(exist_ok=True)
-        how = {"leave_out": for_agent(str(state_dir.home())), "timeout_s": COPY_S}
+        # A project may mount the user's home, and with it these very copies.
+        copying = {"leave_out": for_agent(str(state_dir.home())), "timeout_s": COPY_S}
         for source, target in self.storage.copies.items():
-            self.host.call("copy_tree", source=for_agent(source), target=str(target), **how)
+            self.host.call("copy_tree", source=for_agent(source), target=str(target), **copying)
         devices = {}
         for volume, source in self.storage.disks.items():
             image = str(self._directory / "disks" / f"{volume}.img")
             devices[volume] = self.host.call(
-                "make_volume", image=image, size=DISK_BYTES, source=for_agent(source), **how
+                "make_volume", image=image, size=DISK_BYTES, source=for_agent(source), **copying
             )
-        document = self._copy.for_running(self.storage, devices)
-        for name, command in commands.items():
-            document["services"][name]["command"] = [word.replace("$", "$$") for word in command]
-        deadline, pauses_s = time.monotonic() + START_S, [15, 5]
-        while why := self._compose(document, "up", "--detach", "--no-build", timeout_s=START_S):
-            # A database may look healthy while it initialises itself, and a migration then fails.
-            if pauses_s and time.monotonic() < deadline:
-                self.say("the copy did not start; trying again")
-                time.sleep(pauses_s.pop())
-                continue
-            hint = "\n".join([why, *map(self.log_tail, self._awaited()), ISOLATED])
-            raise Deviation("the copy did not start", hint=hint)
-        self._check_boot_mark()
+        return devices
 
     def _check_boot_mark(self) -> None:
         """Refuse a Compose that has told Docker to create a missing boot mark. Its versions differ in that."""
@@ -192,45 +243,75 @@ class Sandbox:
         """The containers of each service."""
         found: dict[str, list[Inspected]] = {}
         listed = self.api.containers(all=True, filters={"label": [f"{PROJECT}={self.id}", f"{ONE_OFF}=False"]})
-        for container in sorted(map(self.api.inspect_container, listed), key=lambda it: it["Name"]):
+        for container in sorted(map(self.api.inspect_container, listed), key=itemgetter("Name")):
             found.setdefault(container["Config"]["Labels"][SERVICE], []).append(container)
         return found
 
     def log_tail(self, service: str, lines: int = 5) -> str:
         """The end of a service's output."""
         output = self.api.logs(self.containers()[service][0]["Id"], tail=lines).decode(errors="replace")
-        return "\n".join(
-            f"{service} | {line[:300]}" for line in dict.fromkeys(self.project.redact(output).splitlines())
-        )
+        distinct_lines = dict.fromkeys(self.project.redact(output).splitlines())
+        return "\n".join(f"{service} | {line[:300]}" for line in distinct_lines)
 
     def sync(self) -> None:
         """Write the volumes to disk. A power cut would else hit files that in production are months old."""
         for service, (container, *_) in self.containers().items():
-            for path in self.storage.disks_of(service) if container["State"]["Pid"] else ():
-                self.host.call("sync_volume", path=f"/proc/{container['State']['Pid']}/root{path}")
+            if not container["State"]["Pid"]:
+                continue
+            for path in self.storage.disks_of(service):
+                self.host.call("sync_volume", path=root_of(container) + path)
 
     def services_by_address(self) -> dict[str, str]:
-        found = self.containers().items()
-        return {address: name for name, each in found for it in each for address in networks_of(it).values()}
+        services = {}
+        for name, container in each_container(self.containers()):
+            for address in networks_of(container).values():
+                services[address] = name
+        return services
 
     def count_requests(self, ports: Collection[int]) -> None:
-        networks = self.api.networks(filters={"label": f"{PROJECT}={self.id}"})
-        subnets = [it["Subnet"] for network in networks for it in network["IPAM"]["Config"] if "." in it["Subnet"]]
+        """Begin to count the packets with data that go to these ports."""
+        subnets = []
+        for network in self.api.networks(filters={"label": f"{PROJECT}={self.id}"}):
+            for addresses in network["IPAM"]["Config"]:
+                if "." in addresses["Subnet"]:  # the rules are for IPv4
+                    subnets.append(addresses["Subnet"])
         self.host.call("nft", text=firewall.count_requests(self.id, subnets, ports))
 
     def requests(self) -> Counter[tuple[str, str]]:
         """The packets with data that each service has sent to the ports of each other since :meth:`count_requests`."""
         counted = firewall.parse_requests(self.host.call("run", argv=firewall.list_requests(self.id)))
-        services, found = self.services_by_address(), Counter[tuple[str, str]]()
+        services = self.services_by_address()
+        by_link: Counter[tuple[str, str]] = Counter()
         for (sender, receiver), packets in counted.items():
             if sender in services and receiver in services and services[sender] != services[receiver]:
-                found[services[sender], services[receiver]] += packets
-        return found
+                by_link[services[sender], services[receiver]] += packets
+        return by_link
+
+
+def each_container(by_service: Mapping[str, list[Inspected]]) -> Iterator[tuple[str, Inspected]]:
+    """Each container, with the name of its service."""
+    for name, containers in by_service.items():
+        for container in containers:
+            yield name, container
+
+
+def address_of(container: Inspected) -> str:
+    """A container's address in the first of its networks; empty if it is not running."""
+    return next(iter(networks_of(container).values()), "")
+
+
+def root_of(container: Inspected) -> str:
+    """The path by which the privileged agent sees the files of a running container."""
+    return f"/proc/{container['State']['Pid']}/root"
 
 
 def trouble_of(container: Inspected) -> str:
     """Why a container is not ready; empty if it is, or if it is a job that has succeeded."""
-    status, code = container["State"]["Status"], container["State"]["ExitCode"]
+    status = container["State"]["Status"]
     if status == "running":
-        return check.trouble if (check := health_of(container)) else ""
-    return "" if (status, code) == ("exited", 0) else f"its container is {status} (exit code {code})"
+        check = health_of(container)
+        return "" if check is None else check.trouble
+    code = container["State"]["ExitCode"]
+    if status == "exited" and code == 0:
+        return ""
+    return f"its container is {status} (exit code {code})"

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from chaos.audit.copy.project import Project, replicas
+from chaos.audit.copy.project import Project, Service, replicas
 from chaos.audit.stores import kind_by_image
 
 Mount = dict[str, Any]
@@ -22,15 +22,14 @@ class Storage:
         self.disks: dict[str, str] = {}
         """The volumes that have a disk, each with the directory that it starts as a copy of, if any."""
         self.copies: dict[str, Path] = {}
-        self._project, self._directory = project, directory
-        self._all = [mount for service in project.services.values() for mount in service["volumes"]]
+        self._project = project
+        self._directory = directory
+        self._written: list[Mount] = []
+        for service in project.services.values():
+            self._written += service["volumes"]
         self.mounts: dict[str, list[Mount]] = {}
         for name, service in project.services.items():
-            tmpfs = service.get("tmpfs", [])
-            taken = {it["target"] for it in service["volumes"]}
-            taken |= {it.partition(":")[0] for it in ([tmpfs] if isinstance(tmpfs, str) else tmpfs)}
-            implied = sorted({*map(os.path.normpath, declared.get(name, ()))} - taken)
-            mounts = [*service["volumes"], *({"type": "volume", "source": "", "target": it} for it in implied)]
+            mounts = [*service["volumes"], *_implied_mounts(service, declared.get(name, ()))]
             self.mounts[name] = [self._replace(name, number, mount) for number, mount in enumerate(mounts)]
 
     def disks_of(self, service: str) -> list[str]:
@@ -39,35 +38,72 @@ class Storage:
 
     def _replace(self, service: str, number: int, mount: Mount) -> Mount:
         kept = {key: mount[key] for key in ("type", "target", "read_only", "tmpfs", "volume") if mount.get(key)}
-        source, own = mount["source"], self._is_own(service, mount)
-        if mount["type"] == "bind" and not own:
-            return kept | {"source": self._place_of(source).replace("$", "$$")}
-        if mount["type"] == "tmpfs" or not (source or own):
+        source = mount["source"]
+        if mount["type"] == "tmpfs":
             return kept
-        volume = f"disk-{service}-{number}" if own else f"shared-{source}"
+        if self._is_own(service, mount):
+            return kept | self._on_disk(f"disk-{service}-{number}", mount)
+        if mount["type"] == "bind":
+            return kept | {"source": self._place_of(source).replace("$", "$$")}
+        if not source:
+            return kept  # an anonymous volume, of which each replica gets a new one
+        self.volumes.append(f"shared-{source}")
+        return kept | {"type": "volume", "source": f"shared-{source}"}
+
+    def _on_disk(self, volume: str, mount: Mount) -> Mount:
+        """Give a mount a disk of its own, and return the fields that change."""
         self.volumes.append(volume)
-        if own:
-            self.disks[volume] = source if mount["type"] == "bind" else ""
-        return kept | {"type": "volume", "source": volume} | ({"volume": {"nocopy": True}} if source[:1] == "/" else {})
+        if mount["type"] != "bind":
+            self.disks[volume] = ""
+            return {"type": "volume", "source": volume}
+        self.disks[volume] = mount["source"]
+        # A bind mount hides the image's files there, which Docker would copy into an empty volume.
+        return {"type": "volume", "source": volume, "volume": {"nocopy": True}}
 
     def _is_own(self, name: str, mount: Mount) -> bool:
-        service, source = self._project.services[name], mount["source"]
-        others = [it["source"] for it in self._all if it is not mount and it["type"] == mount["type"]]
+        """Whether one container alone writes to a mount, so that its power can be cut."""
+        service = self._project.services[name]
         if mount.get("read_only") or replicas(service) > 1:
             return False
+        source = mount["source"]
+        others = [other["source"] for other in self._written if other is not mount and other["type"] == mount["type"]]
         if mount["type"] != "bind":
             return not source or source not in others
-        if os.path.isfile(source) or any(Path(it).is_relative_to(source) for it in others):
+        if os.path.isfile(source):
             return False
-        # An application that mounts the whole project does not use the database's directory in it.
-        return bool(kind_by_image(service.get("image", ""))) or not any(map(Path(source).is_relative_to, others))
+        if any(Path(other).is_relative_to(source) for other in others):
+            return False
+        if kind_by_image(service.get("image", "")):
+            # An application that mounts the whole project does not use the database's directory in it.
+            return True
+        return not any(map(Path(source).is_relative_to, others))
 
     def _place_of(self, source: str) -> str:
-        writable = [it["source"] for it in self._all if it["type"] == "bind" and not it.get("read_only")]
-        if not os.path.exists(source):  # Docker would create it in the user's tree
-            root = source
-        elif not (root := min(filter(Path(source).is_relative_to, writable), key=len, default="")):
+        """The path that the copy mounts in place of a shared or read-only directory or file of the host."""
+        root = self._copied_root_of(source)
+        if root is None:
             return source
-        return str(
-            self.copies.setdefault(root, self._directory / str(len(self.copies))) / Path(source).relative_to(root)
-        )
+        copy = self.copies.setdefault(root, self._directory / str(len(self.copies)))
+        return str(copy / Path(source).relative_to(root))
+
+    def _copied_root_of(self, source: str) -> str | None:
+        """The outermost writable bind mount that contains a path; None if nothing writes there."""
+        if not os.path.exists(source):
+            return source  # Docker would create it in the user's tree
+        roots = []
+        for mount in self._written:
+            if mount["type"] == "bind" and not mount.get("read_only") and Path(source).is_relative_to(mount["source"]):
+                roots.append(str(mount["source"]))
+        return min(roots, key=len, default=None)
+
+
+def _implied_mounts(service: Service, declared: Sequence[str]) -> list[Mount]:
+    """The anonymous volumes that Docker adds for the image's ``VOLUME`` paths at which nothing is mounted."""
+    taken = {mount["target"] for mount in service["volumes"]}
+    tmpfs = service.get("tmpfs", [])
+    if isinstance(tmpfs, str):
+        tmpfs = [tmpfs]
+    for path_and_options in tmpfs:
+        taken.add(path_and_options.partition(":")[0])
+    paths = set(map(os.path.normpath, declared)) - taken
+    return [{"type": "volume", "source": "", "target": path} for path in sorted(paths)]

@@ -16,6 +16,7 @@ from blackstart._shared.documents.check import DocumentKind
 from blackstart._shared.documents.problems import in_order, nearest, suggest
 from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
+from blackstart.history import Model
 from blackstart.machine import MachineNode
 from blackstart.nodes import CLIENT
 from blackstart.options import Strict
@@ -25,10 +26,9 @@ from chaos.faults.fields import Duration, Selectors
 from chaos.kubernetes.settings import Kubernetes
 from chaos.playbook.load import SELECTOR
 from chaos.playbook.questions import ADDRESS, Question, Url, Words
-from loadgen.clients import PASSWORD_VARIABLE, SHIPPED
-from reports.checkers.promises.losses import TRACEABLE
-from reports.checkers.workloads.model import Model
-from reports.checkers.workloads.registry import WORKLOADS
+from loadgen.clients import SHIPPED
+from loadgen.clients.base import PASSWORD_VARIABLE
+from loadgen.workloads import DEFAULT, playable, workload_named
 
 EXAMPLE = Path(__file__).with_name("example.yaml")
 WORD_PATTERN = r"^[a-z0-9][a-z0-9_.-]{0,62}$"
@@ -135,8 +135,10 @@ class OwnLoad(Strict):
         gt=0,
         description="after this, a client call's outcome is unknown and an HTTP request counts as failed",
     )
-    workload: Literal["register", "set", "counter", "queue", "bank", "list-append"] | None = Field(
-        default=None, description="what the client is asked to do; by default, register"
+    workload: str | None = Field(
+        default=None,
+        pattern=rf"^({'|'.join(playable())})$|{NAME_PATTERN}",
+        description=f"what the client is asked to do: {', '.join(playable())}, or a plug-in; by default, {DEFAULT}",
     )
     settle: Duration = Field(
         default=10.0,
@@ -149,8 +151,26 @@ class OwnLoad(Strict):
 
     @model_validator(mode="before")
     @classmethod
-    def a_broker_has_queues(cls, data: Any) -> Any:
-        return {"workload": "queue", **data} if isinstance(data, dict) and data.get("client") == "rabbitmq" else data
+    def with_workload_of_client(cls, data: Any) -> Any:
+        """Fill in the workload of a shipped client that has no registers."""
+        if not isinstance(data, dict) or str(data.get("client")) not in SHIPPED:
+            return data
+        workload = SHIPPED[data["client"]].workload
+        return data if workload == DEFAULT else {"workload": workload, **data}
+
+    @field_validator("workload", mode="before")
+    @classmethod
+    def in_lower_case(cls, value: Any) -> Any:
+        return value.strip().lower() if isinstance(value, str) else value
+
+    @field_validator("workload")
+    @classmethod
+    def is_installed(cls, name: str | None) -> str | None:
+        try:
+            workload_named(name or DEFAULT)
+        except InputError as error:
+            raise ValueError(f"{error.message}. {error.hint}") from None
+        return name
 
     @model_validator(mode="after")
     def is_one_load(self) -> OwnLoad:
@@ -231,7 +251,10 @@ class TargetFile(Strict):
     def promises_can_be_checked(self) -> TargetFile:
         if self.makes_promises and not (self.load and self.load.client):
             raise ValueError("only a client can check what is promised: add 'load: {client: FILE.py:CLASS}'")
-        known = WORKLOADS[self.workload].models
+        if not self.makes_promises:
+            return self
+        workload = workload_named(self.workload)
+        known = workload.models
         by_role = {f"roles.{name}.consistency": role.consistency for name, role in self.roles.items()}
         for field, text in {"consistency": self.consistency, **by_role}.items():
             if not text:
@@ -243,9 +266,9 @@ class TargetFile(Strict):
             if name not in known:
                 choose = f"use one of {', '.join(known)}, or another load.workload"
                 raise ValueError(f"{field}: the {self.workload} workload has no model '{text}': {choose}")
-        if self.workload == "queue" and any(role.consistency or role.read_only for role in self.roles.values()):
+        if workload.reads_consume and any(role.consistency or role.read_only for role in self.roles.values()):
             raise ValueError("roles: every client of a queue changes it: remove 'consistency' and 'read-only'")
-        if self.durability is not None and self.workload not in TRACEABLE:
+        if self.durability is not None and workload.keeps_writes_as is None:
             raise ValueError(
                 f"durability: a {self.workload} does not show which write was lost: leave 'durability' out"
             )
@@ -253,7 +276,7 @@ class TargetFile(Strict):
 
     @property
     def workload(self) -> str:
-        return (self.load.workload if self.load else None) or "register"
+        return (self.load.workload if self.load else None) or DEFAULT
 
     @property
     def makes_promises(self) -> bool:
@@ -315,6 +338,7 @@ KIND = DocumentKind(
         "system": "is not of the form vendor.system",
         "select": SELECTOR,
         "client": f"is not FILE.py:CLASS, nor one of {', '.join(SHIPPED)}",
+        "load.workload": f"is not one of {', '.join(playable())}, nor of the form vendor.workload",
         "az": _WORD,
         "rack": _WORD,
         "role": _WORD,

@@ -37,15 +37,17 @@ from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec, LoadSpec
 from chaos.playbook.questions import ADDRESS
 from chaos.systems.external.file import OwnLoad
-from loadgen.clients import PASSWORD_VARIABLE
+from loadgen.clients.base import PASSWORD_VARIABLE
 from loadgen.custom import urls
 from loadgen.custom.driver import FINAL_READS, SWEPT, final_reads
 from loadgen.custom.recorder import ORDERS_VARIABLE, TABLE, Orders
-from loadgen.custom.workload import LISTS, mix_of
 from loadgen.fleet import Credentials, Driver, on_this_host
 from loadgen.profiles import profile_named
+from loadgen.workloads import DEFAULT
+from loadgen.workloads.register import LISTS, mix_of
 from reports.checkers.evidence import History
-from reports.checkers.promises.losses import TRACEABLE, losses_of
+from reports.checkers.promises.elements import form_of
+from reports.checkers.promises.losses import losses_of
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
 from reports.rundir.history import SWEEP, read_history
@@ -75,8 +77,8 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
     if own.client is None:
         _check_http(own, spec, nodes)
         return
-    workload = own.workload or "register"
-    if promises and spec.profile != "mixed" and (workload != "register" or profile_named(spec.profile).workload):
+    workload = own.workload or DEFAULT
+    if promises and spec.profile != "mixed" and (workload != DEFAULT or profile_named(spec.profile).workload):
         hint = "Leave it out of the playbook, and choose with load.workload in the target file."
         raise InputError(f"load.profile: {spec.profile} is no profile of the {workload} workload", hint=hint)
     if not mix_of(spec.profile):
@@ -280,7 +282,7 @@ class CustomLoad:
     def _seems_to_lose(self) -> bool:
         """Whether the final reads lack a write, in a workload whose durability is checked."""
         promises = self._orders.promises
-        return promises.workload in TRACEABLE and bool(losses_of(History.read(self._history), promises).findings)
+        return form_of(promises) is not None and bool(losses_of(History.read(self._history), promises).findings)
 
     def _settle(self, check: Callable[[], None]) -> None:
         settled = time.monotonic() + (self._own.settle if self._own else 0.0)

@@ -7,9 +7,8 @@ from collections.abc import Sequence
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef, select
 from chaos.systems.external.file import TargetFile, TargetRole
-from reports.checkers.promises.losses import TRACEABLE
+from loadgen.workloads import workload_named
 from reports.checkers.workloads.queue import AT_MOST_ONCE
-from reports.checkers.workloads.registry import WORKLOADS
 from reports.checkers.workloads.strength import STRICT
 from reports.rundir.records import Promises
 
@@ -24,7 +23,7 @@ def promises_of(targets: TargetFile, nodes: Sequence[NodeRef]) -> Promises | Non
             raise InputError(f"roles.{name}.consistency: no client connects to it", hint="Add it to load.select.")
     if roles and all(role.read_only for role in roles.values()):
         raise InputError("load.select: all its nodes are read-only", hint="Add one that takes writes.")
-    default = targets.consistency or next(iter(WORKLOADS[targets.workload].models))
+    default = targets.consistency or next(iter(workload_named(targets.workload).models))
     models = {node: role.consistency or default for node, role in roles.items()}
     return Promises(
         workload=targets.workload,
@@ -42,4 +41,6 @@ def history_checks(targets: TargetFile) -> set[str]:
     if not targets.makes_promises:
         return {"durability", "linearizability", "transactions"}
     may_lose = targets.consistency == AT_MOST_ONCE and targets.durability is None
-    return {"consistency", "durability"} if targets.workload in TRACEABLE and not may_lose else {"consistency"}
+    if may_lose or workload_named(targets.workload).keeps_writes_as is None:
+        return {"consistency"}
+    return {"consistency", "durability"}

@@ -36,6 +36,7 @@ from chaos.systems.external.discovery import discover
 from chaos.systems.external.health import groups_of
 from chaos.systems.external.load import check_load
 from chaos.systems.external.promises import promises_of
+from loadgen.workloads import DEFAULT
 
 FEWER = "Choose fewer targets, or say 'safety: {unsafe: true}' in the playbook."
 
@@ -74,7 +75,7 @@ def find(path: Path, variables: Variables) -> ResolvedTargets:
         own.client if own else None,
         own.locustfile if own else None,
         targets.system,
-        None if targets.workload == "register" else targets.workload,
+        None if targets.workload == DEFAULT else targets.workload,
         len(own.urls) if own else 0,
         [
             f"{it.name}: {it.container} on {it.rack} in zone {it.az}"
@@ -141,7 +142,7 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
         if wanted and not (targets.load and targets.load.client):
             yield f"{name}: needs a client: give the target file 'load: {{client: FILE.py:CLASS}}'"
     read_only = any(role.read_only for role in targets.roles.values())
-    if wants_canaries(playbook) and (read_only or targets.workload != "register"):
+    if wants_canaries(playbook) and (read_only or targets.workload != DEFAULT):
         yield "canaries: they write a register through every node, which this target file rules out; use a probe"
     for name in [*promised, *(f"recovery.{name}" for name in recovery)]:
         yield f"expect.{name}: only Blackstart's own database shows that; use a probe instead"

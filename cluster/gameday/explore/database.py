@@ -15,6 +15,7 @@ from typing import Any, Final
 
 import msgspec
 
+from blackstart.history import NEVER_NS
 from cluster.api import OPERATIONS, DataOperation
 from cluster.api.operation import CompositeOperation, Services
 from cluster.core.errors import ApiError
@@ -34,7 +35,7 @@ from loadgen.plan import OperationStream, PlannedOperation, key_name, sweep
 from loadgen.profiles import WRITES, Profile
 from loadgen.schema import table_body
 from loadgen.translate import API, body_of, outcome_of, teach
-from reports.rundir.history import NEVER_NS, Operation
+from reports.rundir.history import Operation
 
 TABLE: Final = "load"
 ITEM_BYTES: Final = 120

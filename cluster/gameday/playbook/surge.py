@@ -24,7 +24,7 @@ SURGE_PROFILES: list[Any] = sorted(name for name, profile in PROFILES.items() if
 
 
 class SurgeOptions(Strict):
-    """Options of a traffic surge: the extra request rate, and the table or partition that receives options."""
+    """Options of a traffic surge: the extra request rate, and the table or partition that receives it."""
 
     rate: float = Field(gt=0, le=100_000, description="operations a second on top of the load's")
     ramp: Duration = Field(default=0.0, description="time to rise from zero to the full rate")

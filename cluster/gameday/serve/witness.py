@@ -363,7 +363,8 @@ def both_changes(earlier: WitnessedDecision, one: WitnessedDecision) -> str:
 
 def operations(decisions: list[WitnessedDecision]) -> Iterator[Operation]:
     """Convert recorded commands into a history for the checkers: values are unique, and writes name the last one."""
-    from reports.rundir.history import NEVER_NS, Operation
+    from blackstart.history import NEVER_NS
+    from reports.rundir.history import Operation
 
     names: dict[tuple[str, bytes, int], str] = {}
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
-from reports.checkers.anomaly import Anomaly
+from blackstart.history import Anomaly
 from reports.checkers.isolation.dependencies import Step, Transaction
 from reports.rundir.history import Operation
 

@@ -10,9 +10,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from typing import Any
 
-from reports.checkers.anomaly import Anomaly, Level
+from blackstart.history import Anomaly, Call, Level
 from reports.checkers.isolation.graph import PROCESS, RT, RW, WR, WW, Cycle, Graph
-from reports.histories.calls import Call
 from reports.rundir.history import Operation
 
 Transaction = Operation | Call

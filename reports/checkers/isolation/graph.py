@@ -17,7 +17,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from itertools import islice
 from typing import NamedTuple
 
-from reports.checkers.anomaly import Level
+from blackstart.history import Level
 
 WW, WR, RW, PROCESS, RT = "ww", "wr", "rw", "process", "rt"
 _ONWARD = ""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
-from reports.checkers.anomaly import Anomaly
+from blackstart.history import Anomaly
 from reports.checkers.isolation.dependencies import Dependencies
 from reports.checkers.search import STEPS_MAX, Candidate, Exhausted, find_order, find_order_at_any_time
 

@@ -16,10 +16,9 @@ from itertools import pairwise
 from operator import attrgetter
 from typing import NamedTuple
 
-from reports.checkers.anomaly import Anomaly, Level, Undecided
+from blackstart.history import NEVER_NS, Anomaly, Level, Undecided
 from reports.checkers.isolation.dependencies import Dependencies
 from reports.checkers.isolation.graph import RW, WW, Cycle, SnapshotGraph, cycles
-from reports.rundir.history import NEVER_NS
 
 VISITS_MAX = 5_000_000
 _GAP = 1 << 20

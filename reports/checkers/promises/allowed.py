@@ -16,13 +16,12 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from reports.checkers.promises.elements import COLLECTIONS, Element, added_by, seen_by
+from blackstart.history import BOUNDED_STALENESS, NEVER_NS, Call, Model
+from reports.checkers.promises.elements import Element, added_by, form_of, seen_by
 from reports.checkers.promises.losses import is_current
 from reports.checkers.promises.strikes import Strike, Write
-from reports.checkers.workloads.model import BOUNDED_STALENESS, Model
 from reports.checkers.workloads.strength import REAL_TIME
-from reports.histories.calls import Call
-from reports.rundir.history import NEVER_NS, Operation
+from reports.rundir.history import Operation
 from reports.rundir.records import Promises
 
 Pairs = Sequence[tuple[Operation, Call]]
@@ -47,7 +46,7 @@ def trace_writes(pairs: Pairs, promises: Promises) -> list[Write]:
         present_ns = _fresh_since(operation, promises)
         if call.f == "dequeue" or (operation.is_final and is_current(operation, promises)):
             present_ns = NEVER_NS  # it is there for good
-        for key, values in seen_by(call, promises.workload).items():
+        for key, values in seen_by(call, form_of(promises)).items():
             for value in values:
                 first_seen[key, value] = min(first_seen.get((key, value), NEVER_NS), operation.ended_ns)
                 last_seen[key, value] = max(last_seen.get((key, value), -NEVER_NS), present_ns)
@@ -91,7 +90,8 @@ class AllowedLosses:
     """The histories that have to keep a model if the history itself does not."""
 
     def __init__(self, pairs: Pairs, promises: Promises, strikes: Sequence[Strike]) -> None:
-        self._pairs, self._workload = pairs, promises.workload
+        self._pairs = pairs
+        self._form = form_of(promises)
         allowed = within_window(trace_writes(pairs, promises), strikes, promises.loss_window_s)
         self._strike_of: dict[Element, Strike] = {}
         for write, strike in allowed.items():
@@ -118,7 +118,7 @@ class AllowedLosses:
             since_ns = _fresh_since(operation, promises)
             if call.outcome != "ok" or call.f == "dequeue" or since_ns == -NEVER_NS:
                 continue
-            held = seen_by(call, self._workload)
+            held = seen_by(call, self._form)
             if operation.is_write:  # a register holds nothing else afterwards
                 held = {key: {value} for key, value in added_by(call)}
             for key in held.keys() & states.keys():
@@ -182,7 +182,7 @@ class AllowedLosses:
             return replace(call, value=tuple(steps))
         if call.f != "read" or not lost[call.key]:
             return call
-        if self._workload in COLLECTIONS:
+        if self._form == "collection":
             return replace(call, value=_except(call.value, lost[call.key]))
         return _unanswered(call) if call.value in lost[call.key] else call
 

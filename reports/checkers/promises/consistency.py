@@ -11,17 +11,18 @@ from collections.abc import Hashable
 from msgspec.structs import replace
 
 from blackstart.excuses import Excuse
+from blackstart.history import BOUNDED_STALENESS, EVENTUAL, Call, Model
+from blackstart.workload import Workload
+from loadgen.workloads import workload_named
 from reports.checkers.evidence import Check, History, conclude, seconds
 from reports.checkers.promises.allowed import AllowedLosses, Pairs
 from reports.checkers.promises.staleness import ages_s
 from reports.checkers.promises.strikes import strikes_of
 from reports.checkers.workloads import sessions
-from reports.checkers.workloads.model import BOUNDED_STALENESS, EVENTUAL, Model
 from reports.checkers.workloads.queue import AT_MOST_ONCE
-from reports.checkers.workloads.registry import WORKLOADS, Workload
 from reports.checkers.workloads.strength import strongest
 from reports.checkers.workloads.verdict import NEED_EVERY_KEY, judge
-from reports.histories.calls import Call, Recording
+from reports.histories.calls import Recording
 from reports.histories.runs import calls_of
 from reports.phrases import counted, latency, listed, shortened
 from reports.rundir import CheckResult, RunDir
@@ -40,11 +41,12 @@ def check_run(run: RunDir, history: History) -> CheckResult:
     allowed = None
     if promises.loss_window_s:
         allowed = AllowedLosses(pairs, promises, strikes_of(run, history.start_ns))
+    workload = workload_named(promises.workload)
     models, findings, excused = [], [], []
     for promised in dict.fromkeys(promises.consistency.values()):
         nodes = [node for node, model in promises.consistency.items() if model == promised]
-        result = _judge(pairs, allowed, nodes, WORKLOADS[promises.workload], Model.parse(promised))
-        models.append(_survey(pairs, allowed, nodes, promises.workload, promised, result))
+        result = _judge(pairs, allowed, nodes, workload, Model.parse(promised))
+        models.append(_survey(pairs, allowed, nodes, workload, promised, result))
         findings += result.findings
         excused += result.excused
     origins = {call.index: operation for operation, call in pairs}
@@ -66,7 +68,7 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 
 
 def _judge(
-    pairs: Pairs, allowed: AllowedLosses | None, nodes: list[str], workload: Workload, model: Model
+    pairs: Pairs, allowed: AllowedLosses | None, nodes: list[str], workload: type[Workload], model: Model
 ) -> CheckResult:
     result = _judge_as_given(pairs, nodes, workload, model)
     if result.result != "ok" and allowed and allowed.beforehand:
@@ -79,12 +81,12 @@ def _judge(
     return result
 
 
-def _judge_despite(allowed: AllowedLosses, nodes: list[str], workload: Workload, model: Model) -> CheckResult:
+def _judge_despite(allowed: AllowedLosses, nodes: list[str], workload: type[Workload], model: Model) -> CheckResult:
     """Judge the history without the allowed losses, and its beginnings up to the faults with them."""
     result = _judge_as_given(allowed.afterwards, nodes, workload, model)
     if result.result == "failed":
         return result
-    if model.name in NEED_EVERY_KEY and workload is not WORKLOADS["register"]:
+    if model.name in NEED_EVERY_KEY and workload.keeps_writes_as != "register":
         return result  # these models speak of the end, and would take that of a beginning for it
     for pairs in allowed.beforehand:
         early = _judge_as_given(pairs, nodes, workload, model)
@@ -96,8 +98,8 @@ def _judge_despite(allowed: AllowedLosses, nodes: list[str], workload: Workload,
     return result
 
 
-def _judge_as_given(pairs: Pairs, nodes: list[str], workload: Workload, model: Model) -> CheckResult:
-    calls = _seen_through(pairs, nodes, all_finals=model.name == EVENTUAL)
+def _judge_as_given(pairs: Pairs, nodes: list[str], workload: type[Workload], model: Model) -> CheckResult:
+    calls = _seen_through(pairs, nodes, workload, all_finals=model.name == EVENTUAL)
     # Refused compare-and-sets need a search, which may give up on an anomaly that is plain without them.
     plain = [call for call in calls if not call.mismatch]
     result = judge(Recording(plain, timed=True), workload, model)
@@ -106,48 +108,66 @@ def _judge_as_given(pairs: Pairs, nodes: list[str], workload: Workload, model: M
     return result
 
 
-def _seen_through(pairs: Pairs, nodes: list[str], *, all_finals: bool = False) -> list[Call]:
+def _seen_through(pairs: Pairs, nodes: list[str], workload: type[Workload], *, all_finals: bool = False) -> list[Call]:
     """The calls without what other nodes read. Convergence is about ``all_finals``: they must agree."""
     calls = []
     for operation, call in pairs:
-        if operation.endpoint in nodes or (all_finals and call.final) or call.f not in ("read", "txn"):
+        if operation.endpoint in nodes or (all_finals and call.final):
             calls.append(call)
         elif call.f == "txn":
             calls.append(replace(call, value=tuple(step for step in call.value if step[0] != "r")))
+        elif call.f not in workload.reads or workload.reads_consume:
+            calls.append(call)  # it changes what these nodes show
     return calls
 
 
-def _untested(pairs: Pairs, nodes: list[str], workload: Workload, model: Model) -> str:
+def _untested(pairs: Pairs, nodes: list[str], workload: type[Workload], model: Model) -> str:
     """Why these nodes had no occasion to break a model; empty if they had."""
-    own = [call for operation, call in pairs if operation.endpoint in nodes and call.outcome == "ok"]
-    if not any(call.f in workload.witnesses for call in own):
+    answered = [call for operation, call in pairs if operation.endpoint in nodes and call.outcome == "ok"]
+    if not any(map(workload.can_refute, answered)):
         return "no read succeeded there"
-    written = {call.key for _, call in pairs if call.f not in ("read", "dequeue") and call.outcome == "ok"}
-    must_deliver = "dequeue" in workload.values and model.name != AT_MOST_ONCE
-    if must_deliver and written - {call.key for call in own if call.final and call.value is None}:
-        return "a queue was not drained at the end"
+    written = {call.key for _, call in pairs if call.outcome == "ok" and _may_write(call, workload)}
+    if workload.reads_consume and model.name != AT_MOST_ONCE:
+        drained = {call.key for call in answered if call.final and call.value is None}
+        if written - drained:
+            return "a queue was not drained at the end"
     if model.name == EVENTUAL:
         finals = {(operation.endpoint, call.key) for operation, call in pairs if call.final and call.outcome == "ok"}
-        if unread := [node for node in nodes if any((node, key) not in finals for key in written)]:
+        unread = [node for node in nodes if any((node, key) not in finals for key in written)]
+        if unread:
             return f"final reads through {shortened(unread)} are missing, so convergence is not known"
     if model.name in sessions.MODELS:
-        after_reads = model.name == "monotonic-reads"
-        begun: set[Hashable] = set()
-        for call in own:
-            if call.f == "read" and (call.process, call.key) in begun:
-                return ""
-            if (call.f == "read") == after_reads:
-                begun.add((call.process, call.key))
-        return f"no session read a key that it had {'read' if after_reads else 'written'} before; use fewer keys"
+        return _untested_sessions(answered, after_reads=model.name == "monotonic-reads")
     return ""
 
 
+def _may_write(call: Call, workload: type[Workload]) -> bool:
+    return call.f == "txn" or call.f not in workload.reads
+
+
+def _untested_sessions(answered: list[Call], *, after_reads: bool) -> str:
+    """Why no session could break a guarantee about reads that follow its own reads, or else its own writes."""
+    begun: set[Hashable] = set()
+    for call in answered:
+        is_read = call.f == "read"
+        if is_read and (call.process, call.key) in begun:
+            return ""
+        if is_read == after_reads:
+            begun.add((call.process, call.key))
+    earlier = "read" if after_reads else "written"
+    return f"no session read a key that it had {earlier} before; use fewer keys"
+
+
 def _survey(
-    pairs: Pairs, allowed: AllowedLosses | None, nodes: list[str], name: str, promised: str, result: CheckResult
+    pairs: Pairs,
+    allowed: AllowedLosses | None,
+    nodes: list[str],
+    workload: type[Workload],
+    promised: str,
+    result: CheckResult,
 ) -> ModelResult:
     """Add to the result for the promised model what else the history shows."""
-    workload = WORKLOADS[name]
-    ages = ages_s(name, _seen_through(allowed.afterwards if allowed else pairs, nodes))
+    ages = ages_s(workload.keeps_writes_as, _seen_through(allowed.afterwards if allowed else pairs, nodes, workload))
     bounded = f"{BOUNDED_STALENESS}({math.floor(max(ages, default=0)) + 1}s)"
 
     def holds(text: str) -> bool:

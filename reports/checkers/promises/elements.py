@@ -4,12 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
-from reports.histories.calls import Call
-
-COLLECTIONS = ("set", "list-append")
+from blackstart.history import Call
+from loadgen.workloads import workload_named
+from reports.rundir.records import Promises
 
 Element = tuple[Hashable, Hashable]
 """A key and a value."""
+
+
+def form_of(promises: Promises) -> str | None:
+    """How the workload keeps each write: as a ``register``, in a ``collection`` or in a ``queue``; None if not at
+    all."""
+    return workload_named(promises.workload).keeps_writes_as
 
 
 def added_by(call: Call) -> list[Element]:
@@ -30,9 +36,9 @@ def read_by(call: Call) -> dict[Hashable, set[Hashable]]:
     return {call.key: set(call.value)} if call.f == "read" else {}
 
 
-def seen_by(call: Call, workload: str) -> dict[Hashable, set[Hashable]]:
+def seen_by(call: Call, form: str | None) -> dict[Hashable, set[Hashable]]:
     """The elements that a successful call of any workload read, replaced or dequeued, by key."""
-    if workload in COLLECTIONS:
+    if form == "collection":
         return read_by(call)
     if call.f == "cas":
         return {call.key: {call.value[0]}}

@@ -4,24 +4,20 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from reports.checkers.anomaly import Undecided
+from blackstart.history import Model, Undecided
 from reports.checkers.durability import Losses, find_losses
 from reports.checkers.evidence import History, finding
-from reports.checkers.promises.elements import COLLECTIONS, added_by, read_by
+from reports.checkers.promises.elements import added_by, form_of, read_by
 from reports.checkers.workloads import queue
-from reports.checkers.workloads.model import Model
 from reports.histories.runs import calls_of
 from reports.rundir.history import READS, Operation
 from reports.rundir.records import Promises
 
-TRACEABLE = ("register", "queue", *COLLECTIONS)
-"""The workloads in which each write leaves a trace of its own."""
-
 
 def losses_of(history: History, promises: Promises) -> Losses:
-    if promises.workload == "queue":
+    if form_of(promises) == "queue":
         return _messages(history)
-    if promises.workload in COLLECTIONS:
+    if form_of(promises) == "collection":
         return _elements(history, promises)
     operations = [
         replace(it, op="eget") if it.op in READS and not is_current(it, promises) else it for it in history.operations

@@ -9,17 +9,16 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from operator import attrgetter
 
-from reports.checkers.promises.elements import COLLECTIONS, added_by, read_by
-from reports.histories.calls import Call
-from reports.rundir.history import NEVER_NS
+from blackstart.history import NEVER_NS, Call
+from reports.checkers.promises.elements import added_by, read_by
 
 
-def ages_s(workload: str, calls: Sequence[Call]) -> list[float]:
+def ages_s(form: str | None, calls: Sequence[Call]) -> list[float]:
     """The age of each read, 0 if it was fresh. Empty if the workload's reads do not show which writes they missed."""
-    if workload not in ("register", *COLLECTIONS):
+    if form not in ("register", "collection"):
         return []
     acknowledged = sorted((call for call in calls if call.outcome == "ok"), key=attrgetter("ended_ns"))
-    outdated = _overwritten if workload == "register" else _incomplete
+    outdated = _overwritten if form == "register" else _incomplete
     return [max(0, read.invoked_ns - since_ns) / 1e9 for read, since_ns in outdated(acknowledged)]
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from blackstart.history import NEVER_NS
 from reports.rundir import RunDir, read_events
-from reports.rundir.history import NEVER_NS
 
 _DOOMING = frozenset(
     {"partition", "dependency-cut", "connection-refused", "connection-reset", "packet-loss", "pod-delete", "pod-evict"}

@@ -12,6 +12,7 @@ from collections.abc import Container, Sequence
 from msgspec.structs import replace
 
 from blackstart.excuses import Excuse, Excused
+from blackstart.history import NEVER_NS
 from reports.checkers import durability
 from reports.checkers.durability import Losses
 from reports.checkers.evidence import Check, History
@@ -21,7 +22,6 @@ from reports.checkers.promises.strikes import Strike, Write, strikes_of
 from reports.histories.runs import calls_of
 from reports.phrases import counted, shortened
 from reports.rundir import CheckResult, RunDir
-from reports.rundir.history import NEVER_NS
 from reports.rundir.records import Promises
 
 

@@ -1,6 +1,5 @@
-"""Checks a history in Jepsen's form against a consistency model.
+"""The algorithms that check the histories of the built-in workloads (:mod:`loadgen.workloads`) against a model.
 
-A workload's checker takes the calls on one object and a model. It returns the anomalies that the model forbids, none
-only if the model holds, and raises :class:`reports.checkers.anomaly.Undecided` if it cannot tell. To add one, enter it
-in :data:`reports.checkers.workloads.registry.WORKLOADS`.
+Each takes the calls on one object. It returns the anomalies that the model forbids, none only if the model holds, and
+raises :class:`blackstart.history.Undecided` if it cannot tell.
 """

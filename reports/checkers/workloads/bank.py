@@ -10,12 +10,10 @@ from operator import add
 from statistics import mode
 from typing import Any
 
-from reports.checkers.anomaly import Anomaly, Undecided
+from blackstart.history import Anomaly, Call, Model, Undecided
 from reports.checkers.isolation.bank import broken_invariant
 from reports.checkers.search import Candidate, Exhausted, find_order, find_order_at_any_time
-from reports.checkers.workloads.model import Model
 from reports.checkers.workloads.sequential import anomalies_of, candidates
-from reports.histories.calls import Call
 
 MODELS = ("strict-serializable", "serializable", "snapshot-isolation", "invariants")
 """The last asks only what Jepsen does: the total never changes, and no account is overdrawn."""

@@ -7,18 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from reports.checkers.anomaly import Anomaly, Undecided
+from blackstart.history import EVENTUAL, Anomaly, Call, Model, Undecided
 from reports.checkers.isolation.bank import possible_changes
-from reports.checkers.workloads.model import (
-    EVENTUAL,
-    NO_FINAL_READ,
-    Model,
-    conclusive_reads,
-    with_stale_reads,
-    without_reads,
-)
+from reports.checkers.workloads.reads import NO_FINAL_READ, conclusive_reads, with_stale_reads, without_reads
 from reports.checkers.workloads.sequential import linearize
-from reports.histories.calls import Call
 
 
 def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:

@@ -5,10 +5,8 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Sequence
 
-from reports.checkers.anomaly import Anomaly
-from reports.checkers.workloads.model import Model
+from blackstart.history import Anomaly, Call, Model
 from reports.checkers.workloads.sequential import linearize
-from reports.histories.calls import Call
 
 _UNREAD = "\x00unread"
 """Stands for all strings with which no read begins, so that the search does not try every order of their appends."""

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from reports.checkers.anomaly import Anomaly
-from reports.checkers.workloads.model import Model
+from blackstart.history import Anomaly, Call, Model
 from reports.checkers.workloads.sequential import linearize
-from reports.histories.calls import Call
 
 
 def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:

@@ -14,12 +14,9 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from reports.checkers.anomaly import Anomaly, Undecided
-from reports.checkers.workloads.model import LINEARIZABLE, Model
+from blackstart.history import LINEARIZABLE, NEVER_NS, Anomaly, Call, Model, Undecided
 from reports.checkers.workloads.sequential import GAVE_UP, linearize
-from reports.histories.calls import Call
 from reports.phrases import counted
-from reports.rundir.history import NEVER_NS
 
 AT_LEAST_ONCE, AT_MOST_ONCE = "at-least-once", "at-most-once"
 MODELS = (LINEARIZABLE, "exactly-once", AT_LEAST_ONCE, AT_MOST_ONCE)

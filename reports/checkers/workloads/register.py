@@ -6,26 +6,16 @@ differ in how old a version a read may return.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Hashable, Sequence
 
-from reports.checkers.anomaly import Anomaly, Undecided
+from blackstart.history import BOUNDED_STALENESS, EVENTUAL, LINEARIZABLE, Anomaly, Call, Model, Undecided
+from reports.checkers.access import Terms
 from reports.checkers.linearizability import Judge
 from reports.checkers.workloads import sessions
-from reports.checkers.workloads.model import (
-    BOUNDED_STALENESS,
-    EVENTUAL,
-    LINEARIZABLE,
-    NO_FINAL_READ,
-    Model,
-    final_reads,
-    with_stale_reads,
-    without_reads,
-)
+from reports.checkers.workloads.reads import NO_FINAL_READ, final_reads, with_stale_reads, without_reads
 from reports.checkers.workloads.sequential import GAVE_UP, linearize
 from reports.histories import edn
-from reports.histories.calls import Call
-from reports.rundir.history import NO_ITEM, UNTOLD, Operation
+from reports.rundir.history import NO_ITEM, UNTOLD
 
 MODELS = (LINEARIZABLE, BOUNDED_STALENESS, *sessions.MODELS, EVENTUAL)
 
@@ -55,40 +45,55 @@ def _converges(calls: Sequence[Call], budget: int) -> list[Anomaly]:
 def _linearize(calls: Sequence[Call], budget: int) -> list[Anomaly]:
     if any(call.mismatch for call in calls):  # a chain of values cannot express "any value but this"
         return linearize(calls, sessions.EMPTY, sessions.apply, budget, few_states=True)
-    operations = list(map(_operation, calls))
-    result = Judge(budget)(operations)
+    result = Judge(budget, _TERMS)([_Access(number, call) for number, call in enumerate(calls)])
     if result.gave_up:
         raise Undecided(GAVE_UP)
-    numbers = {id(operation): number for number, operation in enumerate(operations)}
     anomalies = []
-    for what, operation, related in result.contradictions:
-        involved = tuple(numbers[id(each)] for each in (operation, *related))
-        anomalies.append(Anomaly("no-order", _reworded(what, [calls[number] for number in involved]), involved))
+    for what, access, related in result.contradictions:
+        involved = tuple(each.number for each in (access, *related))
+        anomalies.append(Anomaly("no-order", what, involved))
     return anomalies
 
 
-def _reworded(what: str, calls: Sequence[Call]) -> str:
-    """Replace DynamoDB's terms in a message by those of the history."""
-    functions = {call.name: call.f for call in calls}
-    what = re.sub(
-        r"(strong get|conditional put|put|delete) (#\d+)", lambda it: f"{functions.get(it[2], it[1])} {it[2]}", what
-    )
-    return what.replace("no item", "nil").replace("the item's chain", "the order of writes")
+class _Access:
+    """A call as the check of linearizability sees it. Values are compared as text, and writing nil deletes."""
+
+    __slots__ = ("call", "ended_ns", "expect", "invoked_ns", "number", "observed", "op", "outcome", "value")
+    condition_failed = False
+
+    def __init__(self, number: int, call: Call) -> None:
+        self.number = number
+        self.call = call
+        self.invoked_ns, self.ended_ns, self.outcome = call.invoked_ns, call.ended_ns, call.outcome
+        self.value: str | None = None
+        self.expect: str | None = None
+        self.observed: str | None = UNTOLD
+        if call.f == "read":
+            self.op = "get"
+            self.observed = _text(call.value)
+            return
+        if call.f == "cas":
+            self.expect = _text(call.value[0]) or NO_ITEM
+            self.value = _text(call.value[1])
+        else:
+            self.value = _text(call.value)
+        self.op = "delete" if self.value is None else "put"
+
+    @property
+    def is_write(self) -> bool:
+        return self.op != "get"
+
+    @property
+    def observes(self) -> bool:
+        return self.op == "get" and self.outcome == "ok"
+
+    def describe(self) -> str:
+        if self.value is None:
+            return f"{self.call.f} {self.call.name}"
+        return f"{self.call.f} {self.call.name} of {self.value!r}"
 
 
-def _operation(call: Call) -> Operation:
-    value = expect = None
-    observed: str | None = UNTOLD
-    if call.f == "read":
-        op, observed = "get", _text(call.value)
-    elif call.f == "write":
-        op, value = "put", _text(call.value)
-    else:
-        op, expect, value = "cput", _text(call.value[0]) or NO_ITEM, _text(call.value[1])
-    if op != "get" and value is None:
-        op = "delete"
-    times = (call.invoked_ns, call.invoked_ns, call.ended_ns, call.ended_ns)
-    return Operation("", call.index, op, "", "", value, expect, "", "", *times, call.outcome, 0, None, observed)
+_TERMS = Terms(_Access.describe, absent="nil", chain="the order of writes")
 
 
 def _text(value: Hashable) -> str | None:

@@ -1,4 +1,4 @@
-"""Checks the history of one of our runs against any model, by way of Jepsen's form."""
+"""Checks the history of one of our runs against any model."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from blackstart.history import LINEARIZABLE, Model
 from reports.checkers import linearizability, transactions
 from reports.checkers.evidence import History
 from reports.checkers.workloads import register, sessions
-from reports.checkers.workloads.model import LINEARIZABLE, Model
 from reports.checkers.workloads.verdict import recognise_and_judge
-from reports.histories.calls import pair_events
-from reports.histories.runs import events_of
+from reports.histories.calls import Recording
+from reports.histories.runs import calls_of
 from reports.rundir import CheckResult
 from reports.rundir.history import FUNCTIONS, READS, TRANSACTIONS, WRITES, Operation
 
@@ -33,8 +33,8 @@ def operations_for(history: History, model: Model) -> list[Operation]:
 
 def judge_run(history: History, model: Model, named: str | None = None) -> tuple[str | None, CheckResult]:
     """Return the workload of a run and its result."""
-    events = enumerate(events_of(operations_for(history, model)), 1)
-    workload, result = recognise_and_judge(pair_events(events), model, named, history.problems)
+    recording = Recording(calls_of(operations_for(history, model)), timed=True)
+    workload, result = recognise_and_judge(recording, model, named, history.problems)
     if any(operation.session for operation in history.operations):  # Jepsen's form has all that a plug-in records
         return workload, result
     if result.result == "ok" and (model.name in sessions.MODELS or "session" in model.name):

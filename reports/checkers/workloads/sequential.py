@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 
-from reports.checkers.anomaly import Anomaly, Undecided
+from blackstart.history import Anomaly, Call, Undecided
 from reports.checkers.search import Candidate, Exhausted, StateT, Stuck, find_order
-from reports.histories.calls import Call
 
 GAVE_UP = "the search gave up: too many operations are concurrent or unanswered; use more keys, or unique values"
 READS = frozenset({"read", "get"})

@@ -8,16 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 
-from reports.checkers.anomaly import Anomaly, Level, Undecided
+from blackstart.history import Anomaly, Call, Level, Model, Undecided
 from reports.checkers.isolation.dependencies import Step
 from reports.checkers.isolation.graph import PROCESS, cycles
 from reports.checkers.isolation.registers import RegisterDependencies
 from reports.checkers.isolation.search import CELLS_MAX
 from reports.checkers.isolation.versions import unavoidable_cycles
 from reports.checkers.search import Candidate, find_order
-from reports.checkers.workloads.model import Model, with_stale_reads
+from reports.checkers.workloads.reads import with_stale_reads
 from reports.checkers.workloads.sequential import GAVE_UP, anomalies_of, candidates
-from reports.histories.calls import Call
 
 MODELS = ("read-your-writes", "monotonic-reads")
 

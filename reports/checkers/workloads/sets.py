@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Sequence
 
-from reports.checkers.anomaly import Anomaly, Undecided
-from reports.checkers.workloads.model import EVENTUAL, NO_FINAL_READ, Model, conclusive_reads
-from reports.histories.calls import Call
+from blackstart.history import EVENTUAL, Anomaly, Call, Model, Undecided
+from reports.checkers.workloads.reads import NO_FINAL_READ, conclusive_reads
 
 
 def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from reports.checkers.workloads.model import LINEARIZABLE, Model
+from blackstart.history import LINEARIZABLE, Model
 from reports.checkers.workloads.queue import AT_LEAST_ONCE, AT_MOST_ONCE
 from reports.checkers.workloads.transactional import MODELS as ISOLATION
 

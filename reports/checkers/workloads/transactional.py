@@ -8,15 +8,13 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from reports.checkers.anomaly import Anomaly, Level, Undecided
+from blackstart.history import LINEARIZABLE, Anomaly, Call, Level, Model, Undecided
 from reports.checkers.isolation.dependencies import Dependencies, Step
 from reports.checkers.isolation.graph import PROCESS, RT, cycles
 from reports.checkers.isolation.lists import ListDependencies
 from reports.checkers.isolation.registers import RegisterDependencies
 from reports.checkers.isolation.search import search_order
 from reports.checkers.isolation.versions import unavoidable_cycles
-from reports.checkers.workloads.model import LINEARIZABLE, Model
-from reports.histories.calls import Call
 
 
 class Isolation(NamedTuple):

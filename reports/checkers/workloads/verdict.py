@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 
-from reports.checkers.anomaly import Anomaly, Undecided
+from blackstart.history import BOUNDED_STALENESS, Anomaly, Call, Model, Undecided
+from blackstart.workload import Workload
 from reports.checkers.evidence import History, conclude
-from reports.checkers.workloads.model import BOUNDED_STALENESS, Model
-from reports.checkers.workloads.registry import WORKLOADS, Workload, recognise
-from reports.histories.calls import Call, Recording
+from reports.checkers.workloads.recognition import recognise
+from reports.histories.calls import Recording
 from reports.phrases import counted, listed
 from reports.rundir import CheckResult, Finding, Problem
 
@@ -22,11 +22,12 @@ def recognise_and_judge(
     recording: Recording, model: Model, named: str | None = None, damage: Sequence[Problem] = ()
 ) -> tuple[str | None, CheckResult]:
     """Return the workload of a history, None if it is empty, and its result. Raises :class:`InputError`."""
-    name = recognise(recording.calls, model, named)
-    return name if recording.calls else named, judge(recording, WORKLOADS[name], model, damage)
+    workload = recognise(recording.calls, model, named)
+    name = workload.name if recording.calls else named
+    return name, judge(recording, workload, model, damage)
 
 
-def judge(recording: Recording, workload: Workload, model: Model, damage: Sequence[Problem] = ()) -> CheckResult:
+def judge(recording: Recording, workload: type[Workload], model: Model, damage: Sequence[Problem] = ()) -> CheckResult:
     """Check a history against a model. There is one finding for each kind of anomaly."""
     if model.name == BOUNDED_STALENESS and not recording.timed:
         return CheckResult(name=model.name, result="unknown", why="give every operation a :time, in whole nanoseconds")

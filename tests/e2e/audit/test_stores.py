@@ -2,7 +2,7 @@
 
 import pytest
 
-from loadgen.clients import PASSWORD_VARIABLE
+from loadgen.clients.base import PASSWORD_VARIABLE
 from tests.helpers.platform.clients import keeps_the_contract
 from tests.helpers.programs import needs
 

@@ -15,7 +15,7 @@ from urllib.parse import quote
 import pytest
 
 from blackstart.errors import InputError
-from loadgen.sql.database import database_at
+from loadgen.isolation.database import database_at
 from tests.helpers.blackstart import Blackstart, wait_until
 from tests.helpers.programs import needs
 

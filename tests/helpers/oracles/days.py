@@ -10,10 +10,11 @@ from collections import defaultdict
 from dataclasses import dataclass, replace
 from random import Random
 
+from blackstart.history import NEVER_NS
 from reports.checkers.evidence import History
 from reports.checkers.workloads.strength import STRICT
 from reports.rundir import Plan, RunDir
-from reports.rundir.history import CONDITION_FAILED, NEVER_NS, UNTOLD, HistoryWriter, Operation
+from reports.rundir.history import CONDITION_FAILED, UNTOLD, HistoryWriter, Operation
 from reports.rundir.records import PlannedFault, Promises
 
 WORKLOADS = ("register", "set", "list-append", "queue")

@@ -11,8 +11,9 @@ from chaos.audit import scaffold
 from chaos.audit.analysis import Analysis, can_hang
 from chaos.audit.model import Traffic
 from chaos.audit.series import Experiment
-from chaos.audit.stores import Login, kind_by_image, logins, safe_command
+from chaos.audit.stores import kind_by_image, logins, safe_command
 from chaos.systems.external import file
+from loadgen.clients.base import Login
 from reports.audit.render import publish
 from reports.audit.result import Writes
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audited, seen

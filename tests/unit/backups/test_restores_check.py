@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
+from blackstart.history import NEVER_NS
 from cluster.gameday.checks import restores
 from reports.checkers.evidence import History
-from reports.rundir.history import NEVER_NS, Operation
+from reports.rundir.history import Operation
 from reports.rundir.restores import RestoredTable, RestoredTables
 
 

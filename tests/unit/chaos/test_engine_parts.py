@@ -31,6 +31,7 @@ from chaos.playbook.probes import holds
 from cluster.gameday.evidence.scrub import scrub
 from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.plants import catalogue, find_plant
+from cluster.gameday.view import ClusterView
 from cluster.gameday.watch import CREATION_ROUNDS, ROUNDS, Memory, Watcher, tell
 from tests.helpers.in_process.monitoring import second
 
@@ -144,7 +145,7 @@ def test_a_replica_that_vanishes_is_missed_unless_its_table_is_deleted(status: s
 def test_the_deletion_of_a_table_ends_its_shortage() -> None:
     told = []
     short = Memory().digest(answers(a1=replica(leader=True), b1=replica()), ROLES)
-    tell(lambda event, **fields: told.append((event, fields)), short, View(short.answering, ()))
+    tell(lambda event, **fields: told.append((event, fields)), short, ClusterView(short.answering, ()))
     assert [(it["group"], it["whole"]) for event, it in told if event == "copies"] == [("g", True)]
 
 

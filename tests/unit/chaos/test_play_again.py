@@ -56,7 +56,7 @@ def test_a_playbook_of_ones_own_is_played_from_what_the_run_kept(
     monkeypatch.chdir(elsewhere)
     played(again.play_again(run, plan), capsys)
     after = prepare(str(run.playbook))
-    assert (after.seed, after.topology, after.variables) == (5, before.topology, {})
+    assert (after.seed, after.subject, after.variables) == (5, before.subject, {})
     assert after.plan.title == "costs ${MONEY}, in c"
     assert after.plan.actions == before.plan.actions
 

@@ -14,6 +14,7 @@ from chaos.errors import FileProblems
 from chaos.faults.fields import duration
 from chaos.playbook import Playbook, find, json_schema, load, parse
 from cluster import topology
+from cluster.gameday.planning.prepare import prepare
 from tests.helpers.places import PLAYBOOKS
 
 SHIPPED = sorted(path for path in PLAYBOOKS.rglob("*.yaml") if "\nmethod:" in path.read_text())
@@ -246,7 +247,7 @@ method:
 """
     )
     with pytest.raises(FileProblems) as caught:
-        load(str(path))
+        prepare(str(path))
     zones = "in this topology; there are a, b, c"
     dark, some, odd, length, cut = caught.value.problems
     assert dark == f"line 3: targets.dark.select: there is no zone 'd' {zones}"

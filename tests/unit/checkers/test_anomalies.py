@@ -4,10 +4,9 @@ from random import Random
 
 import pytest
 
-from reports.checkers.anomaly import Level
+from blackstart.history import Level, Model
 from reports.checkers.isolation import versions
 from reports.checkers.isolation.graph import PROCESS, RT, Graph, cycles
-from reports.checkers.workloads.model import Model
 from reports.checkers.workloads.transactional import MODELS, Isolation
 from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories import edn

@@ -5,13 +5,13 @@ from random import Random
 
 import pytest
 
-from reports.checkers.workloads.model import Model
-from reports.checkers.workloads.registry import WORKLOADS
+from blackstart.history import Model
+from loadgen.workloads import BUILT_IN
 from reports.checkers.workloads.verdict import judge
 from tests.helpers.oracles.jepsen import random_history
 from tests.helpers.oracles.models import ORACLES, STALENESS_NS
 
-CASES = [(name, model) for name, workload in WORKLOADS.items() for model in workload.models]
+CASES = [(name, model) for name, workload in BUILT_IN.items() for model in workload.models]
 SERIAL = ("serializable", "strict-serializable", "linearizable")
 
 
@@ -26,9 +26,9 @@ def test_the_checker_agrees_with_brute_force(workload, name, seeds, size):
     for seed in seeds:
         repeats = seed % 3 == 0
         history = random_history(Random(seed), workload, repeats=repeats, size=size)
-        result = judge(history, WORKLOADS[workload], model)
+        result = judge(history, BUILT_IN[workload], model)
         allowed = {{True: "ok", False: "failed", None: "unknown"}[ORACLES[workload](history.calls, name)]}
-        if repeats and "txn" in WORKLOADS[workload].values and name not in SERIAL:
+        if repeats and "txn" in BUILT_IN[workload].value_types and name not in SERIAL:
             allowed.add("unknown")  # where values repeat, only serial orders are searched
         assert result.result in allowed, (seed, result.why, *history.calls)
         results[result.result] += 1

@@ -5,9 +5,10 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from blackstart.history import NEVER_NS
 from reports.checkers import transactions
 from reports.checkers.evidence import History
-from reports.rundir.history import NEVER_NS, Operation
+from reports.rundir.history import Operation
 
 Steps = list[list[Any]]
 

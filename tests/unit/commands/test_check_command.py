@@ -7,9 +7,9 @@ from random import Random
 
 import pytest
 
+from blackstart.history import Model
 from chaos import cli
 from reports.checkers.evidence import History
-from reports.checkers.workloads.model import Model
 from reports.checkers.workloads.runs import judge_run
 from reports.histories import edn, files
 from tests.helpers.oracles.definitions import linearizable, strictly_serializable

@@ -31,7 +31,6 @@ def test_what_the_command_starts_finds_them_too(tmp_path: Path) -> None:
     program = (
         "import subprocess, sys, blackstart.__main__ as m\n"
         "sys.modules['chaos.cli'] = type(sys)('chaos.cli')\n"
-        "sys.modules['chaos'] = type(sys)('chaos')\n"
         "child = [sys.executable, '-c', 'import cluster; print(cluster.__file__)']\n"
         "sys.modules['chaos.cli'].main = lambda: print(subprocess.run(child, capture_output=True, text=True).stdout)\n"
         "m.main()\n"

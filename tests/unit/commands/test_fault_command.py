@@ -11,6 +11,7 @@ from blackstart.change import Effect
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef
 from chaos import cli
+from chaos.engine.ad_hoc import AdHocFault
 from chaos.nemesis.one_fault import by_hand, errors_as_flags, one_action_playbook
 from chaos.planning.guard import BeyondBudget, Impact, enforce
 from chaos.planning.plan import make_plan, resolve_late
@@ -116,7 +117,7 @@ def test_only_a_confirmed_fault_exits_with_0(state, code, tmp_path, monkeypatch,
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr(
         "chaos.systems.external.ad_hoc.inject_on_targets",
-        lambda *_: ("h0", Mock(action=Mock(targets=("a",))), Effect(state, "seen")),
+        lambda *_: AdHocFault("h0", Mock(action=Mock(targets=("a",))), Effect(state, "seen")),
     )
     inject = ["fault", "inject", "pause", "--select", "az=a", "--targets", "t.yaml"]
     assert cli.run(inject) == code

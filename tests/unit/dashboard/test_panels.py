@@ -21,6 +21,7 @@ from canaries.series import Series
 from canaries.sources import store
 from canaries.sources.counts import Counts, Labels, Requests, SourceReading
 from cluster.gameday import watch
+from cluster.gameday.view import ClusterView
 from reports.rundir import NodeInfo, Plan, PlannedFault, Probe
 
 NODES = [NodeInfo(name=f"{role}-{az}", role=role, az=az) for az in "abc" for role in ("router", "storage", "memds")]
@@ -207,7 +208,7 @@ def test_refusals_that_cost_no_budget_are_no_right_answers() -> None:
 
 def test_a_drained_node_is_marked_until_it_is_taken_back() -> None:
     state, node = probed(), NODES[1]
-    plain, drained = (watch.View(frozenset(), (), drained=nodes) for nodes in ((), (node.name,)))
+    plain, drained = (ClusterView(frozenset(), (), drained=nodes) for nodes in ((), (node.name,)))
     for before, after, word in ((plain, drained, "drained"), (drained, plain, "")):
         watch.tell(lambda kind, **fields: state.take_event({"t": 50, "event": kind, **fields}), before, after)
         rows = page(state)["zones"][0]["racks"][0]["nodes"]

@@ -8,13 +8,14 @@ from pathlib import Path
 
 import pytest
 
+from blackstart.history import NEVER_NS
 from chaos.machines.agent.clock_offset import Measurement, measure
 from loadgen.fleet import Credentials, LoadFleet, Zone, on_this_host
 from reports.checkers import durability, linearizability
 from reports.checkers.evidence import History
 from reports.rundir import clock
 from reports.rundir.clock import Offset
-from reports.rundir.history import NEVER_NS, HistoryWriter
+from reports.rundir.history import HistoryWriter
 from tests.helpers.servers.load import standin
 
 MS = 1_000_000

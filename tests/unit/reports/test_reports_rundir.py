@@ -13,6 +13,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from blackstart.history import NEVER_NS
 from reports.rundir import (
     DamageEntry,
     EventLog,
@@ -26,7 +27,7 @@ from reports.rundir import (
     read_history,
     read_ledger,
 )
-from reports.rundir.history import NEVER_NS, Problem, read_records
+from reports.rundir.history import Problem, read_records
 from reports.rundir.schema import DIRECTORY, KINDS, evenly, schema_of, text_of
 from tests.helpers.places import ROOT
 from tests.helpers.texts import texts

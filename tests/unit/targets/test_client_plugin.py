@@ -5,22 +5,26 @@ from __future__ import annotations
 import threading
 from collections import Counter
 from pathlib import Path
+from random import Random
 from typing import Any
 
 import msgspec
 import pytest
 
-from blackstart import Client, DidNotHappen, Node, Replaced
+from blackstart import Client, DidNotHappen, Invocation, Node, Replaced, WorkloadSettings
+from blackstart.client import BadClient
+from blackstart.workload import WRITES_A_KEY
 from loadgen.custom.driver import PluginDriver, final_reads
-from loadgen.custom.plugin import HANGING_MAX, BadClient, ClientThread, PluginCall
+from loadgen.custom.encoding import RegisterEncoding
+from loadgen.custom.plugin import HANGING_MAX, ClientThread
 from loadgen.custom.recorder import Orders
-from loadgen.custom.workload import WRITES_A_KEY, PluginWorkload
+from loadgen.workloads.register import Register
 from reports.checkers import durability, linearizability, transactions
 from reports.checkers.evidence import History
 from reports.rundir.history import UNTOLD
 
 NODE = Node("n", "127.0.0.1", "a", "r")
-PUT = PluginCall("put", "k", "v")
+PUT = Invocation("write", "k", "v")
 
 
 def answering(write: Any, open: Any = None, timeout_s: float = 30.0, node: Node = NODE) -> ClientThread:
@@ -30,7 +34,7 @@ def answering(write: Any, open: Any = None, timeout_s: float = 30.0, node: Node 
         return what() if callable(what) else what
 
     kind = type("It", (Client,), {"open": lambda *_: give(open), "write": lambda *_: give(write)})
-    return ClientThread(kind, lambda: node, timeout_s)
+    return ClientThread(kind, Register(WorkloadSettings()), lambda: node, timeout_s)
 
 
 @pytest.mark.parametrize(
@@ -46,7 +50,7 @@ def answering(write: Any, open: Any = None, timeout_s: float = 30.0, node: Node 
     ],
 )
 def test_a_write_may_have_happened_unless_it_certainly_did_not(connection: ClientThread, expected: Any) -> None:
-    assert connection.perform(PUT)[:2] == expected
+    assert RegisterEncoding().answer(PUT, connection.perform(PUT))[:2] == expected
     connection.close()
 
 
@@ -65,8 +69,9 @@ def test_calls_that_hang_are_given_up_and_do_not_pile_up() -> None:
 
 
 def test_no_key_is_written_without_end() -> None:
-    workload = PluginWorkload(Orders(run="", nodes=[], profile="puts"), conditional=False)
-    assert max(Counter(workload.next().key for _ in range(3 * WRITES_A_KEY)).values()) == WRITES_A_KEY
+    workload = Register(WorkloadSettings(profile="puts"))
+    random = Random(1)
+    assert max(Counter(workload.next(random).key for _ in range(3 * WRITES_A_KEY)).values()) == WRITES_A_KEY
 
 
 STORE = """

@@ -2,19 +2,18 @@
 
 import pytest
 
-from loadgen.custom.held_keys import HeldKeys
-from loadgen.custom.plugin import PluginAnswer, PluginCall
-from reports.rundir.history import CONDITION_FAILED, UNTOLD
+from blackstart import Completion, Invocation, Replaced
+from loadgen.workloads.held_keys import HeldKeys
 
-PUT, GET = PluginCall("put", "k", "next"), PluginCall("get", "k")
-ERROR = PluginAnswer("unknown", error="TimeoutError")
+PUT, GET = Invocation("write", "k", "next"), Invocation("read", "k")
+ERROR = Completion("unknown", error="TimeoutError")
 
 
-def after_an_error(error=ERROR, replaced=UNTOLD):
+def after_an_error(error=ERROR, replaced=None, failing=GET):
     held = HeldKeys(quiet_s=5)
     for value in ("old", "last"):
-        held.learn(PUT._replace(value=value), PluginAnswer("ok", replaced), 1)
-    held.learn(GET._replace(key="other"), error, 2)
+        held.learn(PUT._replace(value=value), Completion("ok", replaced), 1)
+    held.learn(failing._replace(key="other"), error, 2)
     return held
 
 
@@ -22,13 +21,13 @@ def after_an_error(error=ERROR, replaced=UNTOLD):
 def test_a_key_is_held_until_a_read_shows_that_it_lost_nothing(read, key):
     held = after_an_error()
     assert (held.divert(PUT).key, held.divert(GET)) == ("k-spare1", GET)
-    held.learn(GET, PluginAnswer("ok", read), 3)
+    held.learn(GET, Completion("ok", read), 3)
     assert held.divert(PUT) == PUT._replace(key=key)
 
 
 def test_only_a_new_outage_holds_it_again():
     held = after_an_error()
-    held.learn(GET, PluginAnswer("ok", "last"), 3)
+    held.learn(GET, Completion("ok", "last"), 3)
     for second in (6, 10):
         held.learn(GET, ERROR, second)
     assert held.divert(PUT).key == "k"
@@ -37,8 +36,11 @@ def test_only_a_new_outage_holds_it_again():
 
 
 def test_a_refused_condition_is_no_outage():
-    assert after_an_error(PluginAnswer("fail", UNTOLD, CONDITION_FAILED)).divert(PUT) == PUT
+    assert (
+        after_an_error(Completion("ok", False), failing=Invocation("compare_and_set", "k", "new", "old")).divert(PUT)
+        == PUT
+    )
 
 
 def test_a_write_that_says_what_it_replaced_covers_nothing():
-    assert after_an_error(replaced=None).divert(PUT) == PUT
+    assert after_an_error(replaced=Replaced(None)).divert(PUT) == PUT

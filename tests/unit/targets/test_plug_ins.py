@@ -8,7 +8,7 @@ import blackstart
 from blackstart import Checker, Client, Invocation, Result
 from blackstart.machine import MachineNode
 from chaos import cli
-from loadgen.custom.plugin import PluginCall, has, perform
+from loadgen.custom.plugin import has, invoke
 from reports.conclude import unrepeatable
 from tests.helpers.places import DOCS
 from tests.helpers.platform import clients, machines
@@ -81,7 +81,7 @@ def test_a_client_may_define_invoke_alone():
         def invoke(self, operation):
             return operation == Invocation("compare_and_set", "k", value="new", expected="old")
 
-    assert perform(Mine(), PluginCall("cput", "k", "new", "old")).outcome == "ok"
+    assert invoke(Mine(), Invocation("compare_and_set", "k", "new", "old")) is True
     assert (has(Mine, "compare_and_set"), has(Mine, "append")) == (True, False)
 
 
@@ -93,4 +93,4 @@ def test_an_older_client_may_have_a_helper_called_invoke():
         def read(self, key):
             return self.invoke("GET", key)
 
-    assert perform(Older(), PluginCall("get", "k")).value == "GET k"
+    assert invoke(Older(), Invocation("read", "k")) == "GET k"

@@ -2,7 +2,7 @@ from random import Random
 
 import pytest
 
-from loadgen.custom.driver import _workload_of
+from loadgen.custom.driver import workload_of
 from loadgen.custom.recorder import Orders
 from loadgen.custom.share import WorkloadShare
 from reports.rundir.records import Promises
@@ -13,7 +13,7 @@ def test_zones_write_different_values_to_the_same_keys_although_one_skips_most_a
     rng, calls = Random(1), {}
     for zone, skipped in {"a": 0, "b": 0, "c": 9}.items():
         orders = Orders(run="", nodes=[], zones=("a", "b", "c"), zone=zone, promises=Promises(workload=workload))
-        share, calls[zone] = WorkloadShare(_workload_of(orders), orders), []
+        share, calls[zone] = WorkloadShare(workload_of(orders), orders), []
         for _ in range(450 // (1 + skipped)):
             calls[zone] += [share.next(0, read_only=True) for _ in range(rng.randrange(2))]
             calls[zone].append(share.next(skipped, read_only=False))

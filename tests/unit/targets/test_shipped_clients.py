@@ -6,9 +6,10 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from blackstart.client import BadClient
 from chaos.audit.sockets import protocol_at
-from loadgen.clients import PASSWORD_VARIABLE
-from loadgen.custom.plugin import BadClient, load_client
+from loadgen.clients.base import PASSWORD_VARIABLE
+from loadgen.custom.plugin import load_client
 from tests.helpers.embedded import serving
 from tests.helpers.platform.clients import keeps_the_contract
 
@@ -28,7 +29,6 @@ def test_dynamodb_is_recognised_and_its_client_keeps_the_contract(tmp_path, monk
 def test_a_misspelt_setting_and_a_missing_driver_are_named(monkeypatch):
     with pytest.raises(BadClient, match="no setting 'db'; it has port, user, database"):
         load_client("mariadb", settings={"db": "shop"})
-    monkeypatch.delitem(sys.modules, "loadgen.clients.mysql")
     monkeypatch.setitem(sys.modules, "pymysql", None)
     with pytest.raises(BadClient, match=r"blackstart\[mysql\]"):
         load_client("mariadb")

@@ -1,27 +1,30 @@
 """Each workload, from a client's ``invoke`` to the checks' results."""
 
+import importlib
 import threading
 from collections import Counter, defaultdict
+from random import Random
 from typing import ClassVar
 
 import msgspec
 import pytest
 
-from blackstart import Client, Node
-from loadgen.custom import driver
-from loadgen.custom.objects import OBJECTS
-from loadgen.custom.plugin import BadClient
+from blackstart import Client, Node, WorkloadSettings
+from blackstart.client import BadClient
+from blackstart.history import Model
+from loadgen import workloads
+from loadgen.custom import driver, loop
 from loadgen.custom.recorder import Orders
+from loadgen.workloads import BUILT_IN, playable, workload_named
 from reports.checkers.evidence import History
-from reports.checkers.promises.losses import TRACEABLE
 from reports.checkers.registry import run_checks
-from reports.checkers.workloads.model import Model
-from reports.checkers.workloads.registry import WORKLOADS
 from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories.files import read_file
-from reports.histories.runs import events_of, export
+from reports.histories.runs import calls_of, events_of, export
 from reports.rundir import Plan, RunDir
 from reports.rundir.records import Promises
+from tests.helpers.places import DOCS
+from tests.helpers.platform.workloads import keeps_the_contract
 
 
 def balances(transfers):
@@ -31,7 +34,24 @@ def balances(transfers):
     return dict(accounts)
 
 
-VIEWS = {"register": lambda log: log[-1] if log else None, "set": list, "counter": sum, "bank": balances}
+def latest(log):
+    return log[-1] if log else None
+
+
+EXAMPLE = "acme.write-once"
+VIEWS = {"register": latest, EXAMPLE: latest, "set": list, "counter": sum, "bank": balances}
+
+
+@pytest.fixture(autouse=True)
+def the_example_is_installed(monkeypatch):
+    monkeypatch.syspath_prepend(DOCS / "example-plug-in")
+    example = importlib.import_module("acme.workload").WriteOnce
+    monkeypatch.setattr(workloads, "installed", lambda: {EXAMPLE: example})
+
+
+@pytest.mark.parametrize("workload", [*playable(), EXAMPLE])
+def test_a_generator_keeps_the_contract(workload):
+    keeps_the_contract(workload_named(workload))
 
 
 def played(tmp_path, monkeypatch, workload, *, forgets):
@@ -61,8 +81,9 @@ def played(tmp_path, monkeypatch, workload, *, forgets):
 
     monkeypatch.setattr(driver, "load_client", lambda *_: Store)
     monkeypatch.setattr(driver, "TICK_S", 0.002)
+    monkeypatch.setattr(loop, "TICK_S", 0.002)
     run = RunDir.create(tmp_path, "p", 1)
-    promises = Promises(workload=workload, consistency={"n": next(iter(WORKLOADS[workload].models))})
+    promises = Promises(workload=workload, consistency={"n": next(iter(workload_named(workload).models))})
     run.write_plan(Plan(playbook="p", promises=promises))
     orders = Orders(run=str(run.path), nodes=[Node("n", "127.0.0.1", "a", "r")], rate=5000, keys=2, promises=promises)
     (path := run.load / "orders.json").write_bytes(msgspec.json.encode(orders))
@@ -76,13 +97,16 @@ def played(tmp_path, monkeypatch, workload, *, forgets):
 
 
 @pytest.mark.parametrize(("forgets", "expected"), [(False, "ok"), (True, "failed")])
-@pytest.mark.parametrize("workload", ["register", *OBJECTS])
+@pytest.mark.parametrize("workload", playable())
 def test_a_store_passes_unless_it_forgets_and_so_does_its_export(tmp_path, monkeypatch, workload, forgets, expected):
     run, history = played(tmp_path, monkeypatch, workload, forgets=forgets)
-    checks = run_checks(run, history, ["consistency", "durability"] if workload in TRACEABLE else ["consistency"])
+    checks = run_checks(
+        run, history, ["consistency", "durability"] if BUILT_IN[workload].keeps_writes_as else ["consistency"]
+    )
     assert {check.result for check in checks} == {expected, "skipped"}
     assert len({it.session for it in history.operations if not it.is_final} - {0}) == 1
     export(events_of(history.operations), file := tmp_path / "history.edn")
+    assert calls_of(history.operations) == read_file(file).calls
     name, result = recognise_and_judge(read_file(file), Model(checks[0].models[0].promised))
     assert (name, result.result) == (workload, expected)
 
@@ -91,6 +115,15 @@ def test_a_store_passes_unless_it_forgets_and_so_does_its_export(tmp_path, monke
     ("workload", "answer"), [("set", "v1"), ("counter", "1"), ("queue", 1), ("bank", []), ("list-append", [])]
 )
 def test_an_answer_of_the_wrong_form_ends_the_load(workload, answer):
-    it = OBJECTS[workload](Orders(run="", nodes=[]))
+    generator = BUILT_IN[workload](WorkloadSettings())
     with pytest.raises(BadClient, match="returned"):
-        it.perform(type("Wrong", (Client,), {"invoke": lambda *_: answer})(), it.next(read_only=True))
+        generator.perform(
+            type("Wrong", (Client,), {"invoke": lambda *_: answer})(), generator.next(Random(0), read_only=True)
+        )
+
+
+@pytest.mark.parametrize(("forgets", "expected"), [(False, "ok"), (True, "failed")])
+def test_a_plug_in_is_played_and_judged_like_a_built_in_workload(tmp_path, monkeypatch, forgets, expected):
+    run, history = played(tmp_path, monkeypatch, EXAMPLE, forgets=forgets)
+    results = {check.name: check.result for check in run_checks(run, history, ["consistency"])}
+    assert results["consistency"] == expected

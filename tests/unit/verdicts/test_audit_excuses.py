@@ -7,10 +7,10 @@ import pytest
 
 from blackstart.claims import Stop
 from chaos.audit import gaps
-from chaos.audit.discovery import Discovery
 from chaos.audit.model import Store
 from chaos.audit.routes import Observation, Request
 from chaos.audit.series import Experiment
+from chaos.audit.store_discovery import StoreDiscovery
 from loadgen.clients.base import Persistence
 from reports.audit import render
 from reports.audit.render import notes
@@ -156,10 +156,11 @@ def test_an_interruption_keeps_what_was_seen():
 )
 def test_the_lack_of_a_volume_does_not_prove_that_redis_is_a_cache(name, labels, volatile, cache, doubt):
     project = SimpleNamespace(services={name: {"labels": labels, "volumes": []}})
-    discovery = Discovery(SimpleNamespace(project=project))
+    found_gaps = []
+    discovery = StoreDiscovery(SimpleNamespace(project=project), name, {}, found_gaps)
     persistence = Persistence(directory="/data", unsafe=("appendonly=no",), volatile=volatile)
-    assert discovery._is_cache(name, Store("redis", False, persistence=persistence)) == cache
-    assert any(gap.as_untested(()).blocks for gap in discovery.gaps) == doubt
+    assert discovery._is_cache(Store("redis", False, persistence=persistence)) == cache
+    assert any(gap.as_untested(()).blocks for gap in found_gaps) == doubt
 
 
 @pytest.mark.excuse("pooler")

@@ -15,6 +15,7 @@ from reports.conclude import conclude
 from reports.judge import Evidence, gather, judge
 from reports.rundir import Plan, PlannedFault, RunDir
 from reports.rundir.host import HostSample
+from reports.system_report import SystemReport
 from tests.helpers.in_process.verdicts import RANK
 from tests.helpers.platform.smallest_system import game_day
 from tests.helpers.report_runs import Shape, make_run
@@ -83,7 +84,9 @@ def verdict_on(tmp_path):
         operations = history_of(store)
         load = [sent for sent in operations if sent.op != "final"]
         host = [HostSample(second, second + 1, 0.1, 0.8, 0.0, 0.0) for second in store.busy]
-        evidence = Evidence(run, PLAN, events_of(store), [], History(operations), load, {}, host=host)
+        events = events_of(store)
+        system = SystemReport(run, events, load, 0)
+        evidence = Evidence(run, PLAN, events, [], History(operations), load, {}, [], system, host=host)
         return judge(evidence, ended="completed").verdict
 
     return verdict

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import msgspec
 
+from blackstart.history import NEVER_NS
 from cluster.gameday.checks import regions
 from cluster.gameday.explore.companions.router_calls import ANSWER_S, RouterCalls
 from cluster.gameday.explore.database import ITEM_BYTES, SimulatedDatabase
@@ -28,7 +29,7 @@ from loadgen.schema import table_body
 from loadgen.translate import API, body_of, outcome_of, teach
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult
-from reports.rundir.history import NEVER_NS, Operation
+from reports.rundir.history import Operation
 
 TABLE: Final = "global"
 HOME, FAR = "simulated-1", "simulated-2"

@@ -14,8 +14,8 @@ from random import Random
 from typing import NamedTuple
 
 from blackstart.errors import BlackstartError, Deviation
-from loadgen.sql.database import Conflict, Database, Session
-from reports.histories.calls import Call
+from blackstart.history import Call
+from loadgen.isolation.database import Conflict, Database, Session
 
 ROUNDS = 300
 SECONDS_MAX = 10
@@ -42,7 +42,7 @@ class Transaction(NamedTuple):
 @contextmanager
 def scratch_table(database: Database, table: str) -> Iterator[None]:
     with database.session() as execute:
-        execute(f"CREATE TABLE {table} (id integer PRIMARY KEY, list text NOT NULL){database.table_options}")
+        execute(f"CREATE TABLE {table} (id integer PRIMARY KEY, list text NOT NULL){database.dialect.table_options}")
     try:
         yield
     finally:
@@ -63,8 +63,8 @@ def run_rounds(database: Database, table: str, level: str) -> list[Transaction]:
         sessions[0](f"DELETE FROM {table}")
         sessions[0](f"INSERT INTO {table} VALUES " + ", ".join(f"({key}, '')" for key in range(2 * ROUNDS)))
         for execute in sessions:
-            execute(database.set_timeouts)
-            execute(f"{database.set_level} {level}")
+            execute(database.dialect.set_timeouts)
+            execute(f"{database.dialect.set_level} {level}")
         for number in range(ROUNDS):
             keys, racing = (2 * number, 2 * number + 1), []
             for process in range(rng.randint(2, SESSIONS)):

@@ -1,37 +1,14 @@
-"""Consistency models by name, and what the weak ones ask of reads."""
+"""What the weak consistency models ask of reads."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Container, Sequence
-from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from blackstart._shared.documents.units import parse_duration
-from blackstart.errors import InputError
-from reports.histories.calls import Call
-from reports.rundir.history import NEVER_NS
+from blackstart.history import NEVER_NS, Call
 
-LINEARIZABLE, BOUNDED_STALENESS, EVENTUAL = "linearizable", "bounded-staleness", "eventual"
 NO_FINAL_READ = "no read after the last write shows convergence; end the history with reads that have :final? true"
-
-
-class Model(NamedTuple):
-    name: str
-    staleness_ns: int = 0
-    budget: int = 3_000_000
-    """Of a search for a linearization."""
-
-    @classmethod
-    def parse(cls, text: str) -> Model:
-        if not text.startswith(BOUNDED_STALENESS):
-            return cls(text)
-        bound = re.fullmatch(rf"{BOUNDED_STALENESS}\((.+)\)", text)
-        try:
-            return cls(BOUNDED_STALENESS, round(parse_duration(bound[1] if bound else "") * 1e9))
-        except ValueError:
-            raise InputError(f"{text} lacks a valid bound", hint="Write it as 'bounded-staleness(5s)'.") from None
 
 
 def final_reads(calls: Sequence[Call]) -> list[int]:

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from collections import defaultdict
 
-from loadgen.custom.plugin import PluginAnswer, PluginCall
-from reports.rundir.history import CONDITION_FAILED, UNTOLD
+from blackstart.client import Invocation
+from blackstart.workload import Completion
 
 
 class HeldKeys:
@@ -29,22 +29,25 @@ class HeldKeys:
         """By key, the values that it is known to have held."""
         self._held: set[str] = set()
 
-    def divert(self, call: PluginCall) -> PluginCall:
-        """The call, or the same on a spare key if it would overwrite a held one."""
-        if call.op == "put" and call.key in self._held:
-            return call._replace(key=f"{call.key}-spare{self._outages}")
-        return call
+    def divert(self, invocation: Invocation) -> Invocation:
+        """The operation, or the same on a spare key if it would overwrite a held one."""
+        if invocation.function == "write" and invocation.key in self._held:
+            return invocation._replace(key=f"{invocation.key}-spare{self._outages}")
+        return invocation
 
-    def learn(self, call: PluginCall, answer: PluginAnswer, now_s: float) -> None:
-        if answer.error == CONDITION_FAILED:
-            return
-        if answer.outcome != "ok":
+    def learn(self, invocation: Invocation, completion: Completion, now_s: float) -> None:
+        function, key, value, _ = invocation
+        if completion.outcome != "ok":
             self._note_error(now_s)
-        elif call.op in ("put", "cput"):
-            self._acknowledged[call.key].append(call.value)
-            self._blind = self._blind or answer.value == UNTOLD
-        elif call.key in self._held and answer.value not in self._acknowledged[call.key][:-1]:
-            self._held.remove(call.key)
+        elif function == "write":
+            self._acknowledged[key].append(value)
+            if completion.result is None:  # the system does not say what a write replaced
+                self._blind = True
+        elif function == "compare_and_set":
+            if completion.result:
+                self._acknowledged[key].append(value)
+        elif key in self._held and completion.result not in self._acknowledged[key][:-1]:
+            self._held.remove(key)
 
     def _note_error(self, now_s: float) -> None:
         if self._blind and now_s >= self._quiet_at_s:

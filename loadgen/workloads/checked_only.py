@@ -1,0 +1,53 @@
+"""Workloads of other tools, whose histories ``blackstart check`` reads. They have no generator."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, ClassVar, Literal
+
+from blackstart.history import LINEARIZABLE, Anomaly, Call, Model
+from blackstart.workload import Workload
+from loadgen.workloads.list_append import Transactional
+from reports.checkers.workloads import kv, mutex, transactional
+
+
+class KeyValue(Workload):
+    name = "kv"
+    functions = ("get", "put", "append")
+    reads = ("get",)
+    models = (LINEARIZABLE,)
+    value_types: ClassVar = {"get": str | None, "put": str, "append": str}
+
+    @classmethod
+    def check(cls, calls: Sequence[Call], model: Model) -> list[Anomaly]:
+        return kv.check(calls, model)
+
+
+class Mutex(Workload):
+    name = "mutex"
+    functions = ("acquire", "release")
+    reads = functions  # that either succeeded says something about the lock
+    models = (LINEARIZABLE,)
+    value_types: ClassVar = {"acquire": Any, "release": Any}
+
+    @classmethod
+    def check(cls, calls: Sequence[Call], model: Model) -> list[Anomaly]:
+        return mutex.check(calls, model)
+
+
+class ReadWriteRegister(Transactional):
+    name = "rw-register"
+    value_types: ClassVar = {"txn": list[tuple[Literal["r", "w"], Any, Any]]}
+
+    @classmethod
+    def check(cls, calls: Sequence[Call], model: Model) -> list[Anomaly]:
+        return transactional.check_registers(calls, model)
+
+
+class MultiRegister(Transactional):
+    name = "multi-register"
+    value_types: ClassVar = {"txn": list[tuple[Literal["read", "write"], Any, Any]]}
+
+    @classmethod
+    def check(cls, calls: Sequence[Call], model: Model) -> list[Anomaly]:
+        return transactional.check_multi_register(calls, model)

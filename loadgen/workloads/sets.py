@@ -1,0 +1,23 @@
+"""Sets that only grow."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, ClassVar
+
+from blackstart.history import EVENTUAL, LINEARIZABLE, Anomaly, Call, Model
+from loadgen.workloads.objects import ObjectWorkload
+from reports.checkers.workloads import sets
+
+
+class Sets(ObjectWorkload):
+    name = "set"
+    functions = ("add", "read")
+    result_type = list[str]
+    models = (LINEARIZABLE, EVENTUAL)
+    value_types: ClassVar = {"add": Any, "read": tuple[Any, ...] | None}
+    keeps_writes_as = "collection"
+
+    @classmethod
+    def check(cls, calls: Sequence[Call], model: Model) -> list[Anomaly]:
+        return sets.check(calls, model)

@@ -31,8 +31,10 @@ def inject(
     Chaos Toolkit takes every exception for such a failure, except SystemExit.
     """
     flags = [f"--select={select}", f"--for={duration}", f"--mode={mode}", f"--with={json.dumps(options or {})}"]
+    if unsafe is True:  # not for a text such as "false"
+        flags.append("--unsafe")
     try:
-        return _fault(["inject", kind, *flags, *["--unsafe"] * (unsafe is True)], targets, cluster)
+        return _fault(["inject", kind, *flags], targets, cluster)
     except ActivityFailed as error:
         raise SystemExit(str(error)) from None
 

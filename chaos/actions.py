@@ -48,6 +48,10 @@ class SystemAction(BaseAction):
 
     undone: ClassVar[str]
     """For plans: why nothing is undone."""
+    open_ended: ClassVar[bool] = False
+    """Whether it may take longer than planned."""
+    builds_up: ClassVar[bool] = False
+    """Whether its effect builds up, so that the read-back at its end replaces the one at its start."""
 
     if TYPE_CHECKING:  # each subclass has the field, and lists it after the common ones
         action: str

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from reports.checkers.registry import checks
 from reports.expectations import STEADY_STATE
 from reports.phrases import (
     agreeing,
@@ -69,7 +70,7 @@ def headline(sentence: str, verdict: Verdict, plan: Plan) -> str:
         sentences += _redundant(verdict, plan)
         sentences += _unjudged(verdict, plan)
     elif verdict.verdict in ("aborted", "interrupted"):
-        checked = _passed(verdict).keys() & _OF_DATA
+        checked = _of_data(verdict)
         sentences.append("Until then no lost or wrong data was found." if checked else "No data was checked.")
     return " ".join(sentences)
 
@@ -102,11 +103,7 @@ def proved(verdict: Verdict) -> dict[str, str]:
     If checks of data passed, the rest is left to the tables.
     """
     passed = _passed(verdict)
-    clauses = {name: words for name, words in _PROVED.items() if name in passed}
-    if durable := passed.get("durability"):
-        survived = every(durable.looked_at, "acknowledged write") + " survived"
-        clauses["durability"] = durable.why if durable.found else survived
-    if clauses:
+    if clauses := _of_data(verdict):
         return clauses
     if "recovered" in passed:
         clauses["recovered"] = passed["recovered"].why
@@ -117,6 +114,19 @@ def proved(verdict: Verdict) -> dict[str, str]:
     others = [name for name in held if name not in probes]
     clauses |= dict.fromkeys(probes, _probes_held(probes))
     clauses |= dict.fromkeys(others, agreeing(shortened(others), "was as expected"))
+    return clauses
+
+
+def _of_data(verdict: Verdict) -> dict[str, str]:
+    """The clauses of the passed checks that judge what clients wrote and read."""
+    passed = _passed(verdict)
+    clauses = {}
+    for name in checks():
+        if name in passed and checks()[name].proof:
+            clauses[name] = checks()[name].proof
+    if durable := passed.get("durability"):
+        survived = every(durable.looked_at, "acknowledged write") + " survived"
+        clauses["durability"] = durable.why if durable.found else survived
     return clauses
 
 
@@ -134,7 +144,7 @@ def _probes_held(results: Sequence[str]) -> str:
 
 def _unjudged(verdict: Verdict, plan: Plan) -> list[str]:
     """Caveats for a passed run: unchecked data, and failed or stalled requests. May be empty."""
-    sentences = [] if _passed(verdict).keys() & _OF_DATA else ["No data was checked."]
+    sentences = [] if _of_data(verdict) else ["No data was checked."]
     share = verdict.availability.during_faults
     modes = plan.extra.get("availability_probes", ())
     if share is not None and share < 1:
@@ -155,42 +165,13 @@ STALL_MS = 1000.0
 _JUDGED = {"continuous": "a probe allowed that", "during": "a probe judged only their last seconds"}
 """By the mode of a probe of availability, what it made of the requests that failed."""
 
-_OF_DATA = {"durability", "linearizability", "transactions", "consistency", "regions", "restores", "stream"}
-"""The checks that judge what clients wrote and read."""
-
-_PROVED = {
-    "linearizability": "no strong read was wrong",
-    "transactions": "no transaction showed an anomaly",
-    "consistency": "clients got the promised consistency",
-    "regions": "the regions ended equal, each item with its last write",
-    "restores": "what was restored was exactly as of its restore time",
-    "stream": "the stream delivered every change once and in order",
-}
-"""A satisfied check in words."""
 
 _FAILED = {
-    "linearizability": "reads or writes gave wrong answers",
-    "eventual_reads": "reads or writes gave wrong answers",
-    "transactions": "transactions were not atomic or not strictly serializable",
-    "consistency": "clients did not get the promised consistency",
-    "replicas_agree": "replicas of the same data differ",
-    "archive_agrees": "the archived log does not give the same data",
-    "fair_share": "requests were throttled within their table's provisioned capacity",
-    "indexes": "indexes do not match their tables",
-    "dependencies": "requests depended on a service more, or less, than they should",
-    "restores": "a table was restored incorrectly or too slowly",
-    "stream": "the stream did not deliver every change once and in order",
-    "regions": "regions differ, or an older write won",
-    "corruption": "damage on disks was not found or not repaired",
-    "deployments": "a deployment did not go as expected",
-    "canaries": "canary results contradict the other evidence",
-    "alarms": "alarms did not match the measurements",
     "recovered": "not every node was healthy again at the end",
-    "leftovers": "the run left things behind on the host",
     "invariants": "a rule of the database's protocol was broken",
     "explored": "a property that the explorer checks was broken",
 }
-"""A failed check in words; durability has a count besides."""
+"""Failures of the checks that are made during a run, and so have no entry in the registry."""
 
 _PROMISES = (
     ("recovery.writes", "writes were refused for longer than expected"),
@@ -224,6 +205,8 @@ def broken(verdict: Verdict) -> dict[str, str]:
 def _failed_check(check: CheckResult) -> str:
     if check.name == "durability":
         return counted(check.found, "acknowledged write was", "acknowledged writes were") + " lost"
+    if check.name in checks() and checks()[check.name].failure:
+        return checks()[check.name].failure
     return _FAILED.get(check.name, f"{check.name} failed")
 
 

@@ -55,16 +55,19 @@ def without_times(run: Run) -> Run:
 
 def _facts(run: Run) -> dict[str, list[str]]:
     facts = defaultdict(list)
-    changed = [item for item in run.items if item["before"] != item["after"]]
-    for item in changed:
+    # Not the number of changed items: whether a new timestamp changes one depends on the clock.
+    added = 0
+    for item in run.items:
+        if item["before"] == item["after"]:
+            continue
+        if item["before"] is None:
+            added += 1
+        elif item["after"] is None:
+            added -= 1
         for path, value in _leaves(item["table"], {"M": item["after"] or {}}):
             facts[path].append(value)
-    # Not the number of changed items: whether a new timestamp changes one depends on the clock.
-    added = sum((item["before"] is None) - (item["after"] is None) for item in changed)
-    return {path: sorted(values) for path, values in facts.items()} | {
-        "items added": [str(added)],
-        "attributes": sorted(facts),
-    }
+    by_attribute = {path: sorted(values) for path, values in facts.items()}
+    return by_attribute | {"items added": [str(added)], "attributes": sorted(facts)}
 
 
 def _leaves(path: str, value: dict[str, Any]) -> Iterator[tuple[str, str]]:
@@ -74,5 +77,7 @@ def _leaves(path: str, value: dict[str, Any]) -> Iterator[tuple[str, str]]:
     if kind == "M":
         for name, each in content.items():
             yield from _leaves(f"{path}.{name}", each)
-    else:
-        yield path, json.dumps(sorted(content) if kind in ("SS", "NS", "BS") else content, sort_keys=True)
+        return
+    if kind in ("SS", "NS", "BS"):  # a set has no order
+        content = sorted(content)
+    yield path, json.dumps(content, sort_keys=True)

@@ -31,24 +31,35 @@ class Origins:
 
     def __call__(self, request: Any, **_: object) -> None:
         call = request.headers.get("amz-sdk-invocation-id", "")
-        self.by_id[call.decode() if isinstance(call, bytes) else call] = self._origin()
+        if isinstance(call, bytes):
+            call = call.decode()
+        self.by_id[call] = self._origin()
 
     def _origin(self) -> Origin:
+        """The lines from the SDK's caller up to the first that is not in an installed library."""
         lines: list[str] = []
-        by, in_library = "", True
+        by = ""
+        in_library = True
         for frame, number in walk_stack(sys._getframe()):
-            file = frame.f_code.co_filename
             if frame.f_code.co_name in FIXTURES:
                 return Origin(by="fixture")
-            if not in_library or frame.f_globals.get("__name__", "").partition(".")[0] in SDKS:
-                continue
+            package = frame.f_globals.get("__name__", "").partition(".")[0]
+            if not in_library or package in SDKS:
+                continue  # a fixture may still be further up
+            file = frame.f_code.co_filename
             _, installed, shown = file.rpartition("-packages/")
-            if installed or not file.startswith((STANDARD_LIBRARY, "<")):
-                shown = shown.removeprefix(f"{self._root}/")
-                lines.insert(0, f"{shown}:{number}")
-                of_tests = file == str(self._test) or {"tests", "test", "conftest.py"} & set(Path(shown).parts)
-                by, in_library = by or ("test" if of_tests else "application"), bool(installed)
+            if not installed and file.startswith((STANDARD_LIBRARY, "<")):
+                continue
+            shown = shown.removeprefix(f"{self._root}/")
+            lines.insert(0, f"{shown}:{number}")
+            by = by or self._author(file, shown)
+            in_library = bool(installed)
         return Origin(tuple(lines), by)
+
+    def _author(self, file: str, shown: str) -> str:
+        if file == str(self._test) or {"tests", "test", "conftest.py"} & set(Path(shown).parts):
+            return "test"
+        return "application"
 
 
 class Errors:

@@ -157,7 +157,8 @@ class Reruns:
             frames = walk_tb(call.excinfo.tb)
             line = next((number for frame, number in frames if frame.f_code.co_filename == str(item.path)), 0)
             summary = call.excinfo.exconly().partition("\n  ")[0]  # without the diff that pytest adds
-            self._run.failure = f"the test failed{f' in line {line}' if line else ''}: {summary}"
+            where = f" in line {line}" if line else ""
+            self._run.failure = f"the test failed{where}: {summary}"
             if self._trial is not None and (disturbed := self._trial.call_in(self._run)):
                 self._run.error_reported = self._errors.came_from(disturbed.id, call.excinfo.value)
         return report

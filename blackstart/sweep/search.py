@@ -27,7 +27,9 @@ class Sweep:
     """The settings of a sweep. Its time limit counts from its creation."""
 
     def __init__(self, faults: str, limit_s: float, every_call: bool = False) -> None:
-        names = [name for word in map(str.strip, faults.split(",")) for name in GROUPS.get(word, (word,))]
+        names: list[str] = []
+        for word in map(str.strip, faults.split(",")):
+            names += GROUPS.get(word, (word,))
         if unknown := [name for name in names if name not in FAULTS]:
             raise InputError(
                 f"a sweep has no fault {unknown[0]!r}", hint=f"Choose from {', '.join([*GROUPS, *FAULTS])}."
@@ -93,9 +95,11 @@ class Sweep:
         counts: Counter[str] = Counter()
         for call in run.calls:
             counts[call.operation] += 1
-            if _is_eligible(call):
-                faults = (fault for fault in self._faults if call.operation in FAULTS[fault])
-                yield from (Trial(fault, call, counts[call.operation]) for fault in faults)
+            if not _is_eligible(call):
+                continue
+            for fault in self._faults:
+                if call.operation in FAULTS[fault]:
+                    yield Trial(fault, call, counts[call.operation])
 
 
 def _is_eligible(call: Call) -> bool:

@@ -27,11 +27,15 @@ SUMMARY_WIDTH: Final = 240
 
 def describe(finding: Finding, repeat: str) -> str:
     """A finding, ending with the instructions to ``repeat`` it."""
-    (fault, call, nth), items = finding.trial, finding.run.items
-    lines = [f"at {line}" for line in call.origin.lines] + [f"request: {call.request}", *finding.symptoms[:SHOWN]]
+    fault, call, nth = finding.trial
+    items = finding.run.items
+    lines = [f"at {line}" for line in call.origin.lines]
+    lines.append(f"request: {call.request}")
+    lines += finding.symptoms[:SHOWN]
     for item in items[:SHOWN]:
         for when in ("before", "after"):
-            lines.append(f"{item['table']}, {when}: {json.dumps(item[when]) if item[when] else '(no item)'}")
+            content = json.dumps(item[when]) if item[when] else "(no item)"
+            lines.append(f"{item['table']}, {when}: {content}")
     if items[SHOWN:]:
         lines.append(f"and {len(items) - SHOWN} more items")
     lines.append(f"label: {label_of(finding)}")

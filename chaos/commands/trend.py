@@ -95,10 +95,15 @@ def table(points: Sequence[Point]) -> Table:
 def bars(costs: Sequence[float | None]) -> list[str]:
     """Bars scaled to the highest value. An infinite value is a full-length arrow."""
     most = max((cost for cost in costs if cost is not None and cost != math.inf), default=0.0)
-    return [
-        "" if cost is None else "━" * (WIDTH - 1) + "▶" if cost == math.inf else _bar(cost / most if most else 0.0)
-        for cost in costs
-    ]
+    drawn = []
+    for cost in costs:
+        if cost is None:
+            drawn.append("")
+        elif cost == math.inf:
+            drawn.append("━" * (WIDTH - 1) + "▶")
+        else:
+            drawn.append(_bar(cost / most if most else 0.0))
+    return drawn
 
 
 def _bar(share: float) -> str:

@@ -17,7 +17,7 @@ from blackstart.change import Effect
 from blackstart.errors import InputError, PlatformError, TargetChanged
 from blackstart.fault import Spec
 from blackstart.nodes import ALL, NOTHING, Disturbance, GroupView, NodeRef
-from chaos.actions import Planned, with_added
+from chaos.actions import Planned, system_actions, with_added
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.pause import MethodPause
 from chaos.engine.stop import StopRequest
@@ -31,8 +31,6 @@ from reports.rundir.events import Emit
 
 BUDGET_POLL_S = 0.4
 ATTEMPTS_MAX = 4
-CONFIRMED_AT_END = ("api-fault", "grow", "restore", "surge")
-"""Actions whose effect builds up, so that the read-back at their end replaces the one at their start."""
 
 
 class NoTargets(InputError):
@@ -222,7 +220,7 @@ class Method:
             effect = fault.verify()
         except Exception as error:
             effect = Effect("not-confirmed", f"it could not be read back: {type(error).__name__}: {error}")
-        if effect.state != "confirmed" and action.kind not in CONFIRMED_AT_END:
+        if effect.state != "confirmed" and not _builds_up(action.kind):
             self._unconfirmed.add(action.number)
         self._event(action, effect.state, effect.detail)
         if fault.damage:
@@ -245,7 +243,9 @@ class Method:
         overridden = enforce(f"'{action.name}'", impact, safety.budget, unsafe=safety.unsafe)
         if not self.explain:
             return
-        lost = f"; {len(impact.quorum_lost)} of {len(view.groups)} groups lose their write quorum" * bool(view.groups)
+        lost = ""
+        if view.groups:
+            lost = f"; {len(impact.quorum_lost)} of {len(view.groups)} groups lose their write quorum"
         zones = named("zone", impact.zones) if impact.zones else "no zone enough to count against the budget"
         if impact.zones and set(impact.zones) <= by_name.keys():  # a node without a declared zone is its own
             zones = ", ".join(impact.zones)
@@ -323,3 +323,10 @@ def hurt_groups(ledger: CorruptionLedger, groups: Sequence[GroupView]) -> frozen
         for group in groups
         if any(one.node in group.voters and one.group in (group.group, ALL) for one in known)
     )
+
+
+def _builds_up(kind: str) -> bool:
+    """Whether an action's effect builds up, so that the read-back at its end replaces the one at its start."""
+    if kind in system_actions():
+        return system_actions()[kind].builds_up
+    return kind == "api-fault"  # it is confirmed by the requests that it has hit

@@ -20,11 +20,16 @@ Json = dict[str, Any]
 TIMEOUT_S = 15.0
 CONNECTIONS = 64
 GROUPS = {
-    **dict.fromkeys(("statefulsets", "deployments", "daemonsets"), "apps"),
+    "statefulsets": "apps",
+    "deployments": "apps",
+    "daemonsets": "apps",
     "jobs": "batch",
     "poddisruptionbudgets": "policy",
-    **{f"{it}subjectaccessreviews": "authorization.k8s.io" for it in ("", "self", "local")},
+    "subjectaccessreviews": "authorization.k8s.io",
+    "selfsubjectaccessreviews": "authorization.k8s.io",
+    "localsubjectaccessreviews": "authorization.k8s.io",
 }
+"""The API groups of the resources that are not in the core group."""
 
 
 class ApiError(RuntimeFailed):
@@ -36,16 +41,25 @@ class ApiError(RuntimeFailed):
 
 
 def path_of(resource: str, namespace: str = "", *rest: str) -> str:
-    root = f"/apis/{GROUPS[resource]}/v1" if resource in GROUPS else "/api/v1"
-    return "/".join([root, *(["namespaces", namespace] if namespace else []), resource, *rest])
+    parts = ["/api/v1"]
+    if resource in GROUPS:
+        parts = [f"/apis/{GROUPS[resource]}/v1"]
+    if namespace:
+        parts += ["namespaces", namespace]
+    return "/".join([*parts, resource, *rest])
 
 
 def pinned(settings: Kubernetes, beside: Path = Path()) -> Kubernetes:
     """The settings with absolute kubeconfig paths, so that any later process reaches the same cluster."""
-    usual = (os.environ.get("KUBECONFIG") or "~/.kube/config").split(os.pathsep)
-    named = [beside / os.path.expanduser(it) for it in (settings.kubeconfig or "").split(os.pathsep) if it]
-    paths = (os.path.abspath(os.path.expanduser(it)) for it in named or filter(None, usual))
-    return settings.model_copy(update={"kubeconfig": os.pathsep.join(paths)})
+    # A relative path in a target file is relative to that file; one in the environment, to the working directory.
+    paths = [beside / path for path in _split_paths(settings.kubeconfig or "")]
+    if not paths:
+        paths = _split_paths(os.environ.get("KUBECONFIG") or "~/.kube/config")
+    return settings.model_copy(update={"kubeconfig": os.pathsep.join(map(os.path.abspath, paths))})
+
+
+def _split_paths(text: str) -> list[Path]:
+    return [Path(os.path.expanduser(path)) for path in text.split(os.pathsep) if path]
 
 
 class Api:
@@ -74,13 +88,18 @@ class Api:
         headers = urllib3.HTTPHeaderDict({"Content-Type": kind})
         for name, value in self._identity():
             headers.add(name, value.encode().decode("latin-1"))  # the server reads UTF-8, and urllib3 writes Latin-1
+        content = None if body is None else json.dumps(body)
         try:
             with self._pool.request(
-                method, self._url(path, query), body=None if body is None else json.dumps(body), preload_content=False,
-                headers=headers, redirect=False,
+                method,
+                self._url(path, query),
+                body=content,
+                headers=headers,
+                preload_content=False,
+                redirect=False,
                 timeout=urllib3.Timeout(connect=TIMEOUT_S, read=timeout_s),
                 retries=urllib3.Retry(1, respect_retry_after_header=False),
-            ) as response:  # fmt: skip
+            ) as response:
                 if response.status >= HTTPStatus.MULTIPLE_CHOICES:
                     raise ApiError(f"context {self.context}: {_message(response.data)}", response.status)
                 yield response

@@ -18,6 +18,9 @@ MODES = {"one": "one", "all": "all", "fixed": "count({})", "fixed-percent": "per
 DIRECTIONS = {"to": "outbound", "from": "inbound", "both": "both"}
 NETEM = {"delay": "latency", "loss": "packet-loss", "duplicate": "packet-duplication", "bandwidth": "bandwidth"}
 REPLACEMENT_S = 10.0
+BITS = {"bit": 1, "bps": 8}
+"""As in ``tc``, bps means bytes a second."""
+MULTIPLIERS = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9}
 Labels = dict[str, str]
 Number = str | int | float
 
@@ -30,7 +33,9 @@ class Fields:
     """A mapping that knows which of its fields have not been read."""
 
     def __init__(self, values: Json, path: str = "") -> None:
-        self.values, self._path, self._parts = dict(values), path, list[Fields]()
+        self.values = dict(values)
+        self._path = path
+        self._parts: list[Fields] = []
 
     def take(self, name: str, kind: Any, default: Any = None) -> Any:
         """Without a default, the field is required."""
@@ -63,131 +68,202 @@ class Fields:
         return Unconvertible(f"{self._path}{name}: {why}")
 
     def unread(self) -> Iterator[str]:
-        yield from (f"{self._path}{name}" for name, value in self.values.items() if value and value != "0")
-        yield from (name for part in self._parts for name in part.unread())
+        for name, value in self.values.items():
+            if value and value != "0":  # Chaos Mesh's dashboard writes out the fields that are not used
+                yield f"{self._path}{name}"
+        for part in self._parts:
+            yield from part.unread()
 
 
 class Conversion:
     """Raises :class:`Unconvertible`. ``notes`` say where the result only resembles the original."""
 
     def __init__(self, manifest: Json) -> None:
-        kinds = {
+        converters = {
             "PodChaos": self._pod,
             "NetworkChaos": self._network,
             "StressChaos": self._stress,
             "DNSChaos": self._dns,
         }
         top = Fields(manifest)
-        kind, meta, spec = top.choice("kind", kinds), top.part("metadata"), top.part("spec")
-        self.name, self._home = meta.take("name", str), meta.take("namespace", str, "")
+        kind = top.choice("kind", converters)
+        metadata = top.part("metadata")
+        spec = top.part("spec")
+        self.name: str = metadata.take("name", str)
+        self._home: str = metadata.take("namespace", str, "")
         if not re.fullmatch(r"[a-z0-9][a-z0-9.-]{0,99}", self.name):
-            raise meta.refusal("name", "it cannot name a file")
-        self.namespace, self.nodes, self.notes, self._targets = "", Json(), list[str](), Json()
+            raise metadata.refusal("name", "it cannot name a file")
+        self.namespace = ""
+        self.nodes: Json = {}
+        self.notes: list[str] = []
+        self._targets: Json = {}
+
         self._select(spec, "selected")
-        if containers := spec.take("containerNames", list[str], []):
-            if containers[1:]:
-                raise spec.refusal("containerNames", "a fault hits one container of a pod")
-            self.nodes["selected"]["container"] = containers[0]
-        method = list(kinds[kind](spec))
-        length_s = spec.seconds("duration", method[0].get("for") if method else 0.0)
+        self._select_container(spec)
+        actions = list(converters[kind](spec))
+        # A kill has no duration in Chaos Mesh, so its action brings its own.
+        own_length_s = actions[0].get("for") if actions else 0.0
+        length_s = spec.seconds("duration", own_length_s)
         if unread := ", ".join(spec.unread()):
             raise Unconvertible(f"{unread}: no equivalent")
+        self.playbook = self._playbook(f"{kind} {self.name}", actions, length_s)
+
+    def _playbook(self, title: str, actions: list[Json], length_s: float) -> Json:
+        method = []
+        targets = {}
+        for action in actions:
+            complete = {"action": action["action"], "targets": "selected", "for": length_s} | action
+            method.append(complete)
+            targets[complete["targets"]] = self._targets[complete["targets"]]
         healthy = {"name": "healthy", "query": "redundancy", "tolerance": ">= 1"}
-        self.playbook: Json = {
-            "title": f"{kind} {self.name}",
+        return {
+            "title": title,
             "steady-state-hypothesis": {"within": 120, "probes": [healthy]},
-            "targets": {name: self._targets[name] for name in (it.get("targets", "selected") for it in method)},
+            "targets": targets,
             "safety": {"max-duration": length_s + 600},
-            "method": [{"action": it["action"], "targets": "selected", "for": length_s} | it for it in method],
+            "method": method,
         }
 
     def _select(self, fields: Fields, name: str) -> None:
+        """Convert a selector and its mode to the target set ``name``."""
         selector = fields.part("selector")
-        namespaces = selector.take("namespaces", list[str], [self._home] if self._home else None)
-        if not namespaces or len({*namespaces, self.namespace} - {""}) != 1:
-            raise selector.refusal("namespaces", "all targets must be in one namespace")
-        self.namespace, hosts = namespaces[0], selector.take("nodes", list[str], [])
-        if selector.values.get("podPhaseSelectors") == ["Running"]:
+        self._select_namespace(selector)
+        hosts = selector.take("nodes", list[str], [])
+        if selector.values.get("podPhaseSelectors") == ["Running"]:  # only running pods are targets anyway
             del selector.values["podPhaseSelectors"]
-        if not (labels := selector.take("labelSelectors", Labels, {})):
-            raise selector.refusal(
-                next(iter(selector.values), "labelSelectors"), "pods must be selected by labelSelectors"
-            )
-        role = next((role for role, it in self.nodes.items() if it["labels"] == labels), name)
-        self.nodes.setdefault(role, {"labels": labels})
-        mode = MODES[fields.choice("mode", MODES if name == "selected" else ["all"])]
-        select = ",".join([f"role={role}", *(f"rack={it}" for it in hosts)])
-        self._targets[name] = {
-            "select": select,
-            "mode": mode.format(fields.take("value", int)) if "{" in mode else mode,
-        }
+        labels = selector.take("labelSelectors", Labels, {})
+        if not labels:
+            used_instead = next(iter(selector.values), "labelSelectors")
+            raise selector.refusal(used_instead, "pods must be selected by labelSelectors")
+        terms = [f"role={self._role_of(labels, name)}"]
+        terms += [f"rack={host}" for host in hosts]
+
+        # A fault's peers are named by a selector alone, which has no mode.
+        known_modes = MODES if name == "selected" else ["all"]
+        mode = MODES[fields.choice("mode", known_modes)]
+        if "{}" in mode:
+            mode = mode.format(fields.take("value", int))
+        self._targets[name] = {"select": ",".join(terms), "mode": mode}
+
+    def _select_namespace(self, selector: Fields) -> None:
+        default = [self._home] if self._home else None
+        namespaces = selector.take("namespaces", list[str], default)
+        with_earlier = {*namespaces, self.namespace} - {""}
+        if not namespaces or len(with_earlier) != 1:
+            raise selector.refusal("namespaces", "all targets must be in one namespace")
+        self.namespace = namespaces[0]
+
+    def _role_of(self, labels: Labels, new_role: str) -> str:
+        """The entry of the target file for these labels. A pod may match only one."""
+        for role, node in self.nodes.items():
+            if node["labels"] == labels:
+                return role
+        self.nodes[new_role] = {"labels": labels}
+        return new_role
+
+    def _select_container(self, spec: Fields) -> None:
+        containers = spec.take("containerNames", list[str], [])
+        if len(containers) > 1:
+            raise spec.refusal("containerNames", "a fault hits one container of a pod")
+        if containers:
+            self.nodes["selected"]["container"] = containers[0]
 
     def _pod(self, spec: Fields) -> Iterator[Json]:
         action = spec.choice("action", ("pod-kill", "pod-failure", "container-kill"))
         if action == "pod-kill":
             grace_s = max(1, spec.take("gracePeriod", int, 0))
             yield {"action": "pod-delete", "for": grace_s + REPLACEMENT_S, "with": {"grace": f"{grace_s}s"}}
+            return
+        self.notes.append("a crash ends one container, and its pod is usually replaced afterwards")
+        if action == "container-kill":
+            yield {"action": "crash", "for": 1.0}
         else:
-            self.notes.append("a crash ends one container, and its pod is usually replaced afterwards")
-            yield {"action": "crash", **({"for": 1.0} if action == "container-kill" else {})}
+            yield {"action": "crash"}
 
     def _network(self, spec: Fields) -> Iterator[Json]:
-        action, direction = (
-            spec.choice("action", ("partition", "netem", *NETEM)),
-            spec.choice("direction", DIRECTIONS, "to"),
-        )
-        hosts = spec.take("externalTargets", list[str], []) if action == "partition" else []
-        if "target" in spec.values or direction != "to" or (action == "partition" and not hosts):
+        action = spec.choice("action", ("partition", "netem", *NETEM))
+        direction = spec.choice("direction", DIRECTIONS, "to")
+        if action == "partition":
+            yield from self._partition(spec, direction)
+            return
+        if "target" in spec.values or direction != "to":
             self._select(spec.part("target"), "peers")
-        yield from ({"action": "dependency-cut", "with": {"host": host}} for host in hosts)
-        if action == "partition" and "peers" in self._targets:
-            yield {
-                "action": "partition",
-                "with": {"from": self._targets["peers"]["select"], "direction": DIRECTIONS[direction]},
-            }
-        for name in (it for it in NETEM if it == action or (action == "netem" and it in spec.values)):
-            yield from self._on_links(spec, name, direction, self._options(name, spec.part(name)))
+        for name in NETEM:
+            # The action netem combines whichever of the others have options.
+            if name == action or (action == "netem" and name in spec.values):
+                options = self._options(name, spec.part(name))
+                yield from self._on_links(spec, name, direction, options)
+
+    def _partition(self, spec: Fields, direction: str) -> Iterator[Json]:
+        hosts = spec.take("externalTargets", list[str], [])
+        for host in hosts:
+            yield {"action": "dependency-cut", "with": {"host": host}}
+        if "target" in spec.values or direction != "to" or not hosts:
+            self._select(spec.part("target"), "peers")
+            options = {"from": self._targets["peers"]["select"], "direction": DIRECTIONS[direction]}
+            yield {"action": "partition", "with": options}
 
     def _on_links(self, spec: Fields, name: str, direction: str, options: Json) -> Iterator[Json]:
         """Packets are lost at their receiver. All else happens at their sender."""
         if "peers" not in self._targets:
-            self.notes += ["the packets that the pods receive are lost, not those that they send"] * (name == "loss")
+            if name == "loss":
+                self.notes.append("the packets that the pods receive are lost, not those that they send")
             yield {"action": NETEM[name], "with": options}
             return
-        for way in ("to", "from") if direction == "both" else (direction,):
-            here, there = ("selected", "peers") if (way == "to") != (name == "loss") else ("peers", "selected")
+        links = []
+        if direction in ("to", "both"):
+            links.append(("selected", "peers"))
+        if direction in ("from", "both"):
+            links.append(("peers", "selected"))
+        for sender, receiver in links:
+            here, there = sender, receiver
+            if name == "loss":
+                here, there = receiver, sender
             if self._targets[there]["mode"] != "all":
                 raise spec.refusal("mode", f"with the direction '{direction}', {name} can be converted only for 'all'")
             yield {"action": NETEM[name], "targets": here, "with": options | {"peers": self._targets[there]["select"]}}
 
     def _options(self, name: str, fields: Fields) -> Json:
         if name == "delay":
-            latency_s, jitter_s = fields.seconds("latency"), fields.seconds("jitter", 0.0)
-            if not jitter_s:
-                fields.take("correlation", Number, 0)  # it has no effect
-            else:
-                self.notes.append("jitter only adds, so delay is the low end of the same range")
-            least_s = max(0.001, latency_s - jitter_s)
-            return {"delay": f"{least_s * 1000:g}ms", "jitter": f"{max(0, latency_s + jitter_s - least_s) * 1000:g}ms"}
-        if name != "bandwidth":
-            return {"percent": fields.take(name, float)}
-        if not (rate := re.fullmatch(r"(\d+) ?([kmg]?)(bps|bit)", fields.take("rate", str).lower())):
+            return self._delay(fields)
+        if name == "bandwidth":
+            return self._bandwidth(fields)
+        return {"percent": fields.take(name, float)}
+
+    def _delay(self, fields: Fields) -> Json:
+        latency_s = fields.seconds("latency")
+        jitter_s = fields.seconds("jitter", 0.0)
+        if jitter_s:
+            self.notes.append("jitter only adds, so delay is the low end of the same range")
+        else:
+            fields.take("correlation", Number, 0)  # it has no effect
+        least_s = max(0.001, latency_s - jitter_s)
+        range_s = max(0, latency_s + jitter_s - least_s)
+        return {"delay": f"{least_s * 1000:g}ms", "jitter": f"{range_s * 1000:g}ms"}
+
+    def _bandwidth(self, fields: Fields) -> Json:
+        rate = re.fullmatch(r"(\d+) ?([kmg]?)(bps|bit)", fields.take("rate", str).lower())
+        if not rate:
             raise fields.refusal("rate", "write it like 1mbps or 500kbit")
-        limit, buffer = fields.take("limit", int, 0), fields.take("buffer", int, 0)
+        limit = fields.take("limit", int, 0)
+        buffer = fields.take("buffer", int, 0)
         self.notes.append(f"the queue has its own size, not limit {limit} and buffer {buffer}")
-        return {"mbit": int(rate[1]) * 1000 ** " kmg".index(rate[2] or " ") * (8 if rate[3] == "bps" else 1) / 1e6}
+        number, prefix, unit = rate.groups()
+        return {"mbit": int(number) * MULTIPLIERS[prefix] * BITS[unit] / 1e6}
 
     def _stress(self, spec: Fields) -> Iterator[Json]:
         """A stressor would also take from the other pods of its node, so these faults set limits instead."""
         stressors = spec.part("stressors")
         if "cpu" in stressors.values:
             cpu = stressors.part("cpu")
-            left = round(100 / (1 + abs(cpu.take("workers", int) * cpu.take("load", int, 100)) / 100))
+            busy_cores = abs(cpu.take("workers", int) * cpu.take("load", int, 100)) / 100
+            left_percent = round(100 / (1 + busy_cores))
             self.notes.append("no workers run: left-percent is the share of one core that they would leave")
-            yield {"action": "cpu-pressure", "with": {"left-percent": min(max(left, 2), 80)}}
+            yield {"action": "cpu-pressure", "with": {"left-percent": min(max(left_percent, 2), 80)}}
         if "memory" in stressors.values:
             memory = stressors.part("memory")
-            size, _ = memory.take("size", Number, "memory"), memory.take("workers", int)
+            size = memory.take("size", Number, "memory")
+            memory.take("workers", int)  # they share that size, so their number does not matter
             self.notes.append(f"no workers take {size}: set left-mib to what they would leave of the pod's limit")
             yield {"action": "memory-pressure", "with": {"left-mib": 16}}
 

@@ -29,17 +29,22 @@ def convert(
 ) -> None:
     """Convert each Chaos Mesh manifest of a file to a playbook and its target file. Overwrites nothing."""
     texts: dict[str, str] = {}
-    for it in _conversions(manifest):
-        if f"{it.name}.yaml" in texts:
-            raise InputError(f"{manifest} has two manifests of the name {it.name}")
-        where = from_flags(context, it.namespace, image).model_dump(exclude_defaults=True)
-        notes = "".join(f"# Unlike in Chaos Mesh, {' '.join(note.split())}.\n" for note in it.notes)
-        texts[f"{it.name}.targets.yaml"] = as_yaml({"kubernetes": where, "nodes": it.nodes})
-        texts[f"{it.name}.yaml"] = notes + as_yaml(it.playbook)
-        parse(texts[f"{it.name}.yaml"], f"the playbook for {it.name}")
-        if not image and any(not action["action"].startswith("pod-") for action in it.playbook["method"]):
-            typer.echo(f"{it.name}: it needs agents, so add 'image' to its target file, or give --image", err=True)
-        typer.echo(notes.replace("# U", f"{it.name}: u"), err=True, nl=False)
+    for conversion in _conversions(manifest):
+        name = conversion.name
+        if f"{name}.yaml" in texts:
+            raise InputError(f"{manifest} has two manifests of the name {name}")
+        settings = from_flags(context, conversion.namespace, image).model_dump(exclude_defaults=True)
+        notes = [" ".join(note.split()) for note in conversion.notes]  # a line break would end the comment
+        comments = "".join(f"# Unlike in Chaos Mesh, {note}.\n" for note in notes)
+        texts[f"{name}.targets.yaml"] = as_yaml({"kubernetes": settings, "nodes": conversion.nodes})
+        texts[f"{name}.yaml"] = comments + as_yaml(conversion.playbook)
+        parse(texts[f"{name}.yaml"], f"the playbook for {name}")  # raises for a value that playbooks refuse
+
+        needs_agents = any(not action["action"].startswith("pod-") for action in conversion.playbook["method"])
+        if needs_agents and not image:
+            typer.echo(f"{name}: it needs agents, so add 'image' to its target file, or give --image", err=True)
+        for note in notes:
+            typer.echo(f"{name}: unlike in Chaos Mesh, {note}.", err=True)
     targets, playbook = write_new(texts, out)
     print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
 
@@ -49,14 +54,15 @@ def _conversions(path: Path) -> list[Conversion]:
         documents = list(filter(None, yaml.safe_load_all(read_text(path))))
     except (yaml.YAMLError, RecursionError) as error:
         raise InputError(f"{path} is not YAML: {error}") from None
-    if not documents or not all(isinstance(it, dict) for it in documents):
+    if not documents or not all(isinstance(document, dict) for document in documents):
         raise InputError(f"{path} is not a Kubernetes manifest")
     done, problems = [], []
     for number, document in enumerate(documents, 1):
         try:
             done.append(Conversion(document))
         except Unconvertible as error:
-            problems.append(f"{path}{f', manifest {number}' * (len(documents) > 1)}: {error}")
+            place = f"{path}, manifest {number}" if len(documents) > 1 else path
+            problems.append(f"{place}: {error}")
     if problems:
         raise InputError("\n".join(problems), hint="Nothing was written. Change or remove these fields, and try again.")
     return done

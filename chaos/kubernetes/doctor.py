@@ -32,7 +32,7 @@ def subject(flags: Mapping[str, str]) -> tuple[Kubernetes, permissions.Rules]:
 def requirements(flags: Mapping[str, str]) -> list[permissions.Requirement]:
     settings, rules = subject(flags)
     found = list(permissions.requirements(Api(settings), settings, rules))
-    if "targets" in flags and not any(it.problem for it in found):
+    if "targets" in flags and not any(requirement.problem for requirement in found):
         path = Path(flags["targets"])
         discover(file.load(path, Variables(os.environ, settable=False)), path, "")  # raises for a mistake in the file
         found.append(permissions.Requirement("the pods that the target file names", ""))

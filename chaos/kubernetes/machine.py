@@ -15,6 +15,7 @@ from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from blackstart.capabilities import Clients, Kill, Power, Program
 from blackstart.change import Change, Lease, Step, step
@@ -44,18 +45,29 @@ BACK_OFF_S = 330.0
 PLACES = "pods.json"
 
 
+class Place(NamedTuple):
+    """The pod that a node is at present, and its Kubernetes node."""
+
+    uid: str
+    host: str
+
+
 class Pods(Clients):
     name = "pods"
     missing_hint = "Most faults need agents: give 'image' under 'kubernetes' in the target file."
 
     def __init__(self, id: str, nodes: Iterable[MachineNode], state_dir: Path) -> None:
         super().__init__(id, nodes, state_dir)
-        self.site = Site(Kubernetes.model_validate(next(iter(self.nodes.values())).settings["kubernetes"]), id)
-        self._places = {name: (it.settings["uid"], it.settings["host"]) for name, it in self.nodes.items()}
-        self._file, self._lock = state_dir / PLACES, threading.Lock()
+        any_node = next(iter(self.nodes.values()))
+        self.site = Site(Kubernetes.model_validate(any_node.settings["kubernetes"]), id)
+        self._file = state_dir / PLACES
+        self._lock = threading.Lock()
         self._unready_wall_s: dict[str, float] = {}
-        with suppress(FileNotFoundError):  # another process must undo a fault on the same pod
-            self._places = {name: tuple(it) for name, it in json.loads(self._file.read_bytes()).items()}
+        try:  # another process must undo a fault on the same pod
+            stored = json.loads(self._file.read_bytes())
+        except FileNotFoundError:
+            stored = {name: (node.settings["uid"], node.settings["host"]) for name, node in self.nodes.items()}
+        self._places = {name: Place(*fields) for name, fields in stored.items()}
 
     def pod(self, node: str) -> Pod | None:
         try:
@@ -63,24 +75,33 @@ class Pods(Clients):
         except ApiError as error:
             raise Unobservable(str(error)) from None
         with self._lock:
-            pod = pods.get(self._places[node][0])
-            if (pod is None or (pod.ending and not pod.running(self.container(node)))) and (
-                new := self._successor(node, pods)
-            ):
-                pod, self._places[node] = new, (new.uid, new.host)
-                with suppress(FileNotFoundError):  # a plan has no directory
-                    write_private(self._file, json.dumps(self._places).encode(), durable=False)
-            return pod
+            pod = pods.get(self._places[node].uid)
+            # A pod that is being deleted remains the node for as long as its container runs.
+            if pod is not None and (not pod.ending or pod.running(self.container(node))):
+                return pod
+            successor = self._successor(node, pods)
+            if successor is None:
+                return pod
+            self._places[node] = Place(successor.uid, successor.host)
+            with suppress(FileNotFoundError):  # a plan has no directory
+                write_private(self._file, json.dumps(self._places).encode(), durable=False)
+            return successor
 
     def _successor(self, node: str, pods: Mapping[str, Pod]) -> Pod | None:
-        settings, taken = self.nodes[node].settings, {uid for uid, _ in self._places.values()}
-        free = [it for it in pods.values() if it.uid not in taken and it.host and not it.ending and not unfit(it)]
-        own = [
-            it
-            for it in free
-            if it.belongs_to(settings["selector"], settings["workload"]) and settings["pod"] in ("", it.name)
-        ]
-        return min(own, key=lambda it: (self.site.zone_of(it.host) != self.nodes[node].az, it.name), default=None)
+        """The pod that has replaced a node's own. Of several, one in the same zone."""
+        settings = self.nodes[node].settings
+        taken = {place.uid for place in self._places.values()}
+        candidates = []
+        for pod in pods.values():
+            if pod.uid in taken or not pod.host or pod.ending or unfit(pod):
+                continue
+            # The pod of a StatefulSet keeps its name, and no other may stand in for it.
+            if settings["pod"] not in ("", pod.name):
+                continue
+            if pod.belongs_to(settings["selector"], settings["workload"]):
+                candidates.append(pod)
+        zone = self.nodes[node].az
+        return min(candidates, key=lambda pod: (self.site.zone_of(pod.host) != zone, pod.name), default=None)
 
     def container(self, node: str) -> str:
         return str(self.nodes[node].settings["container"])
@@ -92,11 +113,15 @@ class Pods(Clients):
 
     def process(self, node: str) -> Hashable | None:
         pod = self.pod(node)
-        return (pod and pod.running(self.container(node))) or None
+        if pod is None:
+            return None
+        return pod.running(self.container(node)) or None
 
     def address(self, node: str) -> str:
         pod = self.pod(node)
-        return pod.address if pod and pod.running(self.container(node)) else ""
+        if pod is None or not pod.running(self.container(node)):
+            return ""
+        return pod.address
 
     def start(self, nodes: Sequence[str]) -> None:
         """Wait for Kubernetes to start them."""
@@ -109,7 +134,8 @@ class Pods(Clients):
             time.sleep(0.2)
 
     def _is_back(self, node: str) -> bool:
-        return bool((pod := self.pod(node)) and not pod.ending and self.process(node))
+        pod = self.pod(node)
+        return pod is not None and not pod.ending and bool(self.process(node))
 
     def stop(self, nodes: Sequence[str]) -> None:
         hint = "Use pod-evict or pod-delete; in a rolling-restart, say 'with: {by: pod-evict}'."
@@ -118,22 +144,32 @@ class Pods(Clients):
     def check(self, fault: str, nodes: Sequence[str], disturbs: Collection[Resource]) -> None:
         if "process" in disturbs and not faults()[fault].replaces and not isinstance(self, Kill):
             self.stop(nodes)  # which refuses
-        zones = {name: it.az for name, it in self.nodes.items()}
-        hit = zones_within(zones, nodes) if len(nodes) > 1 and len({zones[it] for it in nodes}) == 1 else ()
-        for node, it in self.nodes.items() if hit else ():
-            was, now = self.site.zone_of(it.settings["host"]), self.site.zone_of(self.host_name(node))
-            if was != now and {was, now} & {*hit}:
-                raise FaultRefused(f"it would not hit zone {hit[0]} alone: {node} has moved from zone {was} to {now}")
+        zones = {name: node.az for name, node in self.nodes.items()}
+        if len(nodes) > 1 and len({zones[node] for node in nodes}) == 1:
+            for zone in zones_within(zones, nodes):
+                self._refuse_if_moved(zone)
+
+    def _refuse_if_moved(self, zone: str) -> None:
+        """Refuse the fault of a whole zone if a pod has entered or left it since the nodes were found."""
+        for name, node in self.nodes.items():
+            was = self.site.zone_of(node.settings["host"])
+            now = self.site.zone_of(self.host_name(name))
+            if was != now and zone in (was, now):
+                raise FaultRefused(f"it would not hit zone {zone} alone: {name} has moved from zone {was} to {now}")
 
     def host_name(self, node: str) -> str:
-        self.pod(node)
-        return str(self._places[node][1])
+        self.pod(node)  # which follows a replacement
+        return self._places[node].host
 
     def over_budget(self, down: Collection[str]) -> str:
-        pods = [pod for node in sorted(down) if (pod := self.pod(node)) and pod.ready]
-        for budget in self.site.items("poddisruptionbudgets") if pods else ():
-            hit = [pod.name for pod in pods if selects(budget["spec"].get("selector"), pod.labels)]
-            if len(hit) > (allowed := budget["status"]["disruptionsAllowed"]):
+        pods = filter(None, map(self.pod, sorted(down)))
+        ready = [pod for pod in pods if pod.ready]
+        if not ready:
+            return ""
+        for budget in self.site.items("poddisruptionbudgets"):
+            hit = [pod.name for pod in ready if selects(budget["spec"].get("selector"), pod.labels)]
+            allowed = budget["status"]["disruptionsAllowed"]
+            if len(hit) > allowed:
                 name = budget["metadata"]["name"]
                 return (
                     f"it takes down {', '.join(hit)}, and the PodDisruptionBudget {name} allows {allowed} at present. "
@@ -142,17 +178,19 @@ class Pods(Clients):
         return ""
 
     def health_check(self, node: str) -> HealthCheck | None:
-        pod, now = self._present(node), time.time()
-        probes = [it["readinessProbe"] for it in pod.spec["containers"] if "readinessProbe" in it]
+        pod = self._present(node)
+        now_s = time.time()
+        probes = [container["readinessProbe"] for container in pod.spec["containers"] if "readinessProbe" in container]
         if not probes:
             return None
+        problem = ""
         if not pod.ready:
-            self._unready_wall_s[node] = now
-        # A pod stays ready until several probes in a row have failed.
-        lag_s = max(it["failureThreshold"] * max(it["periodSeconds"], it["timeoutSeconds"]) for it in probes)
-        began_s = max(now - lag_s, self._unready_wall_s.get(node, 0.0))
-        delay_s = lag_s + max(it.get("initialDelaySeconds", 0) for it in probes)
-        return HealthCheck("" if pod.ready else f"it is not ready: {pod.trouble}", began_s, delay_s)
+            self._unready_wall_s[node] = now_s
+            problem = f"it is not ready: {pod.trouble}"
+        lag_s = max(map(_lag_s, probes))
+        began_s = max(now_s - lag_s, self._unready_wall_s.get(node, 0.0))
+        delay_s = lag_s + max(probe.get("initialDelaySeconds", 0) for probe in probes)
+        return HealthCheck(problem, began_s, delay_s)
 
     def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
         return streams.execute(self.site.api, self._present(node), self.container(node), argv, timeout_s)
@@ -166,19 +204,20 @@ class Pods(Clients):
     def output(self, node: str, since_wall_s: float) -> bytes:
         query: Json = {"tailLines": LOG_LINES, "sinceSeconds": int(time.time() - since_wall_s) + 1}
         try:
-            return b"".join(
-                self.site.api.lines(self._present(node).path("log"), container=self.container(node), **query)
-            )
+            path = self._present(node).path("log")
+            return b"".join(self.site.api.lines(path, container=self.container(node), **query))
         except RuntimeFailed:
             return b""
 
     def client_zones(self) -> Sequence[str]:
-        return sorted({it.az for it in self.nodes.values() if self.site.settings.image})
+        if not self.site.settings.image:  # the load's pods run it
+            return []
+        return sorted({node.az for node in self.nodes.values()})
 
     def launch(
         self, az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path, env: Mapping[str, str]
     ) -> Program:
-        host = next(it.settings["host"] for it in self.nodes.values() if it.az == az)
+        host = next(node.settings["host"] for node in self.nodes.values() if node.az == az)
         return self.site.launch(f"client-{az}", self.site.place_of(host), argv, mounts, log, env)
 
     def close(self) -> None:
@@ -197,8 +236,21 @@ def unfit(pod: Pod) -> str:
     """Why a pod can never be a target."""
     if OWNER in pod.labels:
         return "Blackstart has started it"
-    shared = [it for it in ("hostNetwork", "hostPID") if pod.spec.get(it)]
-    return f"it has {shared[0]}, so its faults would hit its whole node" if shared else ""
+    for sharing in ("hostNetwork", "hostPID"):
+        if pod.spec.get(sharing):
+            return f"it has {sharing}, so its faults would hit its whole node"
+    return ""
+
+
+def _lag_s(probe: Json) -> float:
+    """For how long a pod stays ready after it has failed: until several probes in a row have."""
+    return float(probe["failureThreshold"] * max(probe["periodSeconds"], probe["timeoutSeconds"]))
+
+
+def _is_replaceable(pod: Pod) -> bool:
+    """Whether deleting a pod brings another with the same data."""
+    has_scratch_volume = any(volume.keys() & SCRATCH for volume in pod.spec.get("volumes", ()))
+    return pod.controller in WORKLOADS and not has_scratch_volume
 
 
 def _deletion(pod: Pod) -> Json:
@@ -225,10 +277,11 @@ class PodsWithAgents(Pods, OnAgents):
 
     def stop(self, nodes: Sequence[str]) -> None:
         def stop(node: str) -> None:
-            name = self._present(node).container(self.container(node)).get("lifecycle", {}).get("stopSignal", "SIGTERM")
-            grace_s = self._present(node).spec["terminationGracePeriodSeconds"]
-            self.host_of(node).call("kill", processes=[self.identity(node)], signal=signal.Signals[name])
-            self.kill(self.running([node], grace_s))
+            pod = self._present(node)
+            lifecycle = pod.container(self.container(node)).get("lifecycle", {})
+            stop_signal = signal.Signals[lifecycle.get("stopSignal", "SIGTERM")]
+            self.host_of(node).call("kill", processes=[self.identity(node)], signal=stop_signal)
+            self.kill(self.running([node], pod.spec["terminationGracePeriodSeconds"]))
 
         for_each(self.running(nodes), stop)
 
@@ -246,23 +299,26 @@ class PodsWithAgents(Pods, OnAgents):
             raise ConnectionRefusedError("Connection refused")
 
     def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
-        written = self._existing(node).container(self.container(node)).get("env", ())
-        env = {it["name"]: it["value"] for it in written if it["name"].startswith("FAKETIME") and "value" in it}
+        env = {}
+        for variable in self._existing(node).container(self.container(node)).get("env", ()):
+            if variable["name"].startswith("FAKETIME") and "value" in variable:
+                env[variable["name"]] = variable["value"]
         return replace(super().victim(lease, node, peers, everybody=everybody), env=env)
 
     def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
-        hold, release = {}, {}
+        hold: dict[str, list[Step]] = {}
+        release: dict[str, list[Step]] = {}
         for node in self.running(nodes):
-            pod, process = self._existing(node), self.identity(node)
+            pod = self._existing(node)
+            process = self.identity(node)
             file, limit = self.host_of(node).call("process_limit", process=process, uid=pod.uid)
-            replaceable = pod.controller in WORKLOADS and not any(
-                it.keys() & SCRATCH for it in pod.spec.get("volumes", ())
-            )
             hold[node] = [step("hold_down", process=process, file=file)]
-            release[node] = [
-                *(self._remount(node) if remount else [self._replacement(node)] if replaceable else ()),
-                step("release_pod", file=file, limit=limit),
-            ]
+            release[node] = []
+            if remount:
+                release[node] += self._remount(node)
+            elif _is_replaceable(pod):
+                release[node].append(self._replacement(node))
+            release[node].append(step("release_pod", file=file, limit=limit))
         return Change(lambda: self.on_nodes(hold), [step("revive", nodes=list(nodes), steps=release)])
 
     def _remount(self, node: str) -> list[Step]:
@@ -275,8 +331,11 @@ class PodsWithAgents(Pods, OnAgents):
 
     def _deployment_of(self, pod: Pod) -> str:
         """The name of its Deployment, if that has no other replica."""
-        names = (it["metadata"]["name"] for it in self.site.items("deployments") if it["spec"]["replicas"] == 1)
-        return next((it for it in names if pod.workload == f"deployment/{it}"), "")
+        for deployment in self.site.items("deployments"):
+            name: str = deployment["metadata"]["name"]
+            if pod.workload == f"deployment/{name}" and deployment["spec"]["replicas"] == 1:
+                return name
+        return ""
 
     def _replacement(self, node: str) -> Step:
         deletion = _deletion(self._existing(node))
@@ -293,12 +352,9 @@ class PodsWithAgents(Pods, OnAgents):
 
     def _is_back(self, node: str) -> bool:
         pod = self.pod(node)
-        if (
-            pod
-            and pod.controller == "StatefulSet"
-            and not pod.ending
-            and self.host_of(node).call("dead_disks", uid=pod.uid)
-        ):
+        if pod is None or pod.ending:
+            return False
+        if pod.controller == "StatefulSet" and self.host_of(node).call("dead_disks", uid=pod.uid):
             # It came before the kubelet had unmounted the volume of the one before.
             self.site.api.delete(pod.path(), preconditions={"uid": pod.uid}, gracePeriodSeconds=1)
             return False
@@ -308,8 +364,9 @@ class PodsWithAgents(Pods, OnAgents):
         return self.site.without_agents()
 
     def shared_disk(self, node: str) -> str:
-        pod, it = self._existing(node), self.nodes[node]
-        if it.device and (why := volumes.unsuitable(self.site, pod, self.container(node), it.data)):
+        pod = self._existing(node)
+        member = self.nodes[node]
+        if member.device and (why := volumes.unsuitable(self.site, pod, self.container(node), member.data)):
             return why
         try:
             return super().shared_disk(node)
@@ -319,15 +376,20 @@ class PodsWithAgents(Pods, OnAgents):
     def require_own_disks(self, fault: str, nodes: Sequence[str], otherwise: str = "") -> None:
         super().require_own_disks(fault, nodes, otherwise)
         kind = faults()[fault]
-        for node in nodes if Power in kind.requires or (kind.breaks_disk and kind.ends_process) else ():
-            if (pod := self._existing(node)).controller != "StatefulSet" and not self._deployment_of(pod):
+        needs_remount = Power in kind.requires or (kind.breaks_disk and kind.ends_process)
+        if not needs_remount:
+            return
+        for node in nodes:
+            pod = self._existing(node)
+            if pod.controller != "StatefulSet" and not self._deployment_of(pod):
                 why = "to mount it again takes a StatefulSet, or a Deployment with one replica"
                 raise FaultRefused(f"the volume of {node} would stay broken: {why}", hint=otherwise or None)
 
     def _sides(self, pairs: Collection[Pair]) -> Sides:
-        zones = {
-            name: it.settings.get("az") or self.site.zone_of(self.host_name(name)) for name, it in self.nodes.items()
-        }
+        zones = {}
+        for name, node in self.nodes.items():
+            # Unless the target file fixes its zone, a node is in that of its present pod.
+            zones[name] = node.settings.get("az") or self.site.zone_of(self.host_name(name))
         return super()._sides(with_clients(pairs, zones))
 
 
@@ -335,6 +397,10 @@ def with_clients(pairs: Collection[Pair], zones: Mapping[str, str]) -> set[Pair]
     """Add the links of load and canaries: those of a zone lose what all its nodes lose."""
     found = set(pairs)
     for node in zones:
-        found |= {(f"client-{az}", node) for az in zones_within(zones, (it for it in zones if (it, node) in pairs))}
-        found |= {(node, f"client-{az}") for az in zones_within(zones, (it for it in zones if (node, it) in pairs))}
+        sources = [source for source in zones if (source, node) in pairs]
+        for zone in zones_within(zones, sources):
+            found.add((f"client-{zone}", node))
+        targets = [target for target in zones if (node, target) in pairs]
+        for zone in zones_within(zones, targets):
+            found.add((node, f"client-{zone}"))
     return found

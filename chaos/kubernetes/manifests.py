@@ -54,7 +54,7 @@ def pod_spec(settings: Kubernetes, command: Sequence[str], volumes: Mapping[str,
 
 def client(settings: Kubernetes, place: Json, directories: Sequence[str] = ()) -> Json:
     """A worker for load or canaries. ``place`` selects its Kubernetes node."""
-    return pod_spec(settings, WORKER, {it: {"emptyDir": {}} for it in ("/run", *directories)}, nodeSelector=place)
+    return pod_spec(settings, WORKER, {path: {"emptyDir": {}} for path in ("/run", *directories)}, nodeSelector=place)
 
 
 def uncordoner(settings: Kubernetes) -> Json:

@@ -11,6 +11,7 @@ from abc import abstractmethod
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
+from itertools import chain
 from typing import Any
 
 from blackstart.capabilities import CutMode, Link
@@ -33,6 +34,7 @@ CUT_RULES: dict[CutMode, list[str]] = {
     "new": [nft.NEW_ONLY + DROP],
     "reset": ["tcp flags & rst == rst accept", "meta l4proto tcp counter name hit reject with tcp reset", DROP],
 }
+NO_PROCESS = (0, 0)
 Sides = dict[str, dict[str, list[str]]]
 """By hook and node: the addresses to block."""
 
@@ -66,13 +68,15 @@ class OnAgents(Remote):
 
     def victim(self, lease: Lease, node: str, peers: Sequence[str], *, everybody: bool) -> Victim:
         victim = super().victim(lease, node, peers, everybody=everybody)
-        own = (self._existing(node).status["hostIP"], 0)
+        others = list(victim.others)
+        if everybody:  # its Kubernetes node can be probed even if no other target runs
+            others.append((self._existing(node).status["hostIP"], 0))
         return replace(
             victim,
             network=self._network(node),
             cgroup=victim.host.call("freezer_of", pid=victim.process[0]),
             peers=victim.peers and [*victim.peers, *self._fronts(peers)],
-            others=[*victim.others, *[own] * everybody],
+            others=others,
             routes=partial(services.routes, self.site.api, self.site.settings.namespace),
         )
 
@@ -82,47 +86,61 @@ class OnAgents(Remote):
         return list(args.get("steps", {}).get(node, ()))
 
     def _by_node(self, undo: Sequence[Step]) -> dict[str, list[Step]]:
-        parts = super()._by_node([it for it in undo if it[0] in ("on_nodes", "revive")])
-        return {node: steps for node, steps in parts.items() if steps}
+        for_agents = [(name, args) for name, args in undo if name in ("on_nodes", "revive")]
+        return {node: steps for node, steps in super()._by_node(for_agents).items() if steps}
 
     def revert(self, lease: Lease, undo: Sequence[Step], kept_down: Collection[str] = ()) -> Effect | None:
-        rest = [step(name, nodes=args["nodes"]) if name == "revive" else (name, args) for name, args in undo]
         try:
-            ended = super().revert(lease, undo, kept_down)
+            by_agents = super().revert(lease, undo, kept_down)
         except HostError as error:
             if REMOVED not in error.reason:
                 raise
-            ended = Effect("not-confirmed", error.reason)
-        return least_confirmed(
-            [ended, Machine.revert(self, lease, [it for it in rest if it[0] != "on_nodes"], kept_down)]
-        )
+            by_agents = Effect("not-confirmed", error.reason)
+        for_controller = []
+        for name, args in undo:
+            if name == "revive":  # without the steps that the agents have done
+                for_controller.append(step(name, nodes=args["nodes"]))
+            elif name != "on_nodes":
+                for_controller.append((name, args))
+        return least_confirmed([by_agents, Machine.revert(self, lease, for_controller, kept_down)])
 
     # Network.
 
     def _network(self, node: str) -> Sequence[int]:
         """The pod's sandbox, which outlasts its containers; no process at all if there is none."""
         pod = self.pod(node)
-        return (pod and pod.host and self.host_of(node).call("oldest_process", name=pod.uid)) or [0, 0]
+        if pod is None or not pod.host:
+            return NO_PROCESS
+        return self.host_of(node).call("oldest_process", name=pod.uid) or NO_PROCESS
 
     def _pods_of(self, name: str) -> list[Pod]:
+        """The pod of a node, or those of the load and the canaries for a name such as ``client-a``."""
         if name in self.nodes:
             return list(filter(None, [self.pod(name)]))
-        roles = (name, name.replace("client", "canary", 1))
-        return [pod for role in roles for pod in self.site.watch().labelled(self.site.labels(role))]
+        pods = []
+        for role in (name, name.replace("client", "canary", 1)):
+            pods += self.site.watch().labelled(self.site.labels(role))
+        return pods
 
     def addresses(self, node: str) -> Sequence[str]:
         return [pod.address for pod in self._pods_of(node) if pod.address]
 
     @cached_property
     def _services(self) -> dict[str, Json]:
-        specs = (it["spec"] for it in self.site.items("services"))
-        return {it["clusterIP"]: it for it in specs if it.get("selector") and "." in it.get("clusterIP", "")}
+        """The specifications of the Services that select pods and have an IPv4 address, by that address."""
+        by_address = {}
+        for service in self.site.items("services"):
+            spec = service["spec"]
+            if spec.get("selector") and "." in spec.get("clusterIP", ""):
+                by_address[spec["clusterIP"]] = spec
+        return by_address
 
     def _fronts(self, nodes: Sequence[str]) -> Iterator[str]:
         """The addresses of the Services that lead to these nodes and no others."""
         uids = {pod.uid for node in nodes for pod in self._pods_of(node)}
         for address, service in self._services.items():
-            if set() < {it.uid for it in self.site.watch().labelled(service["selector"])} <= uids:
+            behind = {pod.uid for pod in self.site.watch().labelled(service["selector"])}
+            if behind and behind <= uids:
                 yield address
 
     def links(self, source: str, target: str) -> Sequence[Link]:
@@ -130,19 +148,23 @@ class OnAgents(Remote):
         if not super().links(source, target):
             return []
         pod = self._existing(target)
-        fronts = [
-            it for it in self._fronts([target]) if pod.ready and self._services[it]["ports"][0]["protocol"] == "TCP"
-        ]
-        return [Link(source, target, address) for address in (pod.address, *fronts)]
+        links = [Link(source, target, pod.address)]
+        if pod.ready:
+            for address in self._fronts([target]):
+                if self._services[address]["ports"][0]["protocol"] == "TCP":
+                    links.append(Link(source, target, address))
+        return links
 
     def _port_of(self, link: Link) -> int:
         if service := self._services.get(link.address):
             return int(service["ports"][0]["port"])
-        return (link.target in self.nodes and self.nodes[link.target].port) or CLOSED_PORT
+        if link.target in self.nodes:
+            return self.nodes[link.target].port or CLOSED_PORT
+        return CLOSED_PORT
 
     def check_cut(self, nodes: Sequence[str]) -> None:
         for pod in filter(None, map(self.pod, self.nodes)):
-            if any(":" in it["ip"] for it in pod.status.get("podIPs", ())):
+            if any(":" in address["ip"] for address in pod.status.get("podIPs", ())):
                 raise FaultRefused(f"it cannot stop all packets of {pod.name}, which has an IPv6 address")
         super().check_cut([node for node in nodes if node in self.nodes])
 
@@ -152,25 +174,31 @@ class OnAgents(Remote):
             for hook, node, peer in (("input", target, source), ("output", source, target)):
                 if node in self.nodes and self.addresses(node) and self.addresses(peer):
                     peers[hook].setdefault(node, []).append(peer)
-        return {
-            hook: {
-                node: [*(it for name in names for it in self.addresses(name)), *self._fronts(names)]
-                for node, names in side.items()
-            }
-            for hook, side in peers.items()
-        }
+        sides: Sides = {}
+        for hook, by_node in peers.items():
+            sides[hook] = {node: self._all_addresses(names) for node, names in by_node.items()}
+        return sides
+
+    def _all_addresses(self, nodes: Sequence[str]) -> list[str]:
+        """Those of their pods, and of the Services in front of them."""
+        addresses: list[str] = []
+        for node in nodes:
+            addresses += self.addresses(node)
+        return [*addresses, *self._fronts(nodes)]
 
     def cut(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> Change:
         def rules(sides: Sides) -> Change:
-            first, second = (self._filter(lease, {hook: CUT_RULES[how]}, sides[hook], hook[0]) for hook in sides)
-            return first.then(second)
+            incoming = self._filter(lease, {"input": CUT_RULES[how]}, sides["input"], "i")
+            outgoing = self._filter(lease, {"output": CUT_RULES[how]}, sides["output"], "o")
+            return incoming.then(outgoing)
 
-        change = rules(sides := self._sides(pairs))
+        at_first = self._sides(pairs)
+        change = rules(at_first)
         loaded: dict[str, Sides] = {}
 
         def renew_on(node: str, now: Sides) -> None:
-            own = rules({hook: {node: side[node]} if node in side else {} for hook, side in now.items()})
-            if now == loaded.get(node, sides):
+            own = rules(_only(node, now))
+            if now == loaded.get(node, at_first):
                 own.renew()
             else:  # a pod was replaced
                 own.apply()
@@ -179,15 +207,20 @@ class OnAgents(Remote):
         def renew() -> None:
             self.renew_each(lease, "cut", nodes, partial(renew_on, now=self._sides(pairs)))
 
-        nodes = sorted({node for pair in pairs for node in pair if node in self.nodes})
+        nodes = sorted(self.nodes.keys() & chain.from_iterable(pairs))
         before = {node: list(self.addresses(node)) for node in nodes}
         return Change(change.apply, [*change.undo, step("uncut", lease=lease, before=before)], renew)
 
     def uncut(self, lease: Sequence[Any], before: Mapping[str, list[str]]) -> None:
         """Undo step: delete a cut's rules from the pods that got them later. They would otherwise lapse."""
         now = {node: list(self.addresses(node)) for node in before}
-        for node in (it for it in now if now[it] and now != before):
-            for table in (f"inet {self.tag(Lease(*lease), node)}{suffix}" for suffix in "io"):
+        if now == before:  # no pod was replaced
+            return
+        for node, addresses in now.items():
+            if not addresses:
+                continue
+            tag = self.tag(Lease(*lease), node)
+            for table in (f"inet {tag}i", f"inet {tag}o"):
                 self.host_of(node).call("delete_table", network=self._network(node), table=table)
 
     def packets_stopped(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> int:
@@ -201,23 +234,23 @@ class OnAgents(Remote):
 
     def power_off(self, lease: Lease, nodes: Sequence[str], *, lose_unsynced: bool, stagger_s: float) -> Change:
         targets = for_each(self.running(nodes), lambda node: self._power_target(node, lose_unsynced))
-        disks, mark = [node for node, it in targets.items() if it["data"]], f"{MARK}-{self.id}_{lease.id}"
+        disks = [node for node, target in targets.items() if target["data"]]
+        mark = f"{MARK}-{self.id}_{lease.id}"
 
         def cut() -> None:
+            # A file that is never synced. If it is gone afterwards, unsynced data was really lost.
             self.on_nodes({node: [step("leave_mark", path=f"{targets[node]['data']}/{mark}")] for node in disks})
             hosts = self.by_host(targets)
             for_each(hosts, lambda host: host.call("power_off", nodes=[targets[node] for node in hosts[host]]))
 
-        finish = {
-            node: [
-                step("kill_family", process=[it["pid"], it["started"]]),
-                *(self._remount(node) if it["data"] else ()),
-            ]
-            for node, it in targets.items()
-        }
-        silence = self._filter(
-            lease, {"input": [DROP], "output": [DROP]}, dict.fromkeys(self.silenced_with(list(targets))), "p"
-        )
+        finish = {}
+        for node, target in targets.items():
+            finish[node] = [step("kill_family", process=[target["pid"], target["started"]])]
+            if target["data"]:
+                finish[node] += self._remount(node)
+        # Without power, a machine sends no resets for the connections that it had.
+        silenced = dict.fromkeys(self.silenced_with(list(targets)))
+        silence = self._filter(lease, {"input": [DROP], "output": [DROP]}, silenced, "p")
         start = Change(undo=[step("start", nodes=list(nodes)), step("find_marks", nodes=disks, mark=mark)])
         return start.then(silence).then(Change(cut, [step("on_nodes", steps=finish)]))
 
@@ -239,20 +272,23 @@ class OnAgents(Remote):
 
     def probe_powered_off(self, nodes: Sequence[str]) -> Mapping[str, str]:
         source = next((node for node in self.nodes if node not in nodes and self.process(node)), None)
-        pods = {name: pod for name in self.silenced_with(nodes) if (pod := self.pod(name)) and pod.address}
-        links = [Link(source, name, pod.address) for name, pod in pods.items()] if source else []
+        if source is None:  # nobody is left to ask
+            return {}
+        links = []
+        for name in self.silenced_with(nodes):
+            pod = self.pod(name)
+            if pod and pod.address:
+                links.append(Link(source, name, pod.address))
         return {link.target: result for link, result in zip(links, self.probe(links), strict=True)}
 
     # Disk.
 
     def data_path(self, node: str) -> str:
-        if not (process := self.identity(node)):
+        process = self.identity(node)
+        if not process:
             raise FaultRefused(f"{node} is not running")
-        return str(
-            self.host_of(node).call(
-                "pod_disk", process=process, path=self.nodes[node].data, uid=self._existing(node).uid
-            )
-        )
+        uid = self._existing(node).uid
+        return str(self.host_of(node).call("pod_disk", process=process, path=self.nodes[node].data, uid=uid))
 
     def _volume(self, node: str) -> str:
         """The end of its data's path, which is the same for the pod that replaces it."""
@@ -278,3 +314,13 @@ class OnAgents(Remote):
 
     def own_disk_advice(self, node: str) -> str:
         return "Use a storage class that gives each claim a block device with ext4, and mount it without subPath."
+
+
+def _only(node: str, sides: Sides) -> Sides:
+    """The part of a cut that one node enforces."""
+    own: Sides = {}
+    for hook, by_node in sides.items():
+        own[hook] = {}
+        if node in by_node:
+            own[hook][node] = by_node[node]
+    return own

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from http import HTTPStatus
 from typing import NamedTuple
 
@@ -16,8 +15,11 @@ from chaos.kubernetes.settings import Kubernetes
 from chaos.machines.linux import for_each
 
 RBAC = "rbac.authorization.k8s.io"
+API_SERVER = "the API server"
 Rules = dict[str, str]
 """Verbs by resource."""
+CLUSTER = ""
+"""In place of a namespace: the cluster as a whole."""
 STREAM = "get create"
 TARGETS: Rules = {
     "pods": "list watch delete", "pods/eviction": "create", "pods/log": "get", "pods/exec": STREAM,
@@ -41,19 +43,28 @@ def _uses_agent_namespace(settings: Kubernetes) -> bool:
 
 
 def _agent_rules(settings: Kubernetes, own: Rules) -> dict[str, Rules]:
-    """Those of the agents' account, by namespace. The cluster as a whole has no name."""
-    found = {settings.namespace: AGENT} if settings.has_agents and own is TARGETS else {}
-    return found | ({"": {"nodes": "patch"}} if settings.allow_cordon else {})
+    """Those of the agents' account, by namespace."""
+    rules = {}
+    if settings.has_agents and own is TARGETS:
+        rules[settings.namespace] = AGENT
+    if settings.allow_cordon:
+        rules[CLUSTER] = {"nodes": "patch"}
+    return rules
 
 
 def _rules(settings: Kubernetes, own: Rules) -> dict[str, Rules]:
     """The controller's, by namespace."""
-    found = {"": {"nodes": "get list"}, settings.namespace: own | (WORKERS if settings.image else {})}
-    if settings.has_agents and own is TARGETS:
-        found[""]["persistentvolumes"] = found[settings.namespace]["persistentvolumeclaims"] = "get"
+    rules = {CLUSTER: {"nodes": "get list"}, settings.namespace: dict(own)}
+    if settings.image:  # load and canaries run beside the targets
+        rules[settings.namespace].update(WORKERS)
+    if settings.has_agents and own is TARGETS:  # to tell whether a volume is a pod's own disk
+        rules[CLUSTER]["persistentvolumes"] = "get"
+        rules[settings.namespace]["persistentvolumeclaims"] = "get"
     for namespace in _agent_rules(settings, own):
-        found[namespace][_reviews(namespace)] = "create"
-    return found | ({settings.agent_namespace: WORKERS} if _uses_agent_namespace(settings) else {})
+        rules[namespace][_reviews(namespace)] = "create"
+    if _uses_agent_namespace(settings):
+        rules[settings.agent_namespace] = WORKERS
+    return rules
 
 
 def _reviews(namespace: str) -> str:
@@ -67,15 +78,19 @@ def _group(resource: str) -> str:
 
 def _denied(api: Api, namespace: str, rules: Rules, subject: Json) -> str:
     """What the subject may not do. An empty one is the caller."""
-    path = path_of(_reviews(namespace), namespace) if subject else path_of("selfsubjectaccessreviews")
+    path = path_of("selfsubjectaccessreviews")
+    if subject:
+        path = path_of(_reviews(namespace), namespace)
 
-    def allowed(verb: str, resource: str) -> bool:
+    def is_allowed(request: tuple[str, str]) -> bool:
+        verb, resource = request
         name, _, part = resource.partition("/")
         asked = {"namespace": namespace, "verb": verb, "group": _group(name), "resource": name, "subresource": part}
         return bool(api.request("POST", path, {"spec": {"resourceAttributes": asked, **subject}})["status"]["allowed"])
 
-    answers = for_each(((verb, it) for it in rules for verb in rules[it].split()), lambda it: allowed(*it))
-    return ", ".join(" ".join(it) for it in answers if not answers[it])
+    requests = [(verb, resource) for resource, verbs in rules.items() for verb in verbs.split()]
+    answers = for_each(requests, is_allowed)
+    return ", ".join(f"{verb} {resource}" for (verb, resource), allowed in answers.items() if not allowed)
 
 
 def _agent_problem(api: Api, home: str, namespace: str, rules: Rules) -> str:
@@ -90,13 +105,16 @@ def _agent_problem(api: Api, home: str, namespace: str, rules: Rules) -> str:
 
 
 def require_namespace(api: Api, namespace: str) -> None:
-    """Raise :class:`InputError` if it is known not to exist. Not every account may ask."""
-    with suppress(ApiError):
-        if namespace not in (known := [it["metadata"]["name"] for it in api.items("namespaces")]):
-            raise InputError(
-                f"there is no namespace '{namespace}' in the context {api.context}{suggest(namespace, known)}",
-                hint="'kubectl get namespaces' lists them.",
-            )
+    """Raise :class:`InputError` if it is known not to exist."""
+    try:
+        known = [item["metadata"]["name"] for item in api.items("namespaces")]
+    except ApiError:  # not every account may ask
+        return
+    if namespace not in known:
+        raise InputError(
+            f"there is no namespace '{namespace}' in the context {api.context}{suggest(namespace, known)}",
+            hint="'kubectl get namespaces' lists them.",
+        )
 
 
 def _admission(api: Api, namespace: str, spec: Json) -> str:
@@ -117,18 +135,20 @@ def requirements(api: Api, settings: Kubernetes, own: Rules) -> Iterator[Require
             require_namespace(api, settings.namespace)
         for namespace, rules in _rules(settings, own).items():
             denied = _denied(api, namespace, rules, {})
-            doubt = "; is the namespace spelt correctly?" * (namespace == settings.namespace and "watch pods" in denied)
-            yield Requirement(f"permissions in {namespace or 'the cluster'}", denied and f"you may not {denied}{doubt}")
+            problem = denied and f"you may not {denied}"
+            # To an account that may not list namespaces, one that does not exist looks like one that is forbidden.
+            if namespace == settings.namespace and "watch pods" in denied:
+                problem += "; is the namespace spelt correctly?"
+            yield Requirement(f"permissions in {namespace or 'the cluster'}", problem)
         for namespace, rules in _agent_rules(settings, own).items():
             problem = _agent_problem(api, settings.agent_namespace, namespace, rules)
             yield Requirement(f"the agents' permissions in {namespace or 'the cluster'}", problem)
     except ApiError as error:
-        yield Requirement("the API server", str(error))
+        yield Requirement(API_SERVER, str(error))
         return
     if settings.image:
-        yield Requirement(
-            f"load pods in {settings.namespace}", _admission(api, settings.namespace, manifests.client(settings, {}))
-        )
+        spec = manifests.client(settings, {})
+        yield Requirement(f"load pods in {settings.namespace}", _admission(api, settings.namespace, spec))
     if _uses_agent_namespace(settings):
         spec = manifests.agent(settings, "") if settings.agents else manifests.uncordoner(settings)
         yield Requirement(f"agents in {settings.agent_namespace}", _admission(api, settings.agent_namespace, spec))
@@ -136,38 +156,57 @@ def requirements(api: Api, settings: Kubernetes, own: Rules) -> Iterator[Require
 
 def require(api: Api, settings: Kubernetes, own: Rules, flags: str) -> None:
     """Raise :class:`InputError` with all that is missing. ``flags`` tell ``doctor`` the same settings."""
-    if unmet := {it.what: it.problem for it in requirements(api, settings, own) if it.problem}:
-        hint = f"'blackstart doctor {flags} --print-rbac' prints what an administrator has to apply."
-        if own is TARGETS and all("agents" in what for what in unmet):
-            hint += " To delete and evict pods, 'agents: false' under 'kubernetes' is enough."
-        raise InputError(
-            "\n".join(f"{what}: {why}" for what, why in unmet.items()), hint=None if "the API server" in unmet else hint
-        )
+    unmet = {what: problem for what, problem in requirements(api, settings, own) if problem}
+    if not unmet:
+        return
+    message = "\n".join(f"{what}: {problem}" for what, problem in unmet.items())
+    if API_SERVER in unmet:  # no role would help
+        raise InputError(message)
+    hint = f"'blackstart doctor {flags} --print-rbac' prints what an administrator has to apply."
+    if own is TARGETS and all("agents" in what for what in unmet):
+        hint += " To delete and evict pods, 'agents: false' under 'kubernetes' is enough."
+    raise InputError(message, hint=hint)
 
 
-def _granted(name: str, namespace: str, rules: Rules, subject: Json) -> Iterator[Json]:
-    kind, meta = ("Role", {"name": name, "namespace": namespace}) if namespace else ("ClusterRole", {"name": name})
-    listed = [{"apiGroups": [_group(it)], "resources": [it], "verbs": rules[it].split()} for it in rules]
-    yield manifest(kind, meta, f"{RBAC}/v1", rules=listed)
-    yield manifest(
-        f"{kind}Binding", meta, f"{RBAC}/v1", subjects=[subject], roleRef={"apiGroup": RBAC, "kind": kind, "name": name}
-    )
+def _granted(name: str, namespace: str, rules: Rules, account: Json) -> Iterator[Json]:
+    """A role with these rules, and its binding to a service account."""
+    kind = "ClusterRole"
+    metadata = {"name": name}
+    if namespace:
+        kind = "Role"
+        metadata["namespace"] = namespace
+    listed = []
+    for resource, verbs in rules.items():
+        listed.append({"apiGroups": [_group(resource)], "resources": [resource], "verbs": verbs.split()})
+    yield manifest(kind, metadata, f"{RBAC}/v1", rules=listed)
+    subject = {"kind": "ServiceAccount", **account}
+    role = {"apiGroup": RBAC, "kind": kind, "name": name}
+    yield manifest(f"{kind}Binding", metadata, f"{RBAC}/v1", subjects=[subject], roleRef=role)
 
 
 def rbac(settings: Kubernetes, own: Rules) -> Iterator[Json]:
     """The agents' namespace and account, and an account with the least that a controller needs."""
     if own is DATABASE:
         yield manifest("Namespace", {"name": settings.namespace})
+    home = settings.namespace
     if _uses_agent_namespace(settings):
-        level = {"pod-security.kubernetes.io/enforce": "privileged" if settings.agents else "restricted"}
-        yield manifest("Namespace", {"name": settings.agent_namespace, "labels": level})
-        yield manifest("ServiceAccount", account := {"name": ACCOUNT, "namespace": settings.agent_namespace})
-        for namespace, rules in _agent_rules(settings, own).items():
-            role = ACCOUNT if namespace else f"{settings.agent_namespace}-cordon"
-            yield from _granted(role, namespace, rules, {"kind": "ServiceAccount", **account})
-    # Not beside the targets if it can start agents: whoever can create a pod there could use its token.
-    home = settings.agent_namespace if _uses_agent_namespace(settings) else settings.namespace
+        yield from _agents_rbac(settings, own)
+        # Not beside the targets if it can start agents: whoever can create a pod there could use its token.
+        home = settings.agent_namespace
     name = f"blackstart-{settings.namespace}"
-    yield manifest("ServiceAccount", account := {"name": name, "namespace": home})
+    account = {"name": name, "namespace": home}
+    yield manifest("ServiceAccount", account)
     for namespace, rules in _rules(settings, own).items():
-        yield from _granted(name, namespace, rules, {"kind": "ServiceAccount", **account})
+        yield from _granted(name, namespace, rules, account)
+
+
+def _agents_rbac(settings: Kubernetes, own: Rules) -> Iterator[Json]:
+    level = "privileged" if settings.agents else "restricted"
+    labels = {"pod-security.kubernetes.io/enforce": level}
+    yield manifest("Namespace", {"name": settings.agent_namespace, "labels": labels})
+    account = {"name": ACCOUNT, "namespace": settings.agent_namespace}
+    yield manifest("ServiceAccount", account)
+    for namespace, rules in _agent_rules(settings, own).items():
+        # The name of a ClusterRole must be unique in the cluster.
+        role = ACCOUNT if namespace else f"{settings.agent_namespace}-cordon"
+        yield from _granted(role, namespace, rules, account)

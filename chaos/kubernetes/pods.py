@@ -21,16 +21,33 @@ T = TypeVar("T")
 
 def selects(selector: Json | None, labels: Mapping[str, str]) -> bool:
     """Evaluate a label selector. An empty one matches everything, and None nothing."""
-
-    def holds(term: Json) -> bool:
-        found = labels.get(term["key"]) in term["values"] if term.get("values") else term["key"] in labels
-        return found == (term["operator"] in ("In", "Exists"))
-
     if selector is None:
         return False
-    return selector.get("matchLabels", {}).items() <= labels.items() and all(
-        map(holds, selector.get("matchExpressions", ()))
-    )
+    if not selector.get("matchLabels", {}).items() <= labels.items():
+        return False
+    return all(_holds(expression, labels) for expression in selector.get("matchExpressions", ()))
+
+
+def _holds(expression: Json, labels: Mapping[str, str]) -> bool:
+    if expression.get("values"):
+        found = labels.get(expression["key"]) in expression["values"]
+    else:
+        found = expression["key"] in labels
+    if expression["operator"] in ("In", "Exists"):
+        return found
+    return not found
+
+
+def _controller(metadata: Json) -> tuple[str, str]:
+    """The kind of the object that would replace a pod, and its workload. Jobs do not count."""
+    for owner in metadata.get("ownerReferences", ()):
+        kind, name = owner["kind"], owner["name"]
+        if not owner.get("controller") or kind == "Job":
+            continue
+        if kind == "ReplicaSet":  # named after its Deployment, with a hash
+            return kind, f"deployment/{name.rpartition('-')[0]}"
+        return kind, f"{kind.lower()}/{name}"
+    return "", "/"
 
 
 @dataclass(frozen=True)
@@ -54,16 +71,25 @@ class Pod:
 
     @classmethod
     def of(cls, item: Json) -> Pod:
-        meta, spec, status = item["metadata"], item["spec"], item.get("status", {})
-        owners = (it for it in meta.get("ownerReferences", ()) if it.get("controller") and it["kind"] != "Job")
-        kind, name = next(((it["kind"], it["name"]) for it in owners), ("", ""))
-        workload = f"deployment/{name.rpartition('-')[0]}" if kind == "ReplicaSet" else f"{kind.lower()}/{name}"
-        default = meta.get("annotations", {}).get("kubectl.kubernetes.io/default-container")
+        metadata = item["metadata"]
+        spec = item["spec"]
+        status = item.get("status", {})
+        controller, workload = _controller(metadata)
+        default_container = metadata.get("annotations", {}).get("kubectl.kubernetes.io/default-container")
         return cls(
-            meta["name"], meta["namespace"], meta["uid"], meta.get("labels", {}), spec.get("nodeName", ""),
-            status.get("podIP", ""), "deletionTimestamp" in meta or status.get("phase") in ("Succeeded", "Failed"),
-            kind, workload, default or spec["containers"][0]["name"], spec, status,
-        )  # fmt: skip
+            name=metadata["name"],
+            namespace=metadata["namespace"],
+            uid=metadata["uid"],
+            labels=metadata.get("labels", {}),
+            host=spec.get("nodeName", ""),
+            address=status.get("podIP", ""),
+            ending="deletionTimestamp" in metadata or status.get("phase") in ("Succeeded", "Failed"),
+            controller=controller,
+            workload=workload,
+            main_container=default_container or spec["containers"][0]["name"],
+            spec=spec,
+            status=status,
+        )
 
     def belongs_to(self, selector: Json, workload: str) -> bool:
         """The selectors of workloads may overlap, so if one is named, it must own the pod."""
@@ -74,31 +100,41 @@ class Pod:
 
     def container(self, name: str = "") -> Json:
         """The specification of a container, by default the main one; empty if there is none of that name."""
-        return next((it for it in self.spec["containers"] if it["name"] == (name or self.main_container)), {})
+        return self._of_container(self.spec["containers"], name)
 
     def status_of(self, name: str = "") -> Json:
-        statuses = self.status.get("containerStatuses", ())
-        return next((it for it in statuses if it["name"] == (name or self.main_container)), {"state": {}})
+        return self._of_container(self.status.get("containerStatuses", []), name) or {"state": {}}
+
+    def _of_container(self, entries: list[Json], name: str) -> Json:
+        for entry in entries:
+            if entry["name"] == (name or self.main_container):
+                return entry
+        return {}
 
     def running(self, name: str = "") -> str:
         """The id of a container, if it runs as far as its node has last said."""
         status = self.status_of(name)
-        return str(status["containerID"]).rpartition("/")[2] if "running" in status["state"] else ""
+        if "running" not in status["state"]:
+            return ""
+        return str(status["containerID"]).rpartition("/")[2]  # without the runtime's prefix
 
     @property
     def ready(self) -> bool:
         """By its condition: on a node that is down, its containers still count as ready."""
-        return not self.ending and any(
-            (it["type"], it["status"]) == ("Ready", "True") for it in self.status.get("conditions", ())
-        )
+        conditions = {condition["type"]: condition["status"] for condition in self.status.get("conditions", ())}
+        return not self.ending and conditions.get("Ready") == "True"
 
     @property
     def trouble(self) -> str:
         """Why it is not ready."""
-        states = [it for one in self.status.get("containerStatuses", ()) for it in one["state"].values()]
-        unmet = [it for it in self.status.get("conditions", ()) if it["status"] != "True"]
-        cause = next((it for it in (self.status, *states, *unmet) if "reason" in it), {})
-        return ": ".join(filter(None, map(cause.get, ("reason", "message")))) or "its node does not report it as ready"
+        # The most telling first: the pod's own reason, such as Evicted, then its containers', then a condition.
+        causes = [self.status]
+        for container in self.status.get("containerStatuses", ()):
+            causes += container["state"].values()
+        causes += [condition for condition in self.status.get("conditions", ()) if condition["status"] != "True"]
+        cause = next((cause for cause in causes if "reason" in cause), {})
+        words = filter(None, [cause.get("reason"), cause.get("message")])
+        return ": ".join(words) or "its node does not report it as ready"
 
     @property
     def cannot_start(self) -> bool:
@@ -106,16 +142,21 @@ class Pod:
 
     def claims(self, name: str = "") -> list[str]:
         """Where a container mounts persistent volumes for writing."""
-        claimed = {it["name"] for it in self.spec.get("volumes", ()) if "persistentVolumeClaim" in it}
-        mounts = self.container(name).get("volumeMounts", ())
-        return [it["mountPath"].rstrip("/") for it in mounts if it["name"] in claimed and not it.get("readOnly")]
+        claimed = {volume["name"] for volume in self.spec.get("volumes", ()) if "persistentVolumeClaim" in volume}
+        paths = []
+        for mount in self.container(name).get("volumeMounts", ()):
+            if mount["name"] in claimed and not mount.get("readOnly"):
+                paths.append(mount["mountPath"].rstrip("/"))
+        return paths
 
 
 class PodWatch:
     """The pods of a namespace. If the API server stays unreachable it raises, rather than show an old state."""
 
     def __init__(self, api: Api, namespace: str, closing: threading.Event) -> None:
-        self._api, self._path, self._closing = api, path_of("pods", namespace), closing
+        self._api = api
+        self._path = path_of("pods", namespace)
+        self._closing = closing
         self._changed = threading.Condition()
         self._error = ""
         self._list()
@@ -141,7 +182,9 @@ class PodWatch:
 
     def _publish(self, pods: dict[str, Pod], source: Json) -> None:
         with self._changed:
-            self._pods, self._version, self._error = pods, source["metadata"]["resourceVersion"], ""
+            self._pods = pods
+            self._version = source["metadata"]["resourceVersion"]
+            self._error = ""
             self._changed.notify_all()
 
     def _watch(self) -> None:
@@ -169,4 +212,5 @@ class PodWatch:
                 self._list()
                 return
             except Exception as error:
-                self._error = str(error) if time.monotonic() > deadline else ""
+                if time.monotonic() > deadline:
+                    self._error = str(error)

@@ -42,26 +42,33 @@ report: {{before: 5s, after: 5s}}
 
 def files(settings: Kubernetes) -> Iterator[tuple[str, str]]:
     """Names and contents; the target file first."""
-    lines, playbooks = [], dict[str, str]()
+    lines = []
+    playbooks: dict[str, str] = {}
     with closing(Site(settings, "")) as site:
         require_namespace(site.api, settings.namespace)
         for workload, selector in workloads(site).items():
-            pods, role = [it for it in pods_of(site, selector, workload) if it.host], workload.partition("/")[2]
-            if why := unfit(pods[0]) if pods else "it has no running pod":
-                lines.append(f"  # {workload} is left out: {why}")
+            pods = [pod for pod in pods_of(site, selector, workload) if pod.host]
+            why_not = unfit(pods[0]) if pods else "it has no running pod"
+            if why_not:
+                lines.append(f"  # {workload} is left out: {why_not}")
                 continue
-            role = workload.replace("/", "-") if role in (*playbooks, "client") else role
-            zones, claims = [site.zone_of(it.host) for it in pods], ", ".join(pods[0].claims()) or "none"
-            lines.append(
-                f"  {json.dumps(role)}: {{workload: {workload}}}  # zones: {', '.join(zones)}; claims: {claims}"
-            )
+            role = workload.partition("/")[2]
+            if role in playbooks or role == "client":  # taken by a workload of another kind, or by the load
+                role = workload.replace("/", "-")
+            zones = [site.zone_of(pod.host) for pod in pods]
+            claims = ", ".join(pods[0].claims()) or "none"
+            comment = f"zones: {', '.join(zones)}; claims: {claims}"
+            lines.append(f"  {json.dumps(role)}: {{workload: {workload}}}  # {comment}")
             playbooks[role] = PLAYBOOK.format(role=role, zone=zones[0], host=pods[0].host)
     if not playbooks:
         raise InputError(f"no workload in the namespace {settings.namespace} has a pod that can be a target")
-    image = f"image: {json.dumps(settings.image)}" if settings.image else "# image: REGISTRY/blackstart:TAG"
+    image = "# image: REGISTRY/blackstart:TAG"
+    if settings.image:
+        image = f"image: {json.dumps(settings.image)}"
     where = {"context": json.dumps(settings.context), "namespace": json.dumps(settings.namespace)}
     yield "targets.yaml", TARGETS.format(**where, image=image, nodes="\n".join(lines), role=min(playbooks))
-    yield from ((f"evict.{role}.yaml", text) for role, text in playbooks.items())
+    for role, text in playbooks.items():
+        yield f"evict.{role}.yaml", text
 
 
 def first_files(flags: Mapping[str, str]) -> dict[str, str]:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
+from itertools import product
 from pathlib import Path
 
 from chaos.kubernetes import manifests
@@ -30,8 +31,11 @@ class NoAgent(Exception):
 
 class Site:
     def __init__(self, settings: Kubernetes, owner: str) -> None:
-        self.settings, self.owner, self.api = settings, owner, Api(settings)
-        self._closing, self._lock = threading.Event(), threading.Lock()
+        self.settings = settings
+        self.owner = owner
+        self.api = Api(settings)
+        self._closing = threading.Event()
+        self._lock = threading.Lock()
         self._watches: dict[str, PodWatch] = {}
         self._workers: dict[str, Worker] = {}
         self._processes: dict[str, list[int] | None] = {}
@@ -55,7 +59,8 @@ class Site:
         """The label that selects a Kubernetes node's zone. A node without a zone is one by itself."""
         if host not in self._places:
             labels = self.api.request("GET", path_of("nodes", "", host))["metadata"]["labels"]
-            self._places[host] = {ZONE: labels[ZONE]} if labels.get(ZONE) else {HOSTNAME: labels[HOSTNAME]}
+            label = ZONE if labels.get(ZONE) else HOSTNAME
+            self._places[host] = {label: labels[label]}
         return self._places[host]
 
     def zone_of(self, host: str) -> str:
@@ -89,8 +94,10 @@ class Site:
                 raise RuntimeFailed(f"{host} {REMOVED}")
             namespace = self.settings.agent_namespace
             pods = self.watch(namespace).labelled(self.labels(role))
-            job = next((it.labels[JOB] for it in pods if host in ("", it.host) and not it.ending), None)
-            return WorkerSession(self.api, self._started(namespace, job or self._create(namespace, role, spec)))
+            # One that an earlier process started may hold the undo of a fault.
+            existing = [pod.labels[JOB] for pod in pods if host in ("", pod.host) and not pod.ending]
+            job = existing[0] if existing else self._create(namespace, role, spec)
+            return WorkerSession(self.api, self._started(namespace, job))
 
         return self._workers.setdefault(f"{role} {host}", Worker(connect))
 
@@ -100,7 +107,7 @@ class Site:
 
     def _started(self, namespace: str, job: str) -> Pod:
         watch = self.watch(namespace)
-        watch.wait_for(lambda: any(it.running() or it.cannot_start for it in watch.labelled({JOB: job})), START_S)
+        watch.wait_for(lambda: any(pod.running() or pod.cannot_start for pod in watch.labelled({JOB: job})), START_S)
         for pod in watch.labelled({JOB: job}):
             if pod.running():
                 return pod
@@ -132,7 +139,9 @@ class Site:
         if name not in self._processes:
             self._processes[name] = self.agent(pod.host).call("oldest_process", name=name)
         found = self._processes[name]
-        return Process(*found) if found and self.agent(pod.host).call("alive", process=found) else None
+        if found and self.agent(pod.host).call("alive", process=found):
+            return Process(*found)
+        return None
 
     def close(self) -> None:
         self._closing.set()
@@ -144,21 +153,28 @@ class Site:
     def created(self, *resources: str) -> list[str]:
         """The API paths of its workers, and of its other ``resources``."""
         settings = self.settings
-        namespaces = [settings.namespace] + [settings.agent_namespace] * (settings.agents or settings.allow_cordon)
-        kinds = [(resource, it) for resource in ("jobs", "pods") for it in namespaces if settings.image]
-        return [
-            path_of(resource, namespace, it["metadata"]["name"])
-            for resource, namespace in [*kinds, *((it, settings.namespace) for it in resources)]
-            for it in self.api.items(resource, namespace, labelSelector=f"{OWNER}={self.owner}")
-        ]
+        namespaces = [settings.namespace]
+        if settings.agents or settings.allow_cordon:
+            namespaces.append(settings.agent_namespace)
+        places: list[tuple[str, str]] = []
+        if settings.image:  # without it there are no workers, and no permission to list jobs
+            places += product(("jobs", "pods"), namespaces)
+        places += product(resources, [settings.namespace])
+        paths = []
+        for resource, namespace in places:
+            for item in self.api.items(resource, namespace, labelSelector=f"{OWNER}={self.owner}"):
+                paths.append(path_of(resource, namespace, item["metadata"]["name"]))
+        return paths
 
     def remove(self, *resources: str) -> None:
         """Delete all that :meth:`created` lists, and wait until it is gone."""
-        deleted, deadline = set[str](), time.monotonic() + REMOVAL_S
+        deleted: set[str] = set()
+        deadline = time.monotonic() + REMOVAL_S
         while left := self.created(*resources):
             if time.monotonic() > deadline:
                 raise RuntimeFailed(f"deleted, but still there, perhaps because a node is down: {', '.join(left[:5])}")
-            for path in (it for it in left if it not in deleted):
-                self.api.delete(path, propagationPolicy="Background")
-            deleted.update(left)
+            for path in left:
+                if path not in deleted:
+                    self.api.delete(path, propagationPolicy="Background")
+                    deleted.add(path)
             time.sleep(0.5)

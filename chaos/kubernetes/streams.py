@@ -40,7 +40,9 @@ def _receive(stream: Any) -> tuple[int, bytes]:
         opcode, data = stream.recv_data(control_frame=True)
     if opcode == websocket.ABNF.OPCODE_CLOSE:
         raise ConnectionError("the connection ended")
-    return (data[0], data[1:]) if data and opcode == websocket.ABNF.OPCODE_BINARY else (-1, b"")
+    if not data or opcode != websocket.ABNF.OPCODE_BINARY:
+        return -1, b""
+    return data[0], data[1:]
 
 
 class _Forwarded(socket.socket):

@@ -12,15 +12,19 @@ DIRECTORIES = {"hostPath", "nfs", "cephfs", "azureFile", "glusterfs"}
 
 def _claims(pod: Pod) -> dict[str, str]:
     """By the name of the pod's volume."""
-    sources = {it["name"]: it.get("persistentVolumeClaim") for it in pod.spec.get("volumes", ())}
-    return {name: it["claimName"] for name, it in sources.items() if it}
+    claims = {}
+    for volume in pod.spec.get("volumes", ()):
+        if source := volume.get("persistentVolumeClaim"):
+            claims[volume["name"]] = source["claimName"]
+    return claims
 
 
 def unsuitable(site: Site, pod: Pod, container: str, path: str) -> str:
     """Why the claim at ``path`` cannot be an ext4 file system of the pod's own; empty if it may be one."""
     if path not in pod.claims(container):
         return f"its pod mounts no claim at {path}"
-    mount = next(it for it in pod.container(container)["volumeMounts"] if it["mountPath"].rstrip("/") == path)
+    mounts = pod.container(container)["volumeMounts"]
+    mount = next(mount for mount in mounts if mount["mountPath"].rstrip("/") == path)
     claim = _claims(pod)[mount["name"]]
     if mount.get("subPath") or mount.get("subPathExpr"):
         return f"it mounts only a subPath of the claim {claim}"

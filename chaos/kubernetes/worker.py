@@ -96,17 +96,22 @@ def oldest_process(name: str) -> list[int] | None:
             groups = Path(f"/proc/{pid}/cgroup").read_text().replace("_", "-")  # as systemd writes a UID
             if name in groups and "conmon" not in groups and (started := start_time(pid)):
                 found.append((started, pid))
-    return [*reversed(min(found))] if found else None
+    if not found:
+        return None
+    started, pid = min(found)
+    return [pid, started]
 
 
 @op
 def pod_disk(process: Process, path: str, uid: str) -> str:
     """A path of the pod's volume that outlasts its container. Raises unless only this pod has the file system."""
     number = own_disk(process, path)["number"]
-    points = [it["path"] for it in mounts(1) if it["number"] == number]
-    own = [it for it in points if f"/pods/{uid}/volumes/" in it]
-    if others := [it for it in points if f"/pods/{uid}/" not in it and "/plugins/kubernetes.io/" not in it]:
-        raise OpFailed(f"its node has also mounted the file system of {path} at {others[0]}")
+    points = [mount["path"] for mount in mounts(1) if mount["number"] == number]
+    for point in points:
+        # The kubelet mounts a volume below its plug-in's directory first, and from there into the pod's.
+        if f"/pods/{uid}/" not in point and "/plugins/kubernetes.io/" not in point:
+            raise OpFailed(f"its node has also mounted the file system of {path} at {point}")
+    own = [point for point in points if f"/pods/{uid}/volumes/" in point]
     if not own:
         raise OpFailed(f"{path} is not a volume that the kubelet mounts for this pod")
     return f"/proc/1/root{own[0]}"
@@ -115,7 +120,7 @@ def pod_disk(process: Process, path: str, uid: str) -> str:
 @op
 def remove_from_volume(volume: str, file: str) -> None:
     """Remove a file from a persistent volume, whichever pod has it."""
-    points = [it["path"] for it in mounts(1) if it["path"].endswith(f"/volumes/{volume}")]
+    points = [mount["path"] for mount in mounts(1) if mount["path"].endswith(f"/volumes/{volume}")]
     if not points:
         raise OpFailed(f"{file} cannot be removed while no pod mounts {volume}")
     take_file(f"/proc/1/root{points[-1]}/{file}")
@@ -123,8 +128,13 @@ def remove_from_volume(volume: str, file: str) -> None:
 
 def _dead(matches: Callable[[str], bool]) -> list[str]:
     """The device numbers of the broken file systems at matching paths. One that is mounted read-only is not broken."""
-    own = (it for it in mounts(1) if matches(it["path"]) and it["type"] == "ext4" and it["flags"].startswith("rw"))
-    return [it["number"] for it in own if write_and_sync(f"/proc/1/root{it['path']}") in ("EIO", "EROFS")]
+    numbers = []
+    for mount in mounts(1):
+        if not matches(mount["path"]) or mount["type"] != "ext4" or not mount["flags"].startswith("rw"):
+            continue
+        if write_and_sync(f"/proc/1/root{mount['path']}") in ("EIO", "EROFS"):
+            numbers.append(mount["number"])
+    return numbers
 
 
 @op
@@ -135,7 +145,7 @@ def dead_disks(uid: str) -> list[str]:
 
 @op
 def await_unmount(numbers: Sequence[str], timeout_s: float) -> None:
-    if not wait_until(lambda: all(it["number"] not in numbers for it in mounts(1)), timeout_s):
+    if not wait_until(lambda: all(mount["number"] not in numbers for mount in mounts(1)), timeout_s):
         raise OpFailed("the kubelet has not unmounted its volume")
 
 
@@ -146,7 +156,7 @@ def remount_by_scaling(volume: str, scale: str, path: str, body: Any) -> None:
     A Deployment replaces a deleted pod at once, and the kubelet would give the new one the broken mount.
     """
     try:
-        if dead := _dead(lambda it: it.endswith(f"/volumes/{volume}")):
+        if dead := _dead(lambda point: point.endswith(f"/volumes/{volume}")):
             api_request("PATCH", scale, {"spec": {"replicas": 0}})
             with suppress(OpFailed):
                 await_unmount(dead, SCALING_S)

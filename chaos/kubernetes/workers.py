@@ -100,7 +100,9 @@ class PodProgram:
                     self._files.close()
                 heard = time.monotonic()
             except HostError as error:
-                if code := LOST if time.monotonic() - heard > SILENCE_S else None:
+                code = None
+                if time.monotonic() - heard > SILENCE_S:
+                    code = LOST
                     self._files.abandon()
                     with self.log.open("a") as log:
                         print(f"its pod was lost, and with it the end of its records: {error.reason}", file=log)

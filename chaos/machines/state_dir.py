@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import os
 import re
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
+
+from blackstart._shared import locks
 
 _ID = re.compile(r"bs[0-9a-f]{6}")
 
@@ -47,15 +49,13 @@ def lock() -> Iterator[None]:
 
     Raises :class:`StateError` where this user can keep nothing.
     """
-    try:
-        clusters().mkdir(parents=True, exist_ok=True, mode=0o700)
-        file = (home() / "lock").open("a")
-    except OSError as error:
-        raise StateError(
-            f"cannot save cluster state in {home()}: {error.strerror}; XDG_STATE_HOME=DIRECTORY names another place"
-        ) from error
-    with file:
-        fcntl.flock(file, fcntl.LOCK_EX)
+    with ExitStack() as stack:
+        try:
+            clusters().mkdir(parents=True, exist_ok=True, mode=0o700)
+            stack.enter_context(locks.locked(home() / "lock", create=True))
+        except OSError as error:
+            hint = "XDG_STATE_HOME=DIRECTORY names another place"
+            raise StateError(f"cannot save cluster state in {home()}: {error.strerror}; {hint}") from error
         yield
 
 

@@ -5,13 +5,11 @@ It has the layout of a game day's, so the same tools read it. Its size is bounde
 
 from __future__ import annotations
 
-import fcntl
-import os
 import shutil
 import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -19,6 +17,7 @@ from typing import Any, Protocol
 
 import msgspec
 
+from blackstart._shared.locks import locked
 from blackstart.errors import InputError
 from canaries.alarms import ZONE
 from canaries.config import Endpoint
@@ -107,7 +106,8 @@ class CanaryRun:
         self.fresh = False
         """Whether the directory was just created."""
         self.run = self._directory(out)
-        self._lock = self._locked()
+        self._lock = ExitStack()
+        self._lock_directory()
         self._events = remember(self.run.events)
         self.log = EventLog(self.run.events, self.run.start_boot_s)
         self.first = self.fresh and self._before is None
@@ -146,7 +146,7 @@ class CanaryRun:
             self.listener.close()
         self.emit("run", state="end", ended=ended, reason="")
         self.log.close()
-        os.close(self._lock)
+        self._lock.close()
 
     def discard(self) -> None:
         """Close after a failed start, and remove the directory if it was just created."""
@@ -185,18 +185,15 @@ class CanaryRun:
         self.fresh = True
         return run
 
-    def _locked(self) -> int:
+    def _lock_directory(self) -> None:
         """Lock the directory, so that no two runs of canaries write it."""
-        descriptor = os.open(self.run.path / ".lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError as error:
-            os.close(descriptor)
+            self._lock.enter_context(locked(self.run.path / ".lock", create=True, wait=False))
+        except BlockingIOError as error:
             raise InputError(
                 f"canaries watch {self.watched.name} already, into {self.run.path}",
                 hint="`blackstart dashboard` shows them; use another --out to start more.",
             ) from error
-        return descriptor
 
     def _rotate(self) -> None:
         """Rotate a full log, carrying over the current state so that readers need no other file."""

@@ -7,7 +7,6 @@ idempotent. It is removed once the undo succeeds, so an empty directory means th
 
 from __future__ import annotations
 
-import fcntl
 import json
 import os
 import subprocess
@@ -18,6 +17,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from blackstart._shared.locks import locked
 from blackstart.errors import PlatformError
 from chaos.machines.state_dir import write_private
 
@@ -72,12 +72,8 @@ class Journal:
     def lock(self, entry_id: str) -> Iterator[None]:
         """Lock a fault's entry while it is reverted or renewed, so that controller and reaper never do so at once."""
         self.directory.mkdir(mode=0o700, exist_ok=True)
-        descriptor = os.open(self.directory / f".{entry_id}.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        with locked(self.directory / f".{entry_id}.lock", create=True):
             yield
-        finally:
-            os.close(descriptor)
 
     def write(self, entry: JournalEntry) -> None:
         """Make an entry durable: on return it survives a crash of the host."""

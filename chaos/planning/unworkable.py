@@ -11,15 +11,13 @@ from blackstart._shared.documents.units import format_duration
 from canaries.alarms import rules_for
 from canaries.plan import STEPS
 from canaries.rules.feasibility import ProbeSchedule, never_firing
+from chaos.actions import system_actions
 from chaos.planning.plan import RunPlan, patience_of
 from chaos.playbook.model import Expect, Playbook
 from chaos.playbook.probes import outcomes
 from loadgen.profiles import profile_named
 from reports.metrics import WITHOUT_RECOVERY
 from reports.rundir.history import CHANGES
-
-OPEN_ENDED = ("human", "deploy", "drain", "grow", "restore")
-"""Actions that may take longer than planned."""
 
 
 def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, checks_durability: bool) -> Iterator[str]:
@@ -48,7 +46,7 @@ def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, chec
 def _longest_s(playbook: Playbook, plan: RunPlan) -> float:
     """For how long the load and the canaries may run."""
     waits = any(promise.clears_within for promise in playbook.expect.alarms)
-    if waits or any(action.kind in OPEN_ENDED or patience_of(action, playbook) for action in plan.actions):
+    if waits or any(_is_open_ended(action.kind) or patience_of(action, playbook) for action in plan.actions):
         return playbook.safety.max_duration
     return plan.before_s + plan.method_s + plan.after_s
 
@@ -73,3 +71,10 @@ def _alarms(playbook: Playbook, plan: RunPlan, named: Sequence[str], duration_s:
     yield from never_firing(
         [rule for rule in rules_for(zones, spec.threshold) if rule.name in named], schedule
     ).values()
+
+
+def _is_open_ended(kind: str) -> bool:
+    """Whether an action may take longer than planned."""
+    if kind in system_actions():
+        return system_actions()[kind].open_ended
+    return kind in ("human", "drain")

@@ -18,11 +18,13 @@ failure, or the recorded windows are not those of the recorded probes.
 from __future__ import annotations
 
 import math
-from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from operator import ge, lt
 from typing import NamedTuple
 
-from reports.checkers.evidence import FINDINGS_MAX, Check, History
+from reports.checkers.evidence import Check, History, events_named, result_with
 from reports.phrases import counted
 from reports.rundir import CheckResult, Event, Finding, Probe, RunDir, read_events, read_probes
 
@@ -47,6 +49,49 @@ class RecordedRule(NamedTuple):
     """Name prefix of zone and endpoint alarms."""
     outage_s: float
 
+    @classmethod
+    def of(cls, begin: Event) -> RecordedRule:
+        return cls(
+            begin_boot=float(begin["begin_boot"]),
+            window_s=float(begin["window_s"]),
+            grace_s=float(begin["grace_s"]),
+            threshold=float(begin["threshold"]),
+            zones=tuple(map(str, begin["zones"])),
+            prefix=f"cfa-{begin.get('each', 'zone')}-",
+            outage_s=float(begin.get("outage_s", math.inf)),
+        )
+
+    @property
+    def names(self) -> list[str]:
+        """Of the alarms."""
+        return [REGIONAL, *(self.prefix + zone for zone in self.zones)]
+
+    def window_at(self, boot: float) -> int:
+        return math.floor((boot - self.begin_boot) / self.window_s)
+
+    def window_ending(self, end_boot: float) -> int:
+        return round((end_boot - self.begin_boot) / self.window_s) - 1
+
+    def end_of(self, window: int) -> float:
+        return self.begin_boot + (window + 1) * self.window_s
+
+    def judged_by(self, boot: float) -> int:
+        """How many windows were over, with their grace, and had been looked at."""
+        return max(0, self.window_at(boot - READ_S - self.grace_s))
+
+
+class Outage(NamedTuple):
+    """A time on the boot clock in which every probe failed."""
+
+    since: float
+    until: float
+
+
+@dataclass(slots=True)
+class Tally:
+    sent: int = 0
+    good: int = 0
+
 
 class DueChange(NamedTuple):
     """An alarm's firing or clearing at the end of window number ``window``, or before that if it fired ``early``."""
@@ -59,92 +104,90 @@ class DueChange(NamedTuple):
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
-    events = read_events(run.events)[0]
-    if run.read_plan().extra.get("canaries") and not any(event.get("event") == "canaries" for event in events):
+    events, _ = read_events(run.events)
+    if run.read_plan().extra.get("canaries") and not events_named("canaries", events):
         return CheckResult(name=NAME, result="unknown", why="the planned alarms were never started")
-    if any(run.canaries.glob("*.1.jsonl")):
+    if any(run.canaries.glob("*.1.jsonl")):  # the files have been rotated
         return CheckResult(name=NAME, result="unknown", why="the oldest probes may no longer be on record")
-    return check(read_probes(run.canaries)[0], events, run.start_boot_s)
+    probes, _ = read_probes(run.canaries)
+    return check(probes, events, run.start_boot_s)
 
 
 def check(probes: Sequence[Probe], events: Sequence[Event], start_boot_s: float) -> CheckResult:
     """Check the timeline's alarms against the probes."""
-    begin = next((e for e in events if e.get("event") == "canaries" and e.get("state") == "begin"), None)
+    begin = _canaries_event("begin", events)
     if begin is None:
-        if any(e.get("event") in ("alarm", "window") for e in events):
+        if events_named("alarm", events) or events_named("window", events):
             return CheckResult(name=NAME, result="unknown", why="the settings of the alarms are not on record")
         return CheckResult(name=NAME, result="skipped", why="this run had no alarms")
-    if any(e.get("alarms") for e in events if e.get("event") == "canaries"):
+    of_canaries = events_named("canaries", events)
+    if any(event.get("alarms") for event in of_canaries):
         return CheckResult(name=NAME, result="skipped", why="the alarms used custom rules")
-    if any(e.get("resumed") for e in events if e.get("event") == "canaries"):
+    if any(event.get("resumed") for event in of_canaries):
         return CheckResult(name=NAME, result="unknown", why="the alarms took over their state from earlier canaries")
     if not probes:
         return CheckResult(name=NAME, result="unknown", why="there is no probe on record to judge the alarms by")
-    rule = RecordedRule(
-        float(begin["begin_boot"]),
-        float(begin["window_s"]),
-        float(begin["grace_s"]),
-        float(begin["threshold"]),
-        tuple(str(zone) for zone in begin["zones"]),
-        f"cfa-{begin.get('each', 'zone')}-",
-        float(begin.get("outage_s", math.inf)),
-    )
-    end = next((e for e in events if e.get("event") == "canaries" and e.get("state") == "end"), None)
-    last = float(end["boot"]) if end else max((e["boot"] for e in events if e.get("event") == "window"), default=0.0)
-    if "each" in begin:  # standalone canaries record neither their windows nor their end
-        last = max(probe.boot for probe in probes)
-    # The last window that was over, with its grace, and looked at before the alarms ended.
-    windows = max(0, math.floor((last - READ_S - rule.grace_s - rule.begin_boot) / rule.window_s))
+
+    rule = RecordedRule.of(begin)
+    last_boot = _last_boot(begin, probes, events)
+    windows = rule.judged_by(last_boot)
     watchdogs = begin.get("watchdog_alarms", ())
-    changes = [e for e in events if e.get("event") == "alarm" and e.get("name") not in watchdogs]
+    changes = [event for event in events_named("alarm", events) if event.get("name") not in watchdogs]
     told = _told(changes, rule)
     findings: list[Finding] = []
-    for name in _names(rule):
+    for name in rule.names:
         own = [change for change in told if change.name == name]
-        early = _judge_early(name, rule, probes, own, last, start_boot_s)
+        # One finding for each alarm: what follows from the first wrong step is no news.
+        early = _judge_early(name, rule, probes, own, last_boot, start_boot_s)
         findings += early[:1] or _judge(name, rule, probes, own, windows, start_boot_s)
-    findings += _impossible(changes, rule, game_day=any(e.get("event") == "window" for e in events))
+    findings += _impossible(changes, rule, game_day=bool(events_named("window", events)))
+
+    looked_at = windows * len(rule.names)
     if findings:
-        result, why = "failed", f"{counted(len(findings), 'alarm')} did not match the probes"
-    elif not windows:
-        result, why = "unknown", "no window was over before the canaries ended: run longer, or shorten canaries.window"
-    elif gap := next(_gaps(probes, events, begin, rule, windows), ""):
-        result, why = "unknown", gap
-    else:
-        fired = sum(change.state == "fired" for change in told)
-        said = "none fired" if not fired else f"{fired} fired" + f", {len(told) - fired} cleared"
-        result, why = (
-            "ok",
-            f"{1 + len(rule.zones)} alarms over {windows} windows of {rule.window_s:g} s: {said}, correctly",
-        )
-    return CheckResult(
-        name=NAME,
-        result=result,  # type: ignore[arg-type]
-        looked_at=windows * (1 + len(rule.zones)),
-        findings=findings[:FINDINGS_MAX],
-        found=len(findings),
-        why=why,
-    )
+        why = f"{counted(len(findings), 'alarm')} did not match the probes"
+        return result_with(NAME, "failed", why, looked_at, findings)
+    if not windows:
+        why = "no window was over before the canaries ended: run longer, or shorten canaries.window"
+        return result_with(NAME, "unknown", why, looked_at)
+    if gap := next(_gaps(probes, events, begin, rule, windows), ""):
+        return result_with(NAME, "unknown", gap, looked_at)
+    why = f"{len(rule.names)} alarms over {windows} windows of {rule.window_s:g} s: {_summary(told)}, correctly"
+    return result_with(NAME, "ok", why, looked_at)
 
 
-def _names(rule: RecordedRule) -> list[str]:
-    return [REGIONAL, *(rule.prefix + zone for zone in rule.zones)]
+def _canaries_event(state: str, events: Sequence[Event]) -> Event | None:
+    return next((event for event in events_named("canaries", events) if event.get("state") == state), None)
+
+
+def _last_boot(begin: Event, probes: Sequence[Probe], events: Sequence[Event]) -> float:
+    """The latest time at which the alarms are known to have run."""
+    if "each" in begin:  # standalone canaries record neither their windows nor their end
+        return max(probe.boot for probe in probes)
+    if end := _canaries_event("end", events):
+        return float(end["boot"])
+    return max((float(window["boot"]) for window in events_named("window", events)), default=0.0)
+
+
+def _summary(told: Sequence[DueChange]) -> str:
+    fired = sum(change.state == "fired" for change in told)
+    if not fired:
+        return "none fired"
+    return f"{fired} fired, {len(told) - fired} cleared"
 
 
 def _told(events: Iterable[Event], rule: RecordedRule) -> list[DueChange]:
+    """The recorded changes, each with its window."""
     changes: list[DueChange] = []
     for event in events:
+        name = str(event["name"])
         moment = float(event.get("window_end_boot", event["boot"] - rule.grace_s))
-        name, number = str(event["name"]), _number(moment, rule)
-        if early := (event["state"] == "fired" and "why" in event and not event.get("shares")):
-            unjudged = math.floor((moment - READ_S - rule.grace_s - rule.begin_boot) / rule.window_s)
-            number = max(0, unjudged, *(change.window + 1 for change in changes if change.name == name))
-        changes.append(DueChange(name, str(event["state"]), number, early, moment))
+        window = rule.window_ending(moment)
+        early = event["state"] == "fired" and "why" in event and not event.get("shares")
+        if early:  # it belongs to the first window that had not been judged yet
+            after_earlier = [change.window + 1 for change in changes if change.name == name]
+            window = max([rule.judged_by(moment), *after_earlier])
+        changes.append(DueChange(name, str(event["state"]), window, early, moment))
     return changes
-
-
-def _number(end_boot: float, rule: RecordedRule) -> int:
-    return round((end_boot - rule.begin_boot) / rule.window_s) - 1
 
 
 def _impossible(changes: Sequence[Event], rule: RecordedRule, *, game_day: bool) -> Iterator[Finding]:
@@ -153,16 +196,16 @@ def _impossible(changes: Sequence[Event], rule: RecordedRule, *, game_day: bool)
     for event, change in zip(changes, _told(changes, rule), strict=True):
         before = last.get(change.name, DueChange(change.name, "cleared", -1))
         last[change.name] = change
-        if change.name not in _names(rule):
-            wrong = "is not an alarm of this run" if game_day else ""
+        wrong = ""
+        if change.name not in rule.names:
+            if game_day:
+                wrong = "is not an alarm of this run"
         elif {before.state, change.state} != {"fired", "cleared"} or change.window <= before.window:
             wrong = f"is recorded as {change.state} twice, or out of order"
         elif event["boot"] < float(event.get("window_end_boot", 0.0)) - READ_S:
             wrong = f"{change.state} before its window ended"
         elif not change.early and event.get("threshold", rule.threshold) != rule.threshold:
             wrong = f"used the threshold {event['threshold']}, not {rule.threshold}"
-        else:
-            wrong = ""
         if wrong:
             yield {"what": f"{change.name} {wrong} (at {event['t']:.1f} s)", "alarm": change.name}
 
@@ -171,23 +214,29 @@ def _gaps(
     probes: Sequence[Probe], events: Sequence[Event], begin: Event, rule: RecordedRule, windows: int
 ) -> Iterator[str]:
     """Yield reasons why the alarm check is inconclusive, such as duplicate probes or missing windows."""
-    for event in events:
-        if event.get("event") == "alarm" and event.get("name") in begin.get("watchdog_alarms", ()):
+    for event in events_named("alarm", events):
+        if event.get("name") in begin.get("watchdog_alarms", ()):
             yield f"{event['name']} {event.get('state')} at {event['t']:.1f} s: {event.get('why')}"
-    if len({(probe.az, probe.key, probe.op, probe.boot) for probe in probes}) < len(probes):
+    distinct = {(probe.az, probe.key, probe.op, probe.boot) for probe in probes}
+    if len(distinct) < len(probes):
         yield "a probe is on record twice"
-    recorded = [event for event in events if event.get("event") == "window"]
-    if [_number(float(event["end_boot"]), rule) for event in recorded] != list(range(len(recorded))):
+
+    recorded = events_named("window", events)
+    numbers = [rule.window_ending(float(event["end_boot"])) for event in recorded]
+    if numbers != list(range(len(recorded))):
         yield "a recorded window is missing, repeated or out of order"
     elif recorded and (windows - len(recorded)) * rule.window_s > STUCK_S:
         yield f"only {len(recorded)} of {windows} windows were judged"
-    shares = {name: _shares(name, rule, probes, max(windows, len(recorded)), late=True) for name in _names(rule)}
-    sent = Counter(math.floor((probe.boot - rule.begin_boot) / rule.window_s) for probe in probes)
+
+    shares = {name: _shares(name, rule, probes, max(windows, len(recorded)), late=True) for name in rule.names}
+    sent = Counter(rule.window_at(probe.boot) for probe in probes)
     for number, event in enumerate(recorded):
-        said = {REGIONAL: event["region"], **{rule.prefix + zone: share for zone, share in event["zones"].items()}}
-        found = {name: None if (share := own[number]) is None else round(share, 4) for name, own in shares.items()}
-        # A window that was judged with fewer probes did not have the late ones.
-        if event["sent"] > sent[number] or (event["sent"] == sent[number] and said != found):
+        if event["sent"] < sent[number]:  # it was judged without the late probes, so its shares may differ
+            continue
+        said = {rule.prefix + zone: share for zone, share in event["zones"].items()}
+        said[REGIONAL] = event["region"]
+        found = {name: _rounded(own[number]) for name, own in shares.items()}
+        if event["sent"] > sent[number] or said != found:
             yield f"the window that was judged at {event['t']:.1f} s does not match the probes on record"
     for name, own in shares.items():
         if all(share is None for share in own[:windows]):
@@ -198,35 +247,49 @@ def _judge(
     name: str, rule: RecordedRule, probes: Sequence[Probe], told: Sequence[DueChange], windows: int, start_boot_s: float
 ) -> list[Finding]:
     """Replay the alarm's recorded changes window by window, and report the first that contradicts the probes."""
+    # The alarm may or may not have counted late answers. It may act on either view, and must act if both agree.
     views = [_shares(name, rule, probes, windows, late) for late in (False, True)]
     said = {change.window: change.state for change in told if not change.early}
     early = {change.window for change in told if change.early}
     outages = _outages(name, rule, probes)
-    on = False
-    findings: list[Finding] = []
+    firing = False
     for number in range(windows):
-        recent = [[view[n] for n in range(max(0, number - OF + 1), number + 1)] for view in views]
-        lows = [sum(s is not None and s < rule.threshold for s in shares) >= NEEDED for shares in recent]
-        fines = [sum(s is not None and s >= rule.threshold for s in shares) >= NEEDED for shares in recent]
-        state, on = said.get(number), on or number in early
-        if state == "fired":
-            wrong = "" if any(lows) and not on else "fired for no reason"
-        elif state == "cleared":
-            wrong = "" if any(fines) and on else "cleared for no reason"
-        elif not on:
-            wrong = "did not fire" if all(lows) else ""
-        else:
-            end = rule.begin_boot + (number + 1) * rule.window_s
-            held = any(
-                since <= end + rule.grace_s + READ_S and until > end - OF * rule.window_s for since, until in outages
-            )
-            wrong = "did not clear" if all(fines) and not held else ""
+        recent = [view[max(0, number - OF + 1) : number + 1] for view in views]
+        lows = [_count(shares, lt, rule.threshold) >= NEEDED for shares in recent]
+        fines = [_count(shares, ge, rule.threshold) >= NEEDED for shares in recent]
+        if number in early:
+            firing = True
+        wrong = ""
+        match said.get(number):
+            case "fired":
+                if firing or not any(lows):
+                    wrong = "fired for no reason"
+            case "cleared":
+                if not firing or not any(fines):
+                    wrong = "cleared for no reason"
+            case _ if not firing:
+                if all(lows):
+                    wrong = "did not fire"
+            case _:
+                if all(fines) and not _is_held(rule, outages, number):
+                    wrong = "did not clear"
         if wrong:
-            findings.append(_finding(name, rule, wrong, number, recent[0], start_boot_s))
-            # One finding for each alarm: what follows from the first wrong step is no news.
-            return findings
-        on = state == "fired" if state else on
-    return findings
+            return [_finding(name, rule, wrong, number, recent[0], start_boot_s)]
+        if number in said:
+            firing = said[number] == "fired"
+    return []
+
+
+def _count(shares: Iterable[float | None], compare: Callable[[float, float], bool], threshold: float) -> int:
+    """How many windows lie on one side of the threshold. One without data argues for nothing."""
+    return sum(share is not None and compare(share, threshold) for share in shares)
+
+
+def _is_held(rule: RecordedRule, outages: Sequence[Outage], window: int) -> bool:
+    """Whether a total outage reaches into the windows that would clear the alarm, or began before they were judged."""
+    judged = rule.end_of(window) + rule.grace_s + READ_S
+    oldest = rule.end_of(window) - OF * rule.window_s
+    return any(outage.since <= judged and outage.until > oldest for outage in outages)
 
 
 def _judge_early(
@@ -234,82 +297,104 @@ def _judge_early(
 ) -> list[Finding]:
     """Report an alarm that fired early without a total outage, or did not fire in one long enough to be noticed."""
     wrong = []
-    for at in (change.boot for change in told if change.early):
-        seen = [probe for probe in probes if probe.boot + (probe.ms / 1000 + READ_S if probe.good else 0) <= at]
-        if not any(until == math.inf for _, until in _outages(name, rule, seen)):
-            wrong.append((at, "fired early without a total outage"))
+    for change in told:
+        if not change.early:
+            continue
+        seen = [probe for probe in probes if _known_at(probe) <= change.boot]
+        if not any(outage.until == math.inf for outage in _outages(name, rule, seen)):
+            wrong.append((change.boot, "fired early without a total outage"))
     delay_s = rule.grace_s + READ_S
-    for since, until in _outages(name, rule, probes, delay_s):
-        states = [change.state for change in told if change.boot <= since + delay_s]
-        if since + delay_s < min(until, last) and states[-1:] != ["fired"]:
-            wrong.append((since, "did not fire in a total outage"))
+    for outage in _outages(name, rule, probes, delay_s):
+        due = outage.since + delay_s
+        states = [change.state for change in told if change.boot <= due]
+        if due < min(outage.until, last) and states[-1:] != ["fired"]:
+            wrong.append((outage.since, "did not fire in a total outage"))
     return [{"what": f"{name} {what} at {at - start_boot_s:.1f} s", "alarm": name} for at, what in wrong]
 
 
-def _outages(name: str, rule: RecordedRule, probes: Sequence[Probe], delay_s: float = 0.0) -> list[tuple[float, float]]:
-    """The (start, end) of each total outage for which this alarm should fire; ``probes`` are in sending order.
+def _known_at(probe: Probe) -> float:
+    """In the alarm's favour: it may know of a failure at once, and of a success only when it has certainly read it."""
+    if probe.good:
+        return probe.boot + (probe.ms / 1000 + READ_S)
+    return probe.boot
+
+
+def _outages(name: str, rule: RecordedRule, probes: Sequence[Probe], delay_s: float = 0.0) -> list[Outage]:
+    """The total outages for which this alarm should fire; ``probes`` are in sending order.
 
     Failures within ``delay_s`` after a good probe are left out, because they may have been read before it.
     """
-    if rule.outage_s == math.inf or (name != REGIONAL and len(rule.zones) > 1):
+    watches_everything = name == REGIONAL or len(rule.zones) <= 1
+    if rule.outage_s == math.inf or not watches_everything:
         return []
-    found: list[tuple[float, float]] = []
-    first: dict[str, float] = {}
-    down: dict[str, float] = {}
-    good = -math.inf
-    for probe in [*probes, None]:
-        if probe is None or probe.good:
-            good = probe.boot if probe else math.inf
-            if len(down) == len(rule.zones):
-                found.append((max(down.values()), good))
-            first, down = {}, {}
-        elif probe.boot >= good + delay_s:
-            failing_s = probe.boot - first.setdefault(probe.endpoint_az, probe.boot)
+    outages = []
+    failing_since: dict[str, float] = {}
+    down_since: dict[str, float] = {}
+    last_good = -math.inf
+
+    def end_outage(until: float) -> None:
+        if len(down_since) == len(rule.zones):
+            outages.append(Outage(max(down_since.values()), until))
+        failing_since.clear()
+        down_since.clear()
+
+    for probe in probes:
+        if probe.good:
+            last_good = probe.boot
+            end_outage(probe.boot)
+        elif probe.boot >= last_good + delay_s:
+            failing_s = probe.boot - failing_since.setdefault(probe.endpoint_az, probe.boot)
             if failing_s >= rule.outage_s:
-                down.setdefault(probe.endpoint_az, probe.boot)
-    return found
+                down_since.setdefault(probe.endpoint_az, probe.boot)
+    end_outage(math.inf)
+    return outages
 
 
 def _shares(name: str, rule: RecordedRule, probes: Sequence[Probe], windows: int, late: bool) -> list[float | None]:
     """The probe success rate that an alarm watches, per window; ``late`` includes responses that may have been late."""
-    counts: list[dict[tuple[str, str], list[int]]] = [{} for _ in range(windows)]
+    tallies: list[defaultdict[str, Tally]] = [defaultdict(Tally) for _ in range(windows)]
     for probe in probes:
-        number = math.floor((probe.boot - rule.begin_boot) / rule.window_s)
+        number = rule.window_at(probe.boot)
         if not 0 <= number < windows:
             continue
-        judged = rule.begin_boot + (number + 1) * rule.window_s + rule.grace_s
+        judged = rule.end_of(number) + rule.grace_s
         if not late and probe.boot + probe.ms / 1000 > judged - READ_S:
             continue
-        cell = counts[number].setdefault((probe.az, probe.endpoint_az), [0, 0])
-        cell[0] += 1
-        cell[1] += probe.good
-    if name == REGIONAL:
-        return [_share(cells.values()) for cells in counts]
-    zone = name.removeprefix(rule.prefix)
-    return [_middle([cell for (_, where), cell in sorted(cells.items()) if where == zone]) for cells in counts]
+        if name == REGIONAL:
+            observer = ""  # all canaries count as one
+        elif name == rule.prefix + probe.endpoint_az:
+            observer = probe.az
+        else:
+            continue
+        tally = tallies[number][observer]
+        tally.sent += 1
+        tally.good += probe.good
+    return [_middle_share(by_observer.values()) for by_observer in tallies]
 
 
-def _share(cells: Iterable[Sequence[int]]) -> float | None:
-    there = list(cells)
-    sent = sum(cell[0] for cell in there)
-    return sum(cell[1] for cell in there) / sent if sent else None
+def _middle_share(tallies: Iterable[Tally]) -> float | None:
+    """The median; of two, the worse."""
+    shares = sorted(tally.good / tally.sent for tally in tallies)
+    if not shares:
+        return None
+    return shares[(len(shares) - 1) // 2]
 
 
-def _middle(cells: Sequence[Sequence[int]]) -> float | None:
-    shares = sorted(good / sent for sent, good in cells if sent)
-    return shares[(len(shares) - 1) // 2] if shares else None
+def _rounded(share: float | None) -> float | None:
+    """As it is recorded."""
+    return None if share is None else round(share, 4)
 
 
 def _finding(
     name: str, rule: RecordedRule, wrong: str, number: int, shares: Sequence[float | None], start_boot_s: float
 ) -> Finding:
-    end = rule.begin_boot + (number + 1) * rule.window_s - start_boot_s
+    end = rule.end_of(number) - start_boot_s
     seen = ", ".join("no data" if share is None else f"{share:.1%}" for share in shares)
     return {
         "what": f"{name} {wrong} at {end:.1f} s: its last windows were {seen}, its threshold is {rule.threshold:.0%}",
         "alarm": name,
         "window_ended_s": round(end, 3),
-        "shares": [None if share is None else round(share, 4) for share in shares],
+        "shares": list(map(_rounded, shares)),
     }
 
 
@@ -320,4 +405,5 @@ CHECK = Check(
         "Every window is counted again from the probes: each alarm fired and cleared when it had to, and at no other "
         "time."
     ),
+    failure="alarms did not match the measurements",
 )

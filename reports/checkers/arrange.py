@@ -8,6 +8,7 @@ fragments in the place of clusters.) The usual violations are found by sorting; 
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_left
 from collections.abc import Sequence
 from itertools import pairwise
@@ -60,16 +61,18 @@ def _apply(state: str, fragment: Fragment) -> str | None:
 
 
 def _clash(mandatory: list[Fragment]) -> Clash | None:
-    forward = sorted((f for f in mandatory if f.first_end < f.last_start), key=_first_end)
+    # A forward zone holds the item from its first end to its last start, so no other fragment fits in between.
+    forward = [fragment for fragment in mandatory if fragment.first_end < fragment.last_start]
+    if not forward:
+        return None
+    forward.sort(key=_first_end)
     for left, right in pairwise(forward):
         if right.first_end < left.last_start:
             return Clash(right, left)
-    if not forward:
-        return None
-    starts = [fragment.first_end for fragment in forward]
+    # Any other fragment may take effect at any moment of its zone, so it clashes only if a forward one covers that.
     for fragment in mandatory:
         if fragment.last_start <= fragment.first_end:
-            place = bisect_left(starts, fragment.last_start) - 1
+            place = bisect_left(forward, fragment.last_start, key=_first_end) - 1
             if place >= 0 and fragment.first_end < forward[place].last_start:
                 return Clash(fragment, forward[place])
     return None
@@ -77,13 +80,15 @@ def _clash(mandatory: list[Fragment]) -> Clash | None:
 
 def _never_removed(fragments: Sequence[Fragment], mandatory: list[Fragment]) -> NeverEnded | None:
     """Find a fragment that needs the item to be absent after it was written and before any delete began."""
-    removers = [f.last_start for f in fragments if f.leaves is None and f.needs != NO_ITEM]
-    first_remover = min(removers, default=None)
-    first = min((f for f in mandatory if f.leaves is not None), key=_first_end, default=None)
-    if first is None:
+    writing = [fragment for fragment in mandatory if fragment.leaves is not None]
+    if not writing:
         return None
+    first = min(writing, key=_first_end)
+    removing = [fragment for fragment in fragments if fragment.leaves is None and fragment.needs != NO_ITEM]
+    first_removal = min(map(_last_start, removing), default=math.inf)
     for fragment in mandatory:
-        after = fragment.needs == NO_ITEM and fragment is not first and first.first_end < fragment.last_start
-        if after and (first_remover is None or fragment.first_end < first_remover):
+        if fragment.needs != NO_ITEM or fragment is first:
+            continue
+        if first.first_end < fragment.last_start and fragment.first_end < first_removal:
             return NeverEnded(fragment, first)
     return None

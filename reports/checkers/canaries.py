@@ -16,11 +16,13 @@ its canary reported, or has rounds that no canary makes.
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import cycle, pairwise
+from operator import attrgetter
 from typing import NamedTuple, get_args
 
-from reports.checkers.evidence import FINDINGS_MAX, Check, History
+from reports.checkers.evidence import Check, History, events_named, result_with
 from reports.metrics import is_good, load_operations
 from reports.phrases import counted
 from reports.rundir import CheckResult, Event, Finding, Plan, Probe, RunDir, read_events, read_probes
@@ -62,11 +64,13 @@ def check(
     probes: Sequence[Probe], events: Sequence[Event], plan: Plan, history: History, start_boot_s: float
 ) -> CheckResult:
     """Check the canaries' records against the faults, their schedule and the load."""
-    watching = next((event for event in events if event.get("event") == "canaries"), None)
-    if watching is None and not probes:
+    of_canaries = events_named("canaries", events)
+    if not of_canaries and not probes:
         return CheckResult(name=NAME, result="skipped", why="this run had no canaries")
-    zones = [str(zone) for zone in (watching or {}).get("zones", [])] or sorted({probe.az for probe in probes})
-    silent = [zone for zone in zones if not any(probe.az == zone for probe in probes)]
+    recording = {probe.az for probe in probes}
+    zones = sorted(recording)
+    if of_canaries and of_canaries[0].get("zones"):
+        zones = list(map(str, of_canaries[0]["zones"]))
     dark = dark_times(events, plan)
     findings = [
         *made_up(probes, dark, start_boot_s),
@@ -74,58 +78,65 @@ def check(
         *contradicted(probes, history, start_boot_s),
     ]
     if findings:
-        result, why = "failed", f"{counted(len(findings), 'finding')}: canary records contradict other evidence"
-    elif silent:
-        result, why = "unknown", f"the canary of zone {', '.join(silent)} recorded nothing"
-    elif not probes:
-        result, why = "unknown", "there is no probe on record"
-    elif damage := next(damaged(probes, events), ""):
-        result, why = "unknown", damage
-    else:
-        result = "ok"
-        why = f"{counted(len(probes), 'probe')} of {counted(len(zones), 'canary', 'canaries')} agree with " + (
-            f"{counted(len(dark), 'router outage')}, their schedule and the load"
-            if dark
-            else "their schedule and the load; no router lost power"
-        )
-    return CheckResult(
-        name=NAME,
-        result=result,  # type: ignore[arg-type]
-        looked_at=len(probes),
-        findings=findings[:FINDINGS_MAX],
-        found=len(findings),
-        why=why,
-    )
+        why = f"{counted(len(findings), 'finding')}: canary records contradict other evidence"
+        return result_with(NAME, "failed", why, len(probes), findings)
+    if silent := [zone for zone in zones if zone not in recording]:
+        return result_with(NAME, "unknown", f"the canary of zone {', '.join(silent)} recorded nothing", len(probes))
+    if not probes:
+        return result_with(NAME, "unknown", "there is no probe on record", 0)
+    if damage := next(damaged(probes, events), ""):
+        return result_with(NAME, "unknown", damage, len(probes))
+    facts = "their schedule and the load; no router lost power"
+    if dark:
+        facts = f"{counted(len(dark), 'router outage')}, their schedule and the load"
+    why = f"{counted(len(probes), 'probe')} of {counted(len(zones), 'canary', 'canaries')} agree with {facts}"
+    return result_with(NAME, "ok", why, len(probes))
 
 
 def damaged(probes: Sequence[Probe], events: Sequence[Event]) -> Iterator[str]:
     """Signs that a canary's record has missing or extra probes."""
-    said = {event.get("state"): event for event in events if event.get("event") == "canaries"}
-    game_day = any(event.get("event") == "window" for event in events)
-    for az in sorted({probe.az for probe in probes}):
-        own = sorted((probe for probe in probes if probe.az == az), key=lambda probe: probe.boot)
-        record, good = f"the record of the canary of zone {az}", sum(probe.good for probe in own)
-        if len({(probe.key, probe.op, probe.boot) for probe in own}) < len(own):
+    by_state = {event.get("state"): event for event in events_named("canaries", events)}
+    game_day = bool(events_named("window", events))
+    for az, own in sorted(_by_canary(probes).items()):
+        record = f"the record of the canary of zone {az}"
+        distinct = {(probe.key, probe.op, probe.boot) for probe in own}
+        if len(distinct) < len(own):
             yield f"{record} has a probe twice"
-        for totals in (event for event in events if event.get("event") == "canary" and event.get("az") == az):
-            if (totals["sent"], totals["good"]) != (len(own), good):
+        good = sum(probe.good for probe in own)
+        for totals in events_named("canary", events):
+            if totals.get("az") == az and (totals["sent"], totals["good"]) != (len(own), good):
                 yield f"{record} has {good} good probes of {len(own)}; it reported {totals['good']} of {totals['sent']}"
         if game_day and (key := _irregular_key(own)):
             yield f"{record} lacks a probe of the key {key}, or has them out of order"
-        if "begin" in said and "end" in said:
-            begin, end = said["begin"], said["end"]["boot"]
-            times = [begin["boot"], *(probe.boot for probe in own if begin["boot"] < probe.boot < end), end]
-            gap_s = max(later - earlier for earlier, later in pairwise(times))
+        if "begin" in by_state and "end" in by_state:
+            begin = by_state["begin"]
+            gap_s = _longest_gap_s(own, begin["boot"], by_state["end"]["boot"])
             if gap_s > begin["window_s"] + begin["grace_s"] + STALL_S:
                 yield f"{record} has no probe for {gap_s:.0f} s"
+
+
+def _by_canary(probes: Iterable[Probe]) -> dict[str, list[Probe]]:
+    """The probes of each zone's canary, in sending order."""
+    by_zone: dict[str, list[Probe]] = {}
+    for probe in sorted(probes, key=attrgetter("boot")):
+        by_zone.setdefault(probe.az, []).append(probe)
+    return by_zone
+
+
+def _longest_gap_s(probes: Sequence[Probe], begin_boot: float, end_boot: float) -> float:
+    times = [probe.boot for probe in probes if begin_boot < probe.boot < end_boot]
+    return max(later - earlier for earlier, later in pairwise([begin_boot, *times, end_boot]))
 
 
 def _irregular_key(probes: Sequence[Probe]) -> str:
     """Find a key whose probes break the fixed cycle of operations that game-day canaries repeat; empty if none."""
     used = {probe.op for probe in probes}
     steps = [op for op in get_args(ProbeOp) if op in used]
-    due: dict[str, Iterator[str]] = {}
-    return next((probe.key for probe in probes if next(due.setdefault(probe.key, cycle(steps))) != probe.op), "")
+    due: defaultdict[str, Iterator[str]] = defaultdict(lambda: cycle(steps))
+    for probe in probes:
+        if probe.op != next(due[probe.key]):
+            return probe.key
+    return ""
 
 
 def dark_times(events: Iterable[Event], plan: Plan) -> list[DarkSpan]:
@@ -134,95 +145,92 @@ def dark_times(events: Iterable[Event], plan: Plan) -> list[DarkSpan]:
     for node in plan.nodes:
         if node.role == ROUTER:
             routers.setdefault(node.az, set()).add(node.name)
-    began: dict[str, tuple[float, list[str], list[str]]] = {}
+    spans = []
+    for injected, end_s in _confirmed_power_offs(events):
+        targets = set(map(str, injected.get("targets") or ()))
+        cut_off = set(map(str, injected.get("no_path") or ()))
+        for zone, of_zone in routers.items():
+            if of_zone <= targets:
+                spans.append(DarkSpan(zone, str(injected.get("name")), injected["t"], end_s, zone in cut_off))
+    return sorted(spans, key=attrgetter("begin_s", "zone"))
+
+
+def _confirmed_power_offs(events: Iterable[Event]) -> Iterator[tuple[Event, float]]:
+    """The event of each one's injection, and the time at which its revert began."""
+    injected: dict[str, Event] = {}
     confirmed: set[str] = set()
-    found: list[DarkSpan] = []
-    last = 0.0
+    last_s = 0.0
     for event in events:
-        last = max(last, event["t"])
+        last_s = max(last_s, event["t"])
         if event.get("event") != "fault" or event.get("fault_kind") != POWER_OFF:
             continue
-        name, state = str(event.get("name")), event.get("state")
+        name = str(event.get("name"))
+        state = event.get("state")
         if state == "injected":
-            targets, no_path = ([str(it) for it in event.get(what) or []] for what in ("targets", "no_path"))
-            began[name] = (event["t"], targets, no_path)
-        elif state == "confirmed" and name in began:
+            injected[name] = event
+        elif state == "confirmed" and name in injected:
             confirmed.add(name)
-        elif state in ("healing", "healed") and name in began:
-            found += _dark(name, *began.pop(name), event["t"], routers) if name in confirmed else []
-            confirmed.discard(name)
-    for name, one in began.items():
-        found += _dark(name, *one, last, routers) if name in confirmed else []
-    return sorted(found, key=lambda dark: (dark.begin_s, dark.zone))
-
-
-def _dark(
-    name: str, begin: float, targets: Sequence[str], no_path: Sequence[str], end: float, routers: dict[str, set[str]]
-) -> list[DarkSpan]:
-    return [
-        DarkSpan(az, name, begin, end, az in no_path)
-        for az, there in sorted(routers.items())
-        if there and there <= set(targets)
-    ]
+        elif state in ("healing", "healed") and name in injected:
+            injection = injected.pop(name)
+            if name in confirmed:
+                confirmed.remove(name)
+                yield injection, event["t"]
+    for name, injection in injected.items():  # these were never reverted
+        if name in confirmed:
+            yield injection, last_s
 
 
 def made_up(probes: Iterable[Probe], dark: Sequence[DarkSpan], start_boot_s: float) -> list[Finding]:
     """Report probes recorded as successful although the router was powered off or the canary was isolated. Each finding
     has a canary's first such probe and their count."""
-    first: dict[tuple[str, DarkSpan], tuple[Probe, int]] = {}
+    impossible: defaultdict[tuple[str, DarkSpan], list[Probe]] = defaultdict(list)
     for probe in probes:
         if not probe.good:
             continue
-        sent = probe.boot - start_boot_s
-        answered = sent + probe.ms / 1000
-        for one in dark:
-            here = one.zone == probe.endpoint_az or (one.cut_off and one.zone == probe.az)
-            if here and one.begin_s + MARGIN_S <= sent and answered <= one.end_s - MARGIN_S:
-                earlier = first.get((probe.az, one))
-                first[probe.az, one] = (earlier[0], earlier[1] + 1) if earlier else (probe, 1)
-    return [
-        {
-            "what": f"the canary of zone {az} recorded {counted(many, 'good answer')} {_where(az, one)} "
-            f"from {one.begin_s:.1f} s to {one.end_s:.1f} s",
-            "az": az,
-            "fault": one.fault,
-            **_facts(probe, start_boot_s),
-        }
-        for (az, one), (probe, many) in first.items()
-    ]
+        sent_s = probe.boot - start_boot_s
+        answered_s = sent_s + probe.ms / 1000
+        for span in dark:
+            had_no_path = span.zone == probe.endpoint_az or (span.cut_off and span.zone == probe.az)
+            if had_no_path and span.begin_s + MARGIN_S <= sent_s and answered_s <= span.end_s - MARGIN_S:
+                impossible[probe.az, span].append(probe)
+    findings = []
+    for (az, span), own in impossible.items():
+        what = (
+            f"the canary of zone {az} recorded {counted(len(own), 'good answer')} {_where(az, span)} "
+            f"from {span.begin_s:.1f} s to {span.end_s:.1f} s"
+        )
+        findings.append({"what": what, "az": az, "fault": span.fault, **_facts(own[0], start_boot_s)})
+    return findings
 
 
-def _where(az: str, one: DarkSpan) -> str:
-    if one.cut_off and one.zone == az:
+def _where(az: str, span: DarkSpan) -> str:
+    if span.cut_off and span.zone == az:
         return "while its zone had no power and no path to any router,"
-    return f"through the router of zone {one.zone}, which had no power"
+    return f"through the router of zone {span.zone}, which had no power"
 
 
 def left_out(probes: Iterable[Probe], zones: Sequence[str], start_boot_s: float) -> list[Finding]:
     """Report endpoints that a canary skipped for several turns while it kept probing the others."""
     findings: list[Finding] = []
-    rounds: dict[str, list[Probe]] = {}
-    for probe in sorted(probes, key=lambda one: one.boot):
-        if probe.op == "put":
-            rounds.setdefault(probe.az, []).append(probe)
-    for az, own in sorted(rounds.items()):
-        endpoints = sorted({probe.endpoint_az for probe in own} | set(zones))
-        allowed = TURNS_MISSED_MAX * len(endpoints)
-        for where in endpoints:
-            places = [-1, *(n for n, probe in enumerate(own) if probe.endpoint_az == where), len(own)]
-            # Rounds that were in flight when the canary ended are not on record: they may look like turns left out.
-            gap, before = max((b - a - 1, a) for a, b in pairwise(places))
-            if gap > allowed + (len(endpoints) if before == places[-2] else 0):
-                begin = own[max(before, 0)].boot - start_boot_s
-                findings.append(
-                    {
-                        "what": f"the canary of zone {az} did not record a single round through the router of zone "
-                        f"{where} after {begin:.1f} s, while it recorded {gap} through the others",
-                        "az": az,
-                        "endpoint_az": where,
-                        "invoked_s": round(begin, 3),
-                    }
-                )
+    puts = (probe for probe in probes if probe.op == "put")  # each begins a round
+    for az, rounds in sorted(_by_canary(puts).items()):
+        endpoints = sorted({probe.endpoint_az for probe in rounds} | set(zones))
+        for endpoint in endpoints:
+            visits = [number for number, probe in enumerate(rounds) if probe.endpoint_az == endpoint]
+            bounds = [-1, *visits, len(rounds)]
+            gap, before = max((later - earlier - 1, earlier) for earlier, later in pairwise(bounds))
+            turns_allowed = TURNS_MISSED_MAX
+            if before == bounds[-2]:
+                # Rounds that were in flight when the canary ended are not on record, and look like a turn left out.
+                turns_allowed += 1
+            if gap <= turns_allowed * len(endpoints):
+                continue
+            begin_s = rounds[max(before, 0)].boot - start_boot_s
+            what = (
+                f"the canary of zone {az} did not record a single round through the router of zone "
+                f"{endpoint} after {begin_s:.1f} s, while it recorded {gap} through the others"
+            )
+            findings.append({"what": what, "az": az, "endpoint_az": endpoint, "invoked_s": round(begin_s, 3)})
     return findings
 
 
@@ -264,7 +272,7 @@ def turns(probes: Iterable[Probe]) -> list[list[Probe]]:
     """Group each canary's consecutive probes through the same endpoint."""
     found: list[list[Probe]] = []
     own: dict[str, list[Probe]] = {}
-    for probe in sorted(probes, key=lambda one: one.boot):
+    for probe in sorted(probes, key=attrgetter("boot")):
         turn = own.get(probe.az)
         if turn is None or turn[0].endpoint != probe.endpoint:
             turn = own[probe.az] = []
@@ -291,4 +299,5 @@ CHECK = Check(
         "Their records are checked against the faults (a router without power cannot answer), against their own "
         "schedule (no endpoint is left out) and against the load."
     ),
+    failure="canary results contradict the other evidence",
 )

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from blackstart.excuses import Excuse
-from reports.checkers.evidence import FINDINGS_MAX, Check, History, faults_with_evidence
+from reports.checkers.evidence import Check, History, faults_with_evidence, result_with
 from reports.phrases import counted, shortened
 from reports.rundir import CheckResult, DamageEntry, Finding, RunDir, read_ledger
 
@@ -25,40 +25,45 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 def check(entries: list[DamageEntry], *, planned: bool, faults: Sequence[str] = ()) -> CheckResult:
     """Check that all injected corruption of live bytes was detected and repaired. If corruption was ``planned``, an
     empty ledger proves nothing. Each of ``faults``, which targeted live bytes, must have an entry."""
+    if not entries and planned:
+        return CheckResult(name=NAME, result="unknown", why="nothing was damaged, though the playbook asks for it")
     if not entries:
-        why = "nothing was damaged" + (", though the playbook asks for it" if planned else "")
-        return CheckResult(name=NAME, result="unknown" if planned else "skipped", why=why)
+        return CheckResult(name=NAME, result="skipped", why="nothing was damaged")
     live = [entry for entry in entries if entry.live]
-    free = [entry for entry in entries if not entry.live]
     gone = [entry for entry in live if entry.gone_s is not None]
     missed = [entry for entry in live if entry.found_s is None and entry.gone_s is None]
-    unmended = [entry for entry in live if entry.found_s is not None and entry.repaired_s is None]
-    findings = [_finding(entry, "was never found") for entry in missed]
-    findings += [_finding(entry, f"was found by {entry.found_by} and never repaired") for entry in unmended]
     found = len(live) - len(gone) - len(missed)
     tally = f"{found} of {counted(len(live), 'corruption')} in live bytes found"
-    tally += f", {len(gone)} rewritten before anything read them" if gone else ""
-    tally += f"; {len(free)} in free space" if free else ""
+    if gone:
+        tally += f", {len(gone)} rewritten before anything read them"
+    if free := len(entries) - len(live):
+        tally += f"; {free} in free space"
+
+    findings = [_finding(entry, "was never found") for entry in missed]
+    for entry in live:
+        if entry.found_s is not None and entry.repaired_s is None:
+            findings.append(_finding(entry, f"was found by {entry.found_by} and never repaired"))
     if findings:
-        return CheckResult(
-            name=NAME, result="failed", looked_at=len(entries), findings=findings[:FINDINGS_MAX], found=len(findings),
-            why=f"{tally}: {findings[0]['what']}",
-        )  # fmt: skip
-    if doubt := _doubt(entries, faults) or ("detection was not tested" if (live or faults) and not found else ""):
-        return CheckResult(name=NAME, result="unknown", looked_at=len(entries), why=f"{tally}: {doubt}")
-    times = [entry.found_s - entry.injected_s for entry in live if entry.found_s is not None]
-    slowest = f", the slowest after {max(times):.1f} s" if times else ""
+        return result_with(NAME, "failed", f"{tally}: {findings[0]['what']}", len(entries), findings)
+    if doubt := _doubt(entries, faults):
+        return result_with(NAME, "unknown", f"{tally}: {doubt}", len(entries))
+    if (live or faults) and not found:
+        return result_with(NAME, "unknown", f"{tally}: detection was not tested", len(entries))
+
+    if delays_s := [entry.found_s - entry.injected_s for entry in live if entry.found_s is not None]:
+        tally += f", the slowest after {max(delays_s):.1f} s"
     excused = []
     if undetected := [entry.id for entry in gone if entry.found_s is None]:
         what = f"{counted(len(undetected), 'corruption was', 'corruptions were')} overwritten undetected"
         excused.append(Excuse.REWRITTEN_DAMAGE.of(f"{what}: {shortened(undetected)}"))
-    return CheckResult(name=NAME, result="ok", looked_at=len(entries), why=tally + slowest, excused=excused)
+    return CheckResult(name=NAME, result="ok", looked_at=len(entries), why=tally, excused=excused)
 
 
 def _doubt(entries: list[DamageEntry], faults: Sequence[str]) -> str:
     recorded = {entry.fault for entry in entries}
-    if "" not in recorded and (missing := [name for name in faults if name not in recorded]):  # "": it does not say
-        return f"the ledger has no entry for {shortened([repr(name) for name in missing])}"
+    missing = [repr(name) for name in faults if name not in recorded]
+    if missing and "" not in recorded:  # an entry that names no fault may be that of any
+        return f"the ledger has no entry for {shortened(missing)}"
     if vague := [entry.id for entry in entries if entry.live is None and entry.repaired_s is None]:
         return f"it is not known whether {shortened(vague)} hit live bytes"
     return ""
@@ -85,4 +90,5 @@ CHECK = Check(
     check_run,
     title="All corruption was detected",
     meaning="The database itself detected and repaired all corruption of live data on its disks.",
+    failure="damage on disks was not found or not repaired",
 )

@@ -57,4 +57,5 @@ CHECK = Check(
     lambda run, history: check(history),
     title="Eventual reads return only written values",
     meaning="An eventual read may be stale, but what it returns was written to that item before.",
+    failure="reads or writes gave wrong answers",
 )

@@ -8,10 +8,20 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from blackstart.history import NEVER_NS
-from reports.rundir import CheckResult, Finding, Operation, PlannedFault, Problem, RunDir, read_events, read_history
+from reports.rundir import (
+    CheckResult,
+    Event,
+    Finding,
+    Operation,
+    PlannedFault,
+    Problem,
+    RunDir,
+    read_events,
+    read_history,
+)
 from reports.rundir.history import TRANSACTIONS
 
 FINDINGS_MAX = 20
@@ -78,19 +88,30 @@ class Check(NamedTuple):
     run: Callable[[RunDir, History], CheckResult]
     title: str
     meaning: str = ""
+    failure: str = ""
+    """The clause for a verdict's first sentence if it fails."""
+    proof: str = ""
+    """The same if it passes. Only a check of what clients wrote and read has one."""
 
 
 def faults_with_evidence(run: RunDir) -> list[PlannedFault]:
     """The planned faults that must have left evidence: not those that were left out, nor those that a run which was
     cut short never injected."""
-    events = read_events(run.events)[0]
-    states = {(event.get("name"), event.get("state")) for event in events if event.get("event") == "fault"}
-    cut_short = any(event.get("event") == "run" and event.get("ended", "completed") != "completed" for event in events)
-    return [
-        fault
-        for fault in run.read_plan().faults
-        if (fault.name, "skipped") not in states and ((fault.name, "injected") in states or not cut_short)
-    ]
+    events, _ = read_events(run.events)
+    states = {(event.get("name"), event.get("state")) for event in events_named("fault", events)}
+    cut_short = any(event.get("ended", "completed") != "completed" for event in events_named("run", events))
+    faults = []
+    for fault in run.read_plan().faults:
+        if (fault.name, "skipped") in states:
+            continue
+        if cut_short and (fault.name, "injected") not in states:
+            continue
+        faults.append(fault)
+    return faults
+
+
+def events_named(name: str, events: Iterable[Event]) -> list[Event]:
+    return [event for event in events if event.get("event") == name]
 
 
 def seconds(ns: int, start_ns: int) -> float | None:
@@ -171,21 +192,26 @@ def conclude(
     So does damage to the history, even with findings: what nobody seems to have written may be written in the part
     that cannot be read. The findings stay, for a person to judge.
     """
-    damage = history.damage()
-    doubt = unsure or ("" if looked_at else NOTHING_TO_CHECK)
-    if damage:
-        result, why = "unknown", damage + (f"; without that part: {bad(len(findings))}" if findings else "")
-    elif findings:
-        result, why = "failed", bad(len(findings)) + (f"; besides, {doubt}" if doubt else "")
-    elif doubt:
-        result, why = "unknown", doubt
-    else:
-        result, why = "ok", fine
-    return CheckResult(
-        name=name,
-        result=result,  # type: ignore[arg-type]
-        looked_at=looked_at,
-        findings=findings[:FINDINGS_MAX],
-        found=len(findings),
-        why=why,
-    )
+    doubt = unsure
+    if not doubt and not looked_at:
+        doubt = NOTHING_TO_CHECK
+    if why := history.damage():
+        if findings:
+            why += f"; without that part: {bad(len(findings))}"
+        return result_with(name, "unknown", why, looked_at, findings)
+    if findings:
+        why = bad(len(findings))
+        if doubt:
+            why += f"; besides, {doubt}"
+        return result_with(name, "failed", why, looked_at, findings)
+    if doubt:
+        return result_with(name, "unknown", doubt, looked_at)
+    return result_with(name, "ok", fine, looked_at)
+
+
+def result_with(
+    name: str, result: Literal["ok", "failed", "unknown"], why: str, looked_at: int, findings: Sequence[Finding] = ()
+) -> CheckResult:
+    """A check's result, which counts all findings and carries the first of them."""
+    carried = list(findings[:FINDINGS_MAX])
+    return CheckResult(name=name, result=result, why=why, looked_at=looked_at, findings=carried, found=len(findings))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from blackstart.excuses import Excuse
-from reports.checkers.evidence import FINDINGS_MAX, Check
+from reports.checkers.evidence import Check, result_with
 from reports.phrases import counted
 from reports.rundir import CheckResult, Finding, Leftovers
 
@@ -19,10 +19,10 @@ def check(leftovers: Leftovers | None) -> CheckResult:
     findings: list[Finding] = []
     for kind in leftovers.before.keys() & leftovers.after.keys():
         before, after = Counter(leftovers.before[kind]), Counter(leftovers.after[kind])
-        findings.extend(_finding(kind, thing, "was left behind") for thing in (after - before).elements())
-        findings.extend(
-            _finding(kind, thing, "was there before the run and is gone") for thing in (before - after).elements()
-        )
+        for thing in (after - before).elements():
+            findings.append(_finding(kind, thing, "was left behind"))
+        for thing in (before - after).elements():
+            findings.append(_finding(kind, thing, "was there before the run and is gone"))
     findings.sort(key=lambda entry: (entry["kind"], entry["thing"]))
     looked_at = len(leftovers.after)  # kinds: after a clean run there are no things to count
     doubts = [
@@ -33,14 +33,7 @@ def check(leftovers: Leftovers | None) -> CheckResult:
         doubts.append("the host was not inspected")
     if findings:
         why = f"{counted(len(findings), 'resource differs', 'resources differ')}: {findings[0]['what']}"
-        return CheckResult(
-            name=NAME,
-            result="failed",
-            looked_at=looked_at,
-            findings=findings[:FINDINGS_MAX],
-            found=len(findings),
-            why=why,
-        )
+        return result_with(NAME, "failed", why, looked_at, findings)
     if doubts:
         return CheckResult(name=NAME, result="unknown", looked_at=looked_at, why=doubts[0])
     why = f"nothing of this run is left among {', '.join(sorted(leftovers.after))}"
@@ -62,4 +55,5 @@ CHECK = Check(
     meaning=(
         "Firewall rules, mounts, loop devices, namespaces, containers and processes are compared before and after."
     ),
+    failure="the run left things behind on the host",
 )

@@ -140,4 +140,6 @@ CHECK = Check(
         "For each item there is an order of all strong operations, consistent with real time, that explains every "
         "answer."
     ),
+    failure="reads or writes gave wrong answers",
+    proof="no strong read was wrong",
 )

@@ -11,6 +11,7 @@ from blackstart.plugins import plug_ins
 from reports.checkers.evidence import History, conclude, seconds
 from reports.phrases import counted
 from reports.rundir import CheckResult, RunDir, read_events
+from reports.rundir import Operation as RecordedOperation
 
 
 @cache
@@ -20,13 +21,7 @@ def installed() -> Mapping[str, type[Checker]]:
 
 def run_checker(checker: type[Checker], run: RunDir, history: History) -> CheckResult:
     """Run a plug-in checker on a run, treating missing or damaged evidence as the built-in checks do."""
-    operations = [
-        Operation(
-            it.op, it.key, it.value, it.observed if it.observes else None, it.outcome,
-            (it.invoked_ns - history.start_ns) / 1e9, seconds(it.ended_ns, history.start_ns), it.endpoint, it.error,
-        )
-        for it in history.operations
-    ]  # fmt: skip
+    operations = [_public(operation, history.start_ns) for operation in history.operations]
     result = checker().check(Evidence(operations, read_events(run.events)[0], run.path))
     if not isinstance(result, Result):
         raise TypeError(f"check() must return a blackstart.Result, not {type(result).__name__}")
@@ -40,4 +35,18 @@ def run_checker(checker: type[Checker], run: RunDir, history: History) -> CheckR
         unsure=str(result.doubt or ""),
         fine=claim,
         bad=lambda count: f"{counted(count, 'violation')}: {findings[0]['what']}",
+    )
+
+
+def _public(operation: RecordedOperation, start_ns: int) -> Operation:
+    return Operation(
+        operation.op,
+        operation.key,
+        operation.value,
+        operation.observed if operation.observes else None,
+        operation.outcome,
+        (operation.invoked_ns - start_ns) / 1e9,
+        seconds(operation.ended_ns, start_ns),
+        operation.endpoint,
+        operation.error,
     )

@@ -100,7 +100,9 @@ def find_order(
     if not (few_states and optional and isinstance(outcome, Exhausted)):
         return outcome
     outcome = _Search(steps, optional, apply, budget, reuse=True).run(initial)
-    return outcome if isinstance(outcome, Stuck) else _Search(steps, optional, apply, budget).run(initial, thrifty=True)
+    if isinstance(outcome, Stuck):
+        return outcome
+    return _Search(steps, optional, apply, budget).run(initial, thrifty=True)
 
 
 def find_order_at_any_time(
@@ -118,7 +120,8 @@ def find_order_at_any_time(
 
 
 def _placed(position: Position[StateT]) -> int:
-    return position[0] - len(position[1])
+    opened, remaining, _, _ = position
+    return opened - len(remaining)
 
 
 class _Search(Generic[StateT, StepT]):
@@ -149,25 +152,29 @@ class _Search(Generic[StateT, StepT]):
 
     def run(self, initial: StateT, *, thrifty: bool = False) -> Stuck[StateT, StepT] | Exhausted | None:
         start = furthest = self._settle(0, [], (0,) * len(self.optional), initial)
-        if not start[1]:
+        if _placed(start) == len(self.steps):
             return None
         newest = count(0, -1)  # among equals the heap is a stack
         heap = [(0, next(newest), self._successors(start))]
         while heap:
             if self.budget < 0 or len(self.visited) > len(self.steps) + _POSITIONS_MAX:
                 return Exhausted()
-            position = next(heap[0][2], None)
-            if position is None:
+            _, _, successors = heap[0]
+            position = next(successors, None)
+            if position is None:  # a dead end
                 heappop(heap)
                 self.budget -= 1 + len(self.optional)
-            elif not position[1]:
+                continue
+            _, remaining, used, _ = position
+            if not remaining:
                 return None
-            else:
-                heappush(heap, (sum(position[2]) if thrifty else 0, next(newest), self._successors(position)))
-                self.budget -= len(position[1]) // _WIDTH_FREE
-                if _placed(position) > _placed(furthest):
-                    furthest = position
-        return Stuck(furthest[3], self.steps[furthest[1][0]])
+            priority = sum(used) if thrifty else 0
+            heappush(heap, (priority, next(newest), self._successors(position)))
+            self.budget -= len(remaining) // _WIDTH_FREE
+            if _placed(position) > _placed(furthest):
+                furthest = position
+        _, remaining, _, state = furthest
+        return Stuck(state, self.steps[remaining[0]])
 
     def _successors(self, position: Position[StateT]) -> Iterator[Position[StateT]]:
         """Yield the new positions reached by placing one more step: earliest end first, optional steps last."""
@@ -203,9 +210,17 @@ class _Search(Generic[StateT, StepT]):
 
     def _eligible(self, opened: int, remaining: Sequence[int]) -> list[int]:
         """The steps that may be linearized next: those invoked before any other remaining step had ended."""
-        starts, ends, first = self.starts, self.ends, remaining[0]
-        second_end = min(self.first_unopened_end[opened], ends[remaining[1]] if len(remaining) > 1 else NEVER_NS)
-        return [number for number in remaining if starts[number] <= (second_end if number == first else ends[first])]
+        starts = self.starts
+        first, *others = remaining
+        first_end = self.ends[first]
+        eligible = [number for number in others if starts[number] <= first_end]
+        # A fragment may begin its last operation after its own first end, which does not hold it back.
+        second_end = self.first_unopened_end[opened]
+        if others:
+            second_end = min(second_end, self.ends[others[0]])
+        if starts[first] <= second_end:
+            eligible.insert(0, first)
+        return eligible
 
     def _settle(self, opened: int, remaining: list[int], used: tuple[int, ...], state: StateT) -> Position[StateT]:
         """Advance the linearization search: add the steps that overlap the earliest end as candidates, and place the

@@ -39,7 +39,10 @@ def check(history: History, *, at_least: int = COMMITTED_MIN) -> CheckResult:
     lists: list[Operation] = []
     accounts: list[Operation] = []
     for operation in operations:
-        (accounts if any(step[0] in ("add", "balance") for step in _asked(operation)) else lists).append(operation)
+        if any(kind in ("add", "balance") for kind, _, _ in _asked(operation)):
+            accounts.append(operation)
+        else:
+            lists.append(operation)
     anomalies, unsure = _judge_lists(lists)
     findings = [_finding(anomaly, lists, history.start_ns) for anomaly in anomalies]
     findings += [_finding(anomaly, accounts, history.start_ns) for anomaly in violations(accounts, _asked, steps_of)]
@@ -47,7 +50,9 @@ def check(history: History, *, at_least: int = COMMITTED_MIN) -> CheckResult:
     writes, reads = good.count("twrite"), good.count("tread")
     if min(writes, reads) < at_least:
         unsure = f"only {writes} transactional writes and {reads} reads succeeded: that proves nothing"
-    proved = "are strictly serializable" if not accounts else "kept the total, and every balance within its bounds"
+    proved = "are strictly serializable"
+    if accounts:
+        proved = "kept the total, and every balance within its bounds"
     return conclude(
         NAME,
         history,
@@ -81,7 +86,9 @@ def _judge_lists(txns: list[Operation]) -> tuple[list[Anomaly], str]:
     outcome = search_order(known)
     if isinstance(outcome, Exhausted):
         return [], f"the search gave up: the same id is appended to {repeated} twice; give each append its own"
-    return [] if outcome is None else [outcome], ""
+    if outcome is None:
+        return [], ""
+    return [outcome], ""
 
 
 def _finding(anomaly: Anomaly, txns: Sequence[Operation], start_ns: int) -> Finding:
@@ -97,4 +104,6 @@ CHECK = Check(
         "The lists that were read fit one order of all transactions that respects real time. Accounts keep their "
         "total, and each has a balance that the transfers allow."
     ),
+    failure="transactions were not atomic or not strictly serializable",
+    proof="no transaction showed an anomaly",
 )

@@ -15,6 +15,8 @@ import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from blackstart._shared.locks import is_locked, locked
+
 ABORT = "abort"
 REASON_BYTES = 1024
 
@@ -22,19 +24,16 @@ REASON_BYTES = 1024
 @contextlib.contextmanager
 def played(path: Path) -> Iterator[None]:
     """Lock ``path`` to mark the run as in progress until the context ends. Writes nothing."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-    try:
+    with contextlib.ExitStack() as stack:
         # A file system that cannot lock directories must not keep anybody from playing.
         with contextlib.suppress(OSError):
-            fcntl.flock(descriptor, fcntl.LOCK_EX)
+            stack.enter_context(locked(path))
         yield
-    finally:
-        os.close(descriptor)
 
 
 def is_played(path: Path) -> bool:
     """Whether the run in ``path`` is in progress."""
-    return _refused(path, _share) or (hasattr(fcntl, "F_SETSIG") and _refused(path / "events.jsonl", _lease))
+    return is_locked(path) or _is_open_for_writing(path / "events.jsonl")
 
 
 @contextlib.contextmanager
@@ -53,7 +52,7 @@ def abortable(path: Path) -> Iterator[Callable[[], str]]:
 
 def is_abortable(path: Path) -> bool:
     """Whether the run currently accepts :func:`abort`."""
-    return _refused(path / ABORT, _share)
+    return is_locked(path / ABORT)
 
 
 def abort(path: Path, reason: str) -> bool:
@@ -69,29 +68,13 @@ def abort(path: Path, reason: str) -> bool:
     return True
 
 
-def _share(descriptor: int) -> None:
-    fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
-
-
-def _lease(descriptor: int) -> None:
-    """Take a read lease, which fails if the file is open for writing."""
+def _is_open_for_writing(path: Path) -> bool:
+    """Whether a read lease is refused. False where that cannot be found out."""
     if sys.platform == "linux":
-        fcntl.fcntl(descriptor, fcntl.F_SETSIG, signal.SIGURG)  # a lease-break signal that is ignored by default
-        fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_RDLCK)
-
-
-def _refused(path: Path, hold: Callable[[int], None]) -> bool:
-    """Whether ``hold`` cannot lock or lease the file because it is in use. False on any other error."""
-    try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-    except OSError:
-        return False
-    try:
-        hold(descriptor)
-    except BlockingIOError:
-        return True
-    except OSError:
-        return False
-    finally:
-        os.close(descriptor)
+        try:
+            with path.open("rb") as file:
+                fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # a lease-break signal that is ignored by default
+                fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+        except OSError as error:
+            return isinstance(error, BlockingIOError)
     return False

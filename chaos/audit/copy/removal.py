@@ -6,7 +6,6 @@ that lock, which the kernel frees however the audit ends. What a reboot leaves i
 
 from __future__ import annotations
 
-import fcntl
 import os
 import shutil
 import signal
@@ -17,6 +16,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from blackstart._shared.locks import locked
 from chaos.audit.copy import firewall
 from chaos.audit.copy.document import IMAGE_LABEL, boot_mark
 from chaos.machines import registry, state_dir
@@ -46,16 +46,6 @@ def for_agent(path: str) -> str:
 
 
 @contextmanager
-def _locked(directory: Path, *, wait: bool) -> Iterator[None]:
-    descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
-        yield
-    finally:
-        os.close(descriptor)
-
-
-@contextmanager
 def removed_afterwards(copy_id: str) -> Iterator[Path]:
     """Make the copy's directory, and remove the copy after the block, or when this process dies."""
     directory = home() / copy_id
@@ -63,7 +53,7 @@ def removed_afterwards(copy_id: str) -> Iterator[Path]:
         with state_dir.lock():  # or another audit could take the new directory for abandoned
             others = list(home().glob("bs*"))
             directory.mkdir(mode=0o700, parents=True)
-            stack.enter_context(_locked(directory, wait=True))
+            stack.enter_context(locked(directory))
         with (directory / "removal.log").open("ab") as log:
             argv = [sys.executable, "-P", "-m", __name__, copy_id]
             guard = subprocess.Popen(
@@ -71,7 +61,7 @@ def removed_afterwards(copy_id: str) -> Iterator[Path]:
             )
         try:
             for other in others:
-                with suppress(BlockingIOError, FileNotFoundError), _locked(other, wait=False):
+                with suppress(BlockingIOError, FileNotFoundError), locked(other, wait=False):
                     remove(other.name)
             yield directory
         finally:
@@ -131,5 +121,5 @@ def _remove_boot_mark(host: Host, mark: Path) -> None:
 
 
 if __name__ == "__main__":
-    with _locked(home() / sys.argv[1], wait=True):
+    with locked(home() / sys.argv[1]):
         remove(sys.argv[1])

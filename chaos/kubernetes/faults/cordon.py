@@ -38,8 +38,11 @@ class NodeCordon(Fault[NoOptions, Pods]):
 
     def prepare(self, machine: Pods, spec: Spec, lease: Lease) -> Change:
         self.check(machine, spec)
-        worker, tag, paths = machine.site.uncordoner(), f"{machine.id}_{lease.id}", self._paths.values()
-        undo = [step("api_request", method="PATCH", path=it, body={"spec": {"unschedulable": None}}) for it in paths]
+        worker = machine.site.uncordoner()
+        tag = f"{machine.id}_{lease.id}"
+        paths = self._paths.values()
+        schedulable = {"spec": {"unschedulable": None}}
+        undo = [step("api_request", method="PATCH", path=path, body=schedulable) for path in paths]
 
         def cordon() -> str:
             with worker.pinned():

@@ -64,7 +64,9 @@ class Removal(Fault[RemovalOptions, Pods]):
             try:
                 for_each(self._pods, remove)
             except FaultRefused as error:
-                raise FaultRefused("".join(f"{it} {self.verb}; " for it in sorted(removed)) + str(error)) from None
+                # A removal cannot be undone, so the user must learn of those that came before the refusal.
+                done = [f"{name} {self.verb}" for name in sorted(removed)]
+                raise FaultRefused("; ".join([*done, str(error)])) from None
 
         self.check(machine, spec)
         return Change(remove_all, [step("revive", nodes=spec.targets)])

@@ -262,7 +262,10 @@ class CustomLoad:
         cause = f" (most often: {errors[0][0]})" if errors else ""
         zone = self._orders.zones[0]
         has_log = self._log(zone).exists() and self._log(zone).stat().st_size > 0
-        return f"no operation of the load succeeded{cause}" + f"; see {self._log(zone)}" * (has_log or not cause)
+        problem = f"no operation of the load succeeded{cause}"
+        if has_log or not cause:
+            problem += f"; see {self._log(zone)}"
+        return problem
 
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
         if not self._orders.client or self.in_vain():

@@ -132,4 +132,5 @@ CHECK = Check(
     meaning=(
         "A copy of each partition, built from its archived log alone, holds what its replicas hold at one barrier."
     ),
+    failure="the archived log does not give the same data",
 )

@@ -203,4 +203,5 @@ CHECK = Check(
     check,
     title="Services may fail, and caches may be cold",
     meaning="MemDS does one look-up for each request at all times, and warm routers serve while services are down.",
+    failure="requests depended on a service more, or less, than they should",
 )

@@ -148,4 +148,5 @@ def _deaf(story: Story, events: Sequence[Event]) -> Iterator[str]:
 CHECK = Check(
     check,
     title="Deployments",
+    failure="a deployment did not go as expected",
 )

@@ -61,4 +61,5 @@ CHECK = Check(
     check_run,
     title="Every table gets its share",
     meaning="No request was throttled while its partition was within its part of what the table has provisioned.",
+    failure="requests were throttled within their table's provisioned capacity",
 )

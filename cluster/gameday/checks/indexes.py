@@ -143,4 +143,5 @@ def _finding(table: TableDump, index: IndexDump, key: Key, how: str, wanted: Ite
 CHECK = Check(
     check_run,
     title="Indexes",
+    failure="indexes do not match their tables",
 )

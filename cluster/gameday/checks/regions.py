@@ -140,4 +140,6 @@ CHECK = Check(
     check_run,
     title="The regions converged",
     meaning="After the writes stopped, every region had the same items, and no write won against a later one.",
+    failure="regions differ, or an older write won",
+    proof="the regions ended equal, each item with its last write",
 )

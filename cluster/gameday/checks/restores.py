@@ -165,4 +165,6 @@ def _why_out(write: Operation) -> str:
 CHECK = Check(
     check_run,
     title="Restores",
+    failure="a table was restored incorrectly or too slowly",
+    proof="what was restored was exactly as of its restore time",
 )

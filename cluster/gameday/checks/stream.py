@@ -151,4 +151,6 @@ CHECK = Check(
     check_run,
     title="The stream has every change",
     meaning="Each consumer was given every acknowledged change exactly once, and those of an item in order.",
+    failure="the stream did not deliver every change once and in order",
+    proof="the stream delivered every change once and in order",
 )

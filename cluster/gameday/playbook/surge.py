@@ -54,6 +54,7 @@ class SurgeAction(SystemAction):
     """More traffic for a while: on the load's table, on one range of its keys, or on another table."""
 
     undone: ClassVar = "nothing: the load's drivers end it by their schedule"
+    builds_up: ClassVar = True
 
     action: Literal["surge"]
     for_: Duration = Field(description="how long; at least 3s")

@@ -8,13 +8,13 @@ lock and after comparing plan numbers under that same lock: the number is a fenc
 from __future__ import annotations
 
 import contextlib
-import fcntl
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, cast
 
 import msgspec
 
+from blackstart._shared.locks import locked
 from blackstart.errors import PlatformError
 from chaos.machines.state_dir import write_private
 from cluster.gameday.releases.plan import Deployment, Order
@@ -84,15 +84,12 @@ class Ledger:
         """Try to lock a deployment for this process; yields whether it did. Released if the process dies."""
         with contextlib.ExitStack() as held:
             try:
-                held.enter_context(self._locked(f"driver-{number}", fcntl.LOCK_NB))
+                held.enter_context(self._locked(f"driver-{number}", wait=False))
                 alone = True
             except BlockingIOError:
                 alone = False
             yield alone
 
-    @contextlib.contextmanager
-    def _locked(self, name: str, flags: int = 0) -> Iterator[None]:
+    def _locked(self, name: str, *, wait: bool = True) -> contextlib.AbstractContextManager[None]:
         self._folder.mkdir(exist_ok=True)
-        with (self._folder / f"{name}.lock").open("a") as file:
-            fcntl.flock(file, fcntl.LOCK_EX | flags)
-            yield
+        return locked(self._folder / f"{name}.lock", create=True, wait=wait)

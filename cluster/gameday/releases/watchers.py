@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import fcntl
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 
+from blackstart._shared.locks import is_locked
 from reports.rundir import RunDir
 from reports.rundir.tail import Tail
 
@@ -27,12 +27,7 @@ def announce(state_dir: Path, run: Path) -> None:
 
 
 def _is_running(run: Path) -> bool:
-    try:
-        with (run / ".lock").open() as lock:
-            fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
-    except OSError as error:
-        return isinstance(error, BlockingIOError)
-    return False
+    return is_locked(run / ".lock")
 
 
 class Watchers:

@@ -6,12 +6,13 @@ disks/NODE/     log and pages, as on the disk of a real node
 
 from __future__ import annotations
 
-import fcntl
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final, Literal
 
 import msgspec
 
+from blackstart._shared.locks import locked
 from blackstart.errors import InputError
 from chaos.machines import state_dir
 from cluster.runtime import embedded
@@ -47,24 +48,22 @@ class Kept:
 
     def __init__(self, path: Path) -> None:
         self.path = path
+        self._lock = ExitStack()
         try:
             path.mkdir(parents=True, exist_ok=True)
-            strange = not (path / IDENTITY).exists() and any(each.name != LOCK for each in path.iterdir())
-            self._lock = None if strange else (path / LOCK).open("a")
+            if not (path / IDENTITY).exists() and any(each.name != LOCK for each in path.iterdir()):
+                hint = "Give a directory that is new or empty."
+                raise InputError(f"--data {path} contains unrelated files", hint=hint)
+            self._lock.enter_context(locked(path / LOCK, create=True, wait=False))
         except FileExistsError:
             raise InputError(f"--data {path} is a file", hint="Give a directory that is new or empty.") from None
+        except BlockingIOError:
+            raise InputError(f"--data {path} is in use by another cluster") from None
         except OSError as error:
             raise InputError(f"--data {path}: {error.strerror}") from error
-        if self._lock is None:
-            raise InputError(f"--data {path} contains unrelated files", hint="Give a directory that is new or empty.")
-        try:
-            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError:
-            raise InputError(f"--data {path} is in use by another cluster") from None
 
     def close(self) -> None:
         """Release the lock on the cluster's data directory."""
-        assert self._lock is not None
         self._lock.close()
 
     @property

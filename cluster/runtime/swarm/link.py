@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import fcntl
 import json
 import os
 import signal
@@ -20,6 +19,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 from pathlib import Path
 
+from blackstart._shared.locks import locked
 from chaos.machines import state_dir
 from chaos.machines.agent import mirror, outpost, processes
 from chaos.machines.agent.host import HostError, SocketHost
@@ -52,8 +52,7 @@ def running(record: ClusterState) -> Process | None:
 
 def ensure(record: ClusterState, program: str = __name__) -> None:
     """Start the proxy to the cluster's nodes if needed, and wait until it listens. Raises :class:`RuntimeFailed`."""
-    with (record.directory / LOG).open("ab") as log, (record.directory / LOG).open("rb") as turn:
-        fcntl.flock(turn, fcntl.LOCK_EX)
+    with (record.directory / LOG).open("ab") as log, locked(record.directory / LOG):
         if running(record):
             return
         argv = [sys.executable, "-P", "-m", program, record.id]

@@ -13,8 +13,8 @@ Whether a level is violated is decided by strongly connected components. Only th
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import islice
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from itertools import islice, pairwise
 from typing import NamedTuple
 
 from blackstart.history import Level
@@ -43,20 +43,31 @@ class Cycle(NamedTuple):
     @property
     def level(self) -> Level:
         """The weakest level that forbids the cycle."""
-        rw = [step.kind == RW for step in self.steps]
-        if any(rw[place - 1] and rw[place] for place in range(len(rw))):
+        kinds = [step.kind for step in self.steps]
+        if RW not in kinds:
+            return Level.READ_COMMITTED
+        if (RW, RW) in pairwise([*kinds, kinds[0]]):
             return Level.SERIALIZABLE
-        return Level.SNAPSHOT_ISOLATION if any(rw) else Level.READ_COMMITTED
+        return Level.SNAPSHOT_ISOLATION
 
     @property
     def anomaly(self) -> str:
         kinds = [step.kind for step in self.steps]
-        name = {
-            Level.READ_COMMITTED: "G1c" if WR in kinds else "G0",
-            Level.SNAPSHOT_ISOLATION: "G-single" if kinds.count(RW) == 1 else "G-nonadjacent",
-            Level.SERIALIZABLE: "G2-item",
-        }[self.level]
-        return name + ("-realtime" if RT in kinds else "-process" if PROCESS in kinds else "")
+        if self.level == Level.SERIALIZABLE:
+            name = "G2-item"
+        elif kinds.count(RW) > 1:
+            name = "G-nonadjacent"
+        elif RW in kinds:
+            name = "G-single"
+        elif WR in kinds:
+            name = "G1c"
+        else:
+            name = "G0"
+        if RT in kinds:
+            return f"{name}-realtime"
+        if PROCESS in kinds:
+            return f"{name}-process"
+        return name
 
 
 class Graph:
@@ -242,17 +253,17 @@ def _short_cycle(
 
     The edges that lead furthest back in time are tried first: every cycle has one, and a valid history few.
     """
-    edges: Iterable[tuple[int, int, int, str, str]] = (
-        (graph.rank[target] - source, source, target, kind, about)
-        for source in nodes
-        if source < graph.transactions
-        for target, kind, about in graph.edges(source)
-        if kind == first and target in nodes
-    )
+    edges = []
+    for source in nodes:
+        if source >= graph.transactions:  # a junction
+            continue
+        for target, kind, about in graph.edges(source):
+            if kind == first and target in nodes:
+                edges.append((graph.rank[target] - source, CycleEdge(source, target, kind, about)))
     best: list[CycleEdge] = []
     budget = _VISITS_MIN + _VISITS_A_NODE * len(nodes)
-    for edge in sorted(edges):
-        steps, visits = graph.close(CycleEdge(*edge[1:]), kinds, nodes)
+    for _, edge in sorted(edges):
+        steps, visits = graph.close(edge, kinds, nodes)
         if steps and (not best or len(steps) < len(best)) and wanted(Cycle(tuple(steps))):
             best = steps
         budget -= visits

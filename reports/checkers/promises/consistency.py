@@ -25,7 +25,7 @@ from reports.checkers.workloads.verdict import NEED_EVERY_KEY, judge
 from reports.histories.calls import Recording
 from reports.histories.runs import calls_of
 from reports.phrases import counted, latency, listed, shortened
-from reports.rundir import CheckResult, RunDir
+from reports.rundir import CheckResult, Finding, RunDir
 from reports.rundir.verdict import ModelResult
 
 NAME = "consistency"
@@ -49,13 +49,7 @@ def check_run(run: RunDir, history: History) -> CheckResult:
         models.append(_survey(pairs, allowed, nodes, workload, promised, result))
         findings += result.findings
         excused += result.excused
-    origins = {call.index: operation for operation, call in pairs}
-    for example in (example for finding in findings for example in finding["operations"]):
-        it = origins[example["index"]]
-        example["node"] = it.endpoint
-        example["invoked_s"], example["ended_s"] = (
-            seconds(at, history.start_ns) for at in (it.invoked_ns, it.ended_ns)
-        )
+    _add_nodes_and_times(findings, pairs, history.start_ns)
 
     def describe(result: str) -> str:
         return "; and ".join(_in_words(model) for model in models if model.result == result)
@@ -65,6 +59,17 @@ def check_run(run: RunDir, history: History) -> CheckResult:
         unsure=describe("unknown"), fine=describe("ok"), bad=lambda _: describe("failed"),
     )  # fmt: skip
     return result if history.problems else replace(result, models=models, excused=excused)
+
+
+def _add_nodes_and_times(findings: list[Finding], pairs: Pairs, start_ns: int) -> None:
+    """Complete the calls that findings show from the run's records."""
+    origins = {call.index: operation for operation, call in pairs}
+    for finding in findings:
+        for example in finding["operations"]:
+            operation = origins[example["index"]]
+            example["node"] = operation.endpoint
+            example["invoked_s"] = seconds(operation.invoked_ns, start_ns)
+            example["ended_s"] = seconds(operation.ended_ns, start_ns)
 
 
 def _judge(
@@ -171,8 +176,10 @@ def _survey(
     bounded = f"{BOUNDED_STALENESS}({math.floor(max(ages, default=0)) + 1}s)"
 
     def holds(text: str) -> bool:
+        if text == promised:
+            return result.result == "ok"
         model = Model.parse(text)._replace(budget=_SURVEY_BUDGET)
-        return (result if text == promised else _judge(pairs, allowed, nodes, workload, model)).result == "ok"
+        return _judge(pairs, allowed, nodes, workload, model).result == "ok"
 
     candidates = [bounded if model == BOUNDED_STALENESS else model for model in workload.models]
     return ModelResult(
@@ -198,4 +205,6 @@ CHECK = Check(
     check_run,
     title="Clients got the promised consistency",
     meaning="The model that the target file gives for a node explains what its clients read.",
+    failure="clients did not get the promised consistency",
+    proof="clients got the promised consistency",
 )

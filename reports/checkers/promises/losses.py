@@ -19,9 +19,11 @@ def losses_of(history: History, promises: Promises) -> Losses:
         return _messages(history)
     if form_of(promises) == "collection":
         return _elements(history, promises)
-    operations = [
-        replace(it, op="eget") if it.op in READS and not is_current(it, promises) else it for it in history.operations
-    ]
+    operations = []
+    for operation in history.operations:
+        if operation.op in READS and not is_current(operation, promises):
+            operation = replace(operation, op="eget")  # what it misses proves no loss
+        operations.append(operation)
     return find_losses(History(operations, start_ns=history.start_ns))
 
 
@@ -35,16 +37,22 @@ def is_current(read: Operation, promises: Promises) -> bool:
 def _elements(history: History, promises: Promises) -> Losses:
     pairs = zip(history.operations, calls_of(history.operations), strict=True)
     done = [(operation, call) for operation, call in pairs if call.outcome == "ok"]
-    finals = [call for operation, call in done if call.final and is_current(operation, promises)]
-    at_last = {key: elements for call in finals for key, elements in read_by(call).items()}
-    added = [(operation, key, element) for operation, call in done for key, element in added_by(call)]
-    findings = [
-        finding(f"{element!r} was acknowledged, but the final read of {key} lacks it", operation, history.start_ns)
-        for operation, key, element in added
-        if key in at_last and element not in at_last[key]
-    ]
-    doubt = next((f"{key} has no final read" for _, key, _ in added if key not in at_last), "")
-    return Losses(findings, len(added), doubt)
+    at_last = {}
+    for operation, call in done:
+        if call.final and is_current(operation, promises):
+            at_last.update(read_by(call))
+    findings = []
+    examined = 0
+    doubt = ""
+    for operation, call in done:
+        for key, element in added_by(call):
+            examined += 1
+            if key not in at_last:
+                doubt = doubt or f"{key} has no final read"
+            elif element not in at_last[key]:
+                what = f"{element!r} was acknowledged, but the final read of {key} lacks it"
+                findings.append(finding(what, operation, history.start_ns))
+    return Losses(findings, examined, doubt)
 
 
 def _messages(history: History) -> Losses:
@@ -61,4 +69,5 @@ def _messages(history: History) -> Losses:
                 findings.append(finding(what, enqueue, history.start_ns))
             else:  # the message may only have been late
                 doubt = f"{key} was not drained at the end"
-    return Losses(findings, sum(it.op == "enqueue" and it.outcome == "ok" for it in history.operations), doubt)
+    examined = sum(operation.op == "enqueue" and operation.outcome == "ok" for operation in history.operations)
+    return Losses(findings, examined, doubt)

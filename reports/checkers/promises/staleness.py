@@ -29,14 +29,18 @@ def _overwritten(calls: Sequence[Call]) -> Iterator[tuple[Call, int]]:
         value = call.value[1] if call.f == "cas" else call.value
         since_ns = present_ns.setdefault(value, call.ended_ns)
         if call.f == "read":
-            later = (it for it in writes[call.key] if it.invoked_ns > since_ns or _replaces(it, value))
-            yield call, next((it.ended_ns for it in later), NEVER_NS)
+            yield call, _outdated_ns(value, since_ns, writes[call.key])
         else:
             writes[call.key].append(call)
 
 
-def _replaces(write: Call, value: Hashable) -> bool:
-    return write.f == "cas" and write.value[0] == value
+def _outdated_ns(value: Hashable, since_ns: int, writes: Sequence[Call]) -> int:
+    """The end of the first write that certainly came after a value, which was there at ``since_ns``."""
+    for write in writes:
+        replaces_it = write.f == "cas" and write.value[0] == value
+        if replaces_it or write.invoked_ns > since_ns:
+            return write.ended_ns
+    return NEVER_NS
 
 
 def _incomplete(calls: Sequence[Call]) -> Iterator[tuple[Call, int]]:

@@ -5,6 +5,7 @@ A transfer writes all that it reads, so snapshot isolation allows no more here t
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from operator import add
 from statistics import mode
@@ -13,6 +14,7 @@ from typing import Any
 from blackstart.history import Anomaly, Call, Model, Undecided
 from reports.checkers.isolation.bank import broken_invariant
 from reports.checkers.search import Candidate, Exhausted, find_order, find_order_at_any_time
+from reports.checkers.workloads.reads import successful_reads
 from reports.checkers.workloads.sequential import anomalies_of, candidates
 
 MODELS = ("strict-serializable", "serializable", "snapshot-isolation", "invariants")
@@ -24,24 +26,25 @@ _NOT_SHOWN: Balances = ()
 
 
 def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:
-    # JSON turns the keys of a read into strings, but not the accounts of a transfer.
-    reads = {
-        number: {str(account): balance or 0 for account, balance in call.value.items()}
-        for number, call in enumerate(calls)
-        if call.f == "read" and call.outcome == "ok"
-    }
+    reads = {}
+    for number in successful_reads(calls):
+        # JSON turns the keys of a read into strings, but not the accounts of a transfer.
+        reads[number] = {str(account): balance or 0 for account, balance in calls[number].value.items()}
     total = mode(sum(balances.values()) for balances in reads.values())
-    broken = [
-        Anomaly("bank", f"{calls[number].name} found {what}", (number,))
-        for number, balances in reads.items()
-        if (what := broken_invariant(balances, total))
-    ]
-    return broken if broken or model.name == "invariants" else _search(calls, reads, model)
+    broken = []
+    for number, balances in reads.items():
+        if what := broken_invariant(balances, total):
+            broken.append(Anomaly("bank", f"{calls[number].name} found {what}", (number,)))
+    if broken or model.name == "invariants":
+        return broken
+    return _search(calls, reads, model)
 
 
 def _change(transfer: dict[str, Any], accounts: list[str]) -> Balances:
-    source, target = str(transfer["from"]), str(transfer["to"])
-    return tuple([transfer["amount"] * ((account == target) - (account == source)) for account in accounts])
+    change: Counter[str] = Counter()
+    change[str(transfer["from"])] -= transfer["amount"]
+    change[str(transfer["to"])] += transfer["amount"]
+    return tuple(change[account] for account in accounts)
 
 
 def _search(calls: Sequence[Call], reads: dict[int, dict[str, int]], model: Model) -> list[Anomaly]:
@@ -50,9 +53,13 @@ def _search(calls: Sequence[Call], reads: dict[int, dict[str, int]], model: Mode
     changes = {number: _change(call.value, accounts) for number, call in enumerate(calls) if call.f == "transfer"}
 
     def apply(state: Balances, step: Candidate) -> Balances | None:
-        if step.number in seen:
-            return seen[step.number] if state == seen[step.number] or not (state or step.read_only) else None
-        return tuple(map(add, state, changes[step.number]))
+        if step.number not in seen:
+            return tuple(map(add, state, changes[step.number]))
+        if state == seen[step.number]:
+            return state
+        if state == _NOT_SHOWN and not step.read_only:  # the twin of a read, see below
+            return seen[step.number]
+        return None
 
     certain, optional = candidates(calls)
     # A read-only step may not change the state, so each read that can come first gets an optional twin that sets it.

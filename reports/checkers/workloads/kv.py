@@ -18,8 +18,13 @@ def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:
     def apply(text: str, call: Call) -> str | None:
         if call.f == "get":
             return text if text == (call.value or "") else None
-        text = call.value if call.f == "put" else text + call.value
+        if call.f == "put":
+            text = str(call.value)
+        else:
+            text += call.value
         place = bisect_left(seen, text)
-        return text if place < len(seen) and seen[place].startswith(text) else _UNREAD
+        if place < len(seen) and seen[place].startswith(text):
+            return text
+        return _UNREAD
 
     return linearize(calls, "", apply, model.budget, few_states=True)

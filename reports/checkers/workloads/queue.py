@@ -33,13 +33,19 @@ class Stay(NamedTuple):
 
 
 def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:
-    origins, single = [], []
+    single: list[Call] = []
+    origins: list[int] = []
     for number, call in enumerate(calls):
-        drained = call.f == "drain" and call.outcome == "ok"
-        parts = [replace(call, f="dequeue", value=value) for value in (*call.value, None)] if drained else [call]
+        parts = [call]
+        if call.f == "drain" and call.outcome == "ok":
+            parts = [replace(call, f="dequeue", value=message) for message in (*call.value, None)]
         single += parts
         origins += [number] * len(parts)
-    return [found._replace(involved=tuple(origins[n] for n in found.involved)) for found in _Queue(single).check(model)]
+    anomalies = []
+    for anomaly in _Queue(single).check(model):
+        involved = tuple(origins[position] for position in anomaly.involved)
+        anomalies.append(anomaly._replace(involved=involved))
+    return anomalies
 
 
 class _Queue:
@@ -59,15 +65,12 @@ class _Queue:
         self.empties = self.dequeues.pop(None, [])
 
     def check(self, model: Model) -> list[Anomaly]:
-        anomalies = [found for found in self._surplus() if found.kind != "duplicated" or model.name != AT_LEAST_ONCE]
+        anomalies = list(self._surplus())
         if model.name == AT_MOST_ONCE:
             return anomalies
-        missing = [
-            number
-            for message, enqueues in self.enqueues.items()
-            for number in sorted(enqueues, key=self._ended)[len(self.dequeues.get(message, ())) :]
-            if self.calls[number].outcome == "ok"
-        ]
+        if model.name == AT_LEAST_ONCE:
+            anomalies = [anomaly for anomaly in anomalies if anomaly.kind != "duplicated"]
+        missing = list(self._never_dequeued())
         anomalies += self._lost(missing)
         if model.name == LINEARIZABLE:
             return anomalies or self._out_of_order(model.budget)
@@ -82,14 +85,27 @@ class _Queue:
         return self.calls[number].ended_ns
 
     def _surplus(self) -> Iterator[Anomaly]:
+        """For each message, the first dequeue that no enqueue accounts for."""
         for message, dequeues in self.dequeues.items():
             enqueues = self.enqueues.get(message, [])
             dequeues.sort(key=self._ended)
             for count, number in enumerate(dequeues):
-                if count >= len(enqueues) or self.calls[enqueues[count]].invoked_ns > self._ended(number):
-                    kind, why = ("duplicated", " again") if count else ("unexpected", ", which had not been enqueued")
-                    yield Anomaly(kind, f"{self.calls[number].name} dequeued {message!r}{why}", (dequeues[0], number))
-                    break
+                if count < len(enqueues) and self.calls[enqueues[count]].invoked_ns <= self._ended(number):
+                    continue
+                what = f"{self.calls[number].name} dequeued {message!r}"
+                if count:
+                    yield Anomaly("duplicated", f"{what} again", (dequeues[0], number))
+                else:
+                    yield Anomaly("unexpected", f"{what}, which had not been enqueued", (number, number))
+                break
+
+    def _never_dequeued(self) -> Iterator[int]:
+        """The acknowledged enqueues that are left when each dequeue has taken the earliest of its message."""
+        for message, enqueues in self.enqueues.items():
+            taken = len(self.dequeues.get(message, ()))
+            for number in sorted(enqueues, key=self._ended)[taken:]:
+                if self.calls[number].outcome == "ok":
+                    yield number
 
     def _lost(self, missing: list[int]) -> Iterator[Anomaly]:
         if not self.empties or "drain" in self.unanswered:
@@ -144,4 +160,7 @@ class _Queue:
 def _apply(queue: tuple[Hashable, ...], call: Call) -> tuple[Hashable, ...] | None:
     if call.f == "enqueue":
         return (*queue, call.value)
-    return queue[1:] if call.outcome == "unknown" or call.value == (queue[0] if queue else None) else None
+    head = queue[0] if queue else None
+    if call.outcome == "unknown" or call.value == head:
+        return queue[1:]
+    return None

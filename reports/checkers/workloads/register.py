@@ -12,7 +12,13 @@ from blackstart.history import BOUNDED_STALENESS, EVENTUAL, LINEARIZABLE, Anomal
 from reports.checkers.access import Terms
 from reports.checkers.linearizability import Judge
 from reports.checkers.workloads import sessions
-from reports.checkers.workloads.reads import NO_FINAL_READ, final_reads, with_stale_reads, without_reads
+from reports.checkers.workloads.reads import (
+    NO_FINAL_READ,
+    final_reads,
+    successful_reads,
+    with_stale_reads,
+    without_reads,
+)
 from reports.checkers.workloads.sequential import GAVE_UP, linearize
 from reports.histories import edn
 from reports.rundir.history import NO_ITEM, UNTOLD
@@ -31,7 +37,7 @@ def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:
 def _converges(calls: Sequence[Call], budget: int) -> list[Anomaly]:
     finals = set(final_reads(calls))
     # If reads may be arbitrarily stale, the first to return a value says all that the later ones say.
-    reads = [number for number, call in enumerate(calls) if call.f == "read" and call.outcome == "ok"]
+    reads = successful_reads(calls)
     first = {calls[number].value: number for number in sorted(reads, key=lambda number: -calls[number].ended_ns)}
     calls = without_reads(calls, keep=finals.union(first.values()))
     anomalies = _linearize(with_stale_reads(calls, fresh=finals), budget)

@@ -32,10 +32,13 @@ def apply(register: Register, call: Call) -> Register | None:
     """The sequential specification of a register."""
     if call.f == "write":
         return (call.value,)
-    expected, new = call.value if call.f == "cas" else (call.value, call.value)
+    expected = new = call.value  # a read is a compare-and-set that changes nothing
+    if call.f == "cas":
+        expected, new = call.value
+    matches = register == (expected,)
     if call.mismatch:
-        return None if register == (expected,) else register
-    return (new,) if register == (expected,) else None
+        return None if matches else register
+    return (new,) if matches else None
 
 
 def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:
@@ -59,10 +62,15 @@ def _followers(calls: Sequence[Call], *, after_reads: bool) -> Followers:
     latest: dict[Hashable, int] = {}
     reads: dict[int | None, dict[Hashable, int]] = {}
     for number, call in sorted(enumerate(calls), key=lambda item: item[1].ended_ns):
-        if call.outcome == "ok" and call.f == "read":
+        if call.outcome != "ok":
+            continue
+        is_read = call.f == "read"
+        if is_read:
             # Of equal reads the first to end stands for all, unless each has followers of its own.
-            reads.setdefault(latest.get(call.process), {}).setdefault(number if after_reads else call.value, number)
-        if call.outcome == "ok" and (call.f == "read") == after_reads:
+            identity = number if after_reads else call.value
+            distinct = reads.setdefault(latest.get(call.process), {})
+            distinct.setdefault(identity, number)
+        if is_read == after_reads:
             latest[call.process] = number
     return {predecessor: list(distinct.values()) for predecessor, distinct in reads.items()}
 

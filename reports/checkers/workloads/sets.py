@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 
 from blackstart.history import EVENTUAL, Anomaly, Call, Model, Undecided
-from reports.checkers.workloads.reads import NO_FINAL_READ, conclusive_reads
+from reports.checkers.workloads.reads import NO_FINAL_READ, conclusive_reads, successful_reads
 
 
 def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:
-    reads = [number for number, call in enumerate(calls) if call.f == "read" and call.outcome == "ok"]
+    reads = successful_reads(calls)
     fresh = sorted(conclusive_reads(calls)) if model.name == EVENTUAL else reads
     adds = [number for number, call in enumerate(calls) if call.f == "add" and call.outcome != "fail"]
     first_add = {calls[number].value: number for number in reversed(adds)}
@@ -36,7 +36,11 @@ def _missing(
     """Find reads without an element that had been added or read before them, or before an addition that they show."""
     present: dict[Hashable, int] = {}  # for each element, the first call to end that proves it is in the set
     for number in sorted(adds + reads, key=lambda number: calls[number].ended_ns):
-        for element in [calls[number].value] if calls[number].f == "add" else calls[number].value or ():
+        call = calls[number]
+        if call.f == "add":
+            present.setdefault(call.value, number)
+            continue
+        for element in call.value or ():
             present.setdefault(element, number)
     at_last = set(calls[reads[-1]].value or ()) if reads else set()
     smaller = None
@@ -48,7 +52,8 @@ def _missing(
             what = (
                 f"{read.name} lacks {element!r}, which {calls[witness].name} showed before {calls[latest].name} began"
             )
-            yield Anomaly("stale-read" if element in at_last else "lost", what, (witness, latest, number))
+            kind = "stale-read" if element in at_last else "lost"
+            yield Anomaly(kind, what, (witness, latest, number))
         elif smaller is not None and not elements.issuperset(calls[smaller].value or ()):
             what = f"{calls[smaller].name} and {read.name} each read an element that the other lacks"
             yield Anomaly("incompatible-order", what, (smaller, number))

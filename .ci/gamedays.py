@@ -155,7 +155,9 @@ def faults(game: Game, verdict: dict[str, Any], done: subprocess.CompletedProces
     wrong = []
     if verdict["verdict"] != "failed" or done.returncode != 1:
         wrong.append(f"must fail with exit code 1: {verdict['verdict']}, exit code {done.returncode}")
-    if caught.get("result") != "failed" or not caught.get("findings"):
+    if verdict["plant"] != game.plant:
+        wrong.append(f"the verdict must name its seeded bug, and names {verdict['plant']}")
+    if caught.get("result") != "failed" or not any(finding["what"] for finding in caught["findings"]):
         wrong.append(f"{game.caught_by} must name what it found; it is {caught.get('result')}: {caught.get('why')}")
     return wrong + ([] if not wrong else list(verdict["why"]))
 

@@ -23,6 +23,7 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[1]
 RECORD = ".ci/passed.json"
 BUDGET_S = 45 * 60
+NOT_RUN = "NOT RUN"
 MARGIN = 1.3
 """A step is started only if it may take so much longer than the last time without exceeding the budget."""
 
@@ -38,54 +39,54 @@ class Step(NamedTuple):
     """It prepares the machine, so a pass elsewhere means nothing."""
 
 
-DATABASE = ("cluster", "pyproject.toml")
-PRODUCT = (
-    *DATABASE,
-    "Dockerfile",
-    "blackstart",
-    "canaries",
-    "chaos",
-    "loadgen",
-    "playbooks",
-    "reports",
-    "tests/plants",
-)
-EXPLORER = (
-    *DATABASE,
-    "cluster/gameday/explore",
-    "chaos/faults",
-    "chaos/machines",
-    "chaos/nemesis",
-    "cluster/gameday",
-    "loadgen",
-    "reports/checkers",
-)
+PLATFORM = ("pyproject.toml", "blackstart", "canaries", "chaos", "loadgen", "reports")
+"""The game days on other systems run with ``cluster/`` taken away."""
+DATABASE = (*PLATFORM, "cluster", "Dockerfile", "playbooks", "tests/plants")
+
+AUDITS = ("chaos/audit", "chaos/commands/compose")
+PODS = ("chaos/kubernetes", "cluster/gameday/kubernetes")
+TARGET_FILES = ("chaos/systems/external", "chaos/machines/ssh", "loadgen/clients")
+ISOLATION = ("loadgen/isolation",)
+SWEEP = ("blackstart/sweep",)
+EXPLORER = ("cluster/gameday/explore",)
+FEATURES = (AUDITS, PODS, TARGET_FILES, ISOLATION, SWEEP, EXPLORER)
+"""Packages that only their own commands use, as tests/tidy/test_ci_steps.py checks."""
+
+
+def using(base: Sequence[str], *features: Sequence[str]) -> tuple[str, ...]:
+    """The pathspecs of ``base``, without the features that are not named."""
+    unused = [package for feature in FEATURES if feature not in features for package in feature]
+    return (*base, *(f":!{package}" for package in unused))
+
+
+OWN_DAYS = using(DATABASE)
+DAYS = (*OWN_DAYS, ".ci/gamedays.py")
+EXPLORING = using(DATABASE, EXPLORER)
+SERVED = using(("pyproject.toml", "Dockerfile", "blackstart", "cluster", "chaos/commands", "chaos/faults"))
 LIBRARY_USERS = ("pyproject.toml", "cluster/store", "cluster/wire", "cluster/runtime", "chaos/cli.py", "chaos/playbook")
-SERVED = (*DATABASE, "Dockerfile", "blackstart", "chaos/commands", "chaos/faults")
-DAYS = (*PRODUCT, ".ci/gamedays.py")
 TEST_SUPPORT = ("tests/helpers", "tests/*conftest.py", "tests/*.yaml", "docs/examples", "docs/your-system.md")
 """The last has the files that the game days on etcd use."""
 PYTHON = ".venv/bin/python"
 SIDE_BY_SIDE = "-n 3 --dist loadfile"
 
 
-def slow(name: str, arguments: str, seconds: int) -> Step:
-    """Slow tests, which depend on the product and on the test files that ``arguments`` names."""
+def slow(name: str, arguments: str, product: Sequence[str], seconds: int) -> Step:
+    """Slow tests, which depend on a part of the product and on the test files that ``arguments`` names."""
     tests = (argument for argument in arguments.split() if argument.startswith("tests"))
-    paths = (*PRODUCT, *TEST_SUPPORT, *tests)
-    return Step(name, f".venv/bin/pytest -q -m slow {arguments}", paths, seconds)
+    return Step(name, f".venv/bin/pytest -q -m slow {arguments}", (*product, *TEST_SUPPORT, *tests), seconds)
 
 
 def without(*paths: str) -> str:
     return " ".join(f"--ignore={path}" for path in paths)
 
 
-SYSTEMS = ("tests/e2e/systems", "tests/integration/hosts")
-PROMISES = tuple(f"tests/e2e/systems/test_{name}.py" for name in ("isolation", "postgresql", "rabbitmq"))
+SYSTEMS, HOSTS = "tests/e2e/systems", "tests/integration/hosts"
+PROMISES = tuple(f"{SYSTEMS}/test_{name}.py" for name in ("isolation", "postgresql", "rabbitmq"))
 SELFTEST = "tests/integration/chaos/test_selftest.py"
-ENGINES, RELEASES, PLANTS = "tests/e2e/engines", "tests/e2e/test_releases.py", "tests/e2e/test_plants.py"
+ENGINES, RELEASES = "tests/e2e/engines", "tests/e2e/test_releases.py"
 AUDIT, KUBERNETES = "tests/e2e/audit", "tests/kubernetes"
 REAL = ("tests/e2e", "tests/integration")
+IN_OTHER_STEPS = (SYSTEMS, HOSTS, SELFTEST, ENGINES, RELEASES, AUDIT)
 
 STEPS = (
     Step("servers", ".ci/servers.sh", set_up=True),
@@ -96,32 +97,34 @@ STEPS = (
     Step("installed", ".ci/installed.sh"),  # which plays az-power-off on docker
     Step("day-on-local", ".venv/bin/blackstart run az-power-off --runtime local --no-human"),
     Step("seeds", ".venv/bin/blackstart explore --seeds 100"),
-    slow("slow-in-process", f"{SIDE_BY_SIDE} tests {without(*REAL, KUBERNETES)}", 600),
+    slow("slow-in-process", f"{SIDE_BY_SIDE} tests {without(*REAL, KUBERNETES)}", DATABASE, 600),
     Step("days-embedded", f"{PYTHON} .ci/gamedays.py --runtime embedded", DAYS, 700),
     Step("days-docker-simulated", f"{PYTHON} .ci/gamedays.py --runtime docker --runtime simulated", DAYS, 900),
     Step("days-local", f"{PYTHON} .ci/gamedays.py --runtime local", DAYS, 800),
-    slow("external-systems", f"-n 4 --dist loadfile {' '.join(SYSTEMS)} {without(*PROMISES)}", 400),
-    slow("promises", " ".join(PROMISES), 700),
-    slow("audit", f"{AUDIT} -k 'not shop'", 500),
-    slow("kubernetes", f"{KUBERNETES} -k etcd", 300),
-    slow("killed-controller", SELFTEST, 300),
-    Step("more-seeds", ".venv/bin/blackstart explore --start 100 --seeds 200", EXPLORER, 250),
+    # The hosts of its SSH tests are the namespaces of the runtime 'local'.
+    slow(
+        "external-systems",
+        f"-n 4 --dist loadfile {SYSTEMS} {HOSTS} {without(*PROMISES)}",
+        (*using(PLATFORM, TARGET_FILES, AUDITS), "cluster/runtime"),
+        400,
+    ),
+    slow("promises", " ".join(PROMISES), using(PLATFORM, TARGET_FILES, ISOLATION), 700),
+    slow("audit", f"{AUDIT} -k 'not shop'", using(PLATFORM, TARGET_FILES, AUDITS), 500),
+    slow("kubernetes", f"{KUBERNETES} -k etcd", (*using(PLATFORM, TARGET_FILES, PODS), "Dockerfile"), 300),
+    slow("killed-controller", SELFTEST, OWN_DAYS, 300),
+    Step("more-seeds", ".venv/bin/blackstart explore --start 100 --seeds 200", EXPLORING, 250),
     Step("contract", f"{PYTHON} .ci/contract.py", (*SERVED, "tests/contract", ".ci/contract.py"), 150),
     Step("clients", f"{PYTHON} .ci/clients.py", (*SERVED, ".ci/clients.py", ".ci/real_clients"), 200),
     Step("lowest-versions", ".ci/lowest.sh", (*LIBRARY_USERS, ".ci/lowest.sh"), 60),
-    Step("platforms", ".ci/platforms.sh", (*PRODUCT, ".ci/platforms.sh"), 60),
-    Step("newest-python", f"{PYTHON} .ci/newest.py", (*EXPLORER, ".ci/newest.py"), 90),
-    slow("engines", ENGINES, 300),
-    slow(
-        "slow-on-real-nodes", f"{' '.join(REAL)} {without(*SYSTEMS, SELFTEST, ENGINES, RELEASES, PLANTS, AUDIT)}", 600
-    ),
-    slow("latest-release", f"{RELEASES} -k 'local and latest'", 200),
+    Step("platforms", ".ci/platforms.sh", (*DATABASE, ".ci/platforms.sh"), 60),
+    Step("newest-python", f"{PYTHON} .ci/newest.py", (*EXPLORING, ".ci/newest.py"), 90),
+    slow("engines", ENGINES, OWN_DAYS, 300),
+    slow("slow-on-real-nodes", f"{' '.join(REAL)} {without(*IN_OTHER_STEPS)}", using(DATABASE, TARGET_FILES), 950),
+    slow("latest-release", f"{RELEASES} -k 'local and latest'", OWN_DAYS, 200),
     # Too long for the budget: only --all runs these.
-    slow("all-releases", f"{RELEASES} -k 'not (local and latest)'", 1800),
-    slow("all-kubernetes", f"{KUBERNETES} -k 'not etcd'", 1800),
-    slow("audit-shop", f"{AUDIT} -k shop", 1600),
-    slow("plants-local", f"{PLANTS} -k local", 1800),
-    slow("plants-docker", f"{PLANTS} -k docker", 2300),
+    slow("all-releases", f"{RELEASES} -k 'not (local and latest)'", OWN_DAYS, 1800),
+    slow("all-kubernetes", f"{KUBERNETES} -k 'not etcd'", using(DATABASE, TARGET_FILES, PODS), 1800),
+    slow("audit-shop", f"{AUDIT} -k shop", using(PLATFORM, TARGET_FILES, AUDITS), 1600),
 )
 
 
@@ -193,18 +196,20 @@ def decide(step: Step, passes: Passes, left_s: float, everything: bool) -> tuple
             "it has passed on this tree" if everything else "its part of the tree is unchanged since it passed",
         )
     if not everything and passes.seconds(step) * MARGIN > left_s:
-        return False, f"NOT RUN for lack of time (it takes {passes.seconds(step)} s), although {why}"
+        return False, f"{NOT_RUN} for lack of time (it takes {passes.seconds(step)} s), although {why}"
     return True, why
 
 
 def run(steps: Sequence[Step], root: Path, *, everything: bool) -> list[str]:
     """Run what is due and print the summary; returns the names of the steps that failed."""
     passes, began = Passes(root), time.monotonic()
-    summary, failed = [], []
+    summary, failed, left_out = [], [], []
     for step in sorted(steps, key=lambda step: (bool(step.paths), -passes.commits_since(step) if step.paths else 0)):
         due, why = decide(step, passes, BUDGET_S - (time.monotonic() - began), everything)
         if not due:
             summary.append(f"{'':14} {step.name}: {why}")
+            if why.startswith(NOT_RUN):
+                left_out.append(step.name)
             continue
         print(f"=== {step.name}: {step.command} ({why})", flush=True)
         commit, step_began = passes.head(), time.monotonic()
@@ -222,6 +227,8 @@ def run(steps: Sequence[Step], root: Path, *, everything: bool) -> list[str]:
         print(f"=== {step.name} {'passed' if ok else 'FAILED'} in {seconds:.0f} s", flush=True)
         summary.append(f"{seconds:5.0f} s {'passed' if ok else 'FAILED'} {step.name}: {why}")
     print(f"=== what ran in {time.monotonic() - began:.0f} s, and why", *summary, sep="\n")
+    if left_out:
+        print(f"=== due, but not run for lack of time: .ci/run {' '.join(left_out)}")
     return failed
 
 

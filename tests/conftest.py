@@ -8,6 +8,8 @@ import signal
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests.helpers.without_database import Installation, install
+
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     # Begun in the background of a script, this process and its children would be deaf to Ctrl-C, which tests send.
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -31,3 +33,8 @@ def _survivors_frozen() -> None:
     """So does what earlier files have left: late imports, botocore's models, reports of tests."""
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture(scope="session")
+def without_database(tmp_path_factory: pytest.TempPathFactory) -> Installation:
+    return install(tmp_path_factory.mktemp("without-database"))

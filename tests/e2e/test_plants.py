@@ -1,4 +1,4 @@
-"""The game days are able to fail: each planted bug is caught by the check that its catalogue entry names."""
+"""Seeded bugs reach the programs in containers. ``.ci/gamedays.py`` plays each one where it shows soonest."""
 
 from __future__ import annotations
 
@@ -6,14 +6,16 @@ import json
 
 import pytest
 
-from cluster.gameday.plants import Plant, catalogue
+from cluster.gameday.plants import catalogue
 from tests.helpers.blackstart import Blackstart
 
 pytestmark = [pytest.mark.slow, pytest.mark.plant, pytest.mark.timeout(420)]
 
 
-@pytest.mark.parametrize("plant", catalogue(), ids=lambda plant: plant.name)
-def test_plant_is_caught(blackstart: Blackstart, plant: Plant) -> None:
+@pytest.mark.parametrize("blackstart", [pytest.param("docker", marks=pytest.mark.docker)], indirect=True)
+@pytest.mark.parametrize("name", ["ack-before-quorum", "swallow-errors"], ids=["in a node", "in a canary"])
+def test_plant_is_caught(blackstart: Blackstart, name: str) -> None:
+    (plant,) = (plant for plant in catalogue() if plant.name == name)
     process = blackstart.run(plant.playbook, "--plant", plant.name, "--seed", str(plant.seed))
     out, _ = process.communicate(timeout=400)
     verdict = json.loads(out)

@@ -27,7 +27,16 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 FIRST, *_, LATEST = RELEASES
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=lambda release: release + "-latest" * (release == LATEST))
+def round_trips() -> Iterator[Any]:
+    """The runtime decides only how code gets to a node, so containers need just the oldest and the newest release."""
+    for release in RELEASES:
+        name = f"{release}-latest" if release == LATEST else release
+        yield pytest.param("local", release, id=f"local-{name}", marks=pytest.mark.root)
+        if release in (FIRST, LATEST):
+            yield pytest.param("docker", release, id=f"docker-{name}", marks=pytest.mark.docker)
+
+
+@pytest.mark.parametrize(("blackstart", "release"), list(round_trips()), indirect=["blackstart"])
 def test_there_and_back_again(blackstart: Blackstart, release: str) -> None:
     # Leaders of the first release step down without waiting for the writes under way.
     errors = 20 if release == FIRST else 0

@@ -13,6 +13,9 @@ from pathlib import Path
 from typing import Any
 
 from tests.helpers.places import ROOT
+from tests.helpers.without_database import Installation
+
+CHECKOUT = Installation(sys.executable, ROOT)
 
 
 @dataclass
@@ -25,20 +28,21 @@ class Blackstart:
     cwd: Path = ROOT
     path: list[Path] = field(default_factory=list)
     """More directories to import from."""
+    installation: Installation = CHECKOUT
 
     @property
     def env(self) -> dict[str, str]:
         return {
             **os.environ,
             "XDG_STATE_HOME": str(self.home / "state"),
-            "PYTHONPATH": os.pathsep.join(map(str, [ROOT, *self.path])),
+            "PYTHONPATH": os.pathsep.join(map(str, [self.installation.root, *self.path])),
         }
 
     def start(self, *argv: str) -> subprocess.Popen[str]:
         """Begin a command; its stderr goes to ``stderr`` in the test's directory."""
         with (self.home / "stderr").open("a") as errors:
             process = subprocess.Popen(
-                [sys.executable, "-m", "chaos.cli", *argv],
+                [self.installation.python, "-m", "chaos.cli", *argv],
                 cwd=self.cwd, env=self.env, stdout=subprocess.PIPE, stderr=errors, text=True, start_new_session=True,
             )  # fmt: skip
         self.started.append(process)
@@ -65,9 +69,11 @@ class Blackstart:
 
 
 def wait_until(
-    what: Callable[[], bool], limit_s: float, why: Callable[[], str] = lambda: "", every_s: float = 0.1
-) -> None:
+    condition: Callable[[], Any], limit_s: float = 60.0, why: Callable[[], object] = lambda: "", every_s: float = 0.05
+) -> Any:
+    """The condition's first result that is true. The limit only ends a test that would hang, so make it generous."""
     deadline = time.monotonic() + limit_s
-    while not what():
+    while not (result := condition()):
         assert time.monotonic() < deadline, why()
         time.sleep(every_s)
+    return result

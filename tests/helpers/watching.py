@@ -6,8 +6,7 @@ import json
 import os
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -16,15 +15,6 @@ from reports.rundir import read_events
 from tests.helpers.places import ROOT
 
 QUICK = {"version": 1, "interval": "200ms", "window": "1s", "timeout": "1s"}
-
-
-def wait_for(what: Callable[[], Any], limit_s: float = 60.0) -> Any:
-    """Its first answer that is true."""
-    deadline = time.monotonic() + limit_s
-    while not (found := what()):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
-    return found
 
 
 @contextmanager

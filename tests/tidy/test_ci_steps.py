@@ -4,6 +4,7 @@ import runpy
 import subprocess
 from types import SimpleNamespace
 
+import grimp
 import pytest
 
 from tests.helpers.places import ROOT
@@ -47,7 +48,9 @@ def test_a_step_runs_when_its_part_has_changed_since_it_passed_the_longest_waiti
 
 def test_a_step_that_does_not_fit_is_named_and_stays_due(repository, capsys):
     assert repository.run(seconds=ci.BUDGET_S) == ["always"]
-    assert "a: NOT RUN for lack of time" in capsys.readouterr().out
+    log = capsys.readouterr().out
+    assert "a: NOT RUN for lack of time" in log
+    assert log.endswith("due, but not run for lack of time: .ci/run a b\n")
     assert repository.run(seconds=ci.BUDGET_S, everything=True) == ["a", "b"]
 
 
@@ -66,4 +69,49 @@ def test_a_pass_with_uncommitted_changes_is_not_recorded(repository):
 
 
 def test_every_path_that_a_step_names_exists():
-    assert [path for step in ci.STEPS for path in step.paths if not any(ROOT.glob(path.replace("*", "**/*")))] == []
+    paths = {path.removeprefix(":!") for step in ci.STEPS for path in step.paths}
+    assert [path for path in paths if not any(ROOT.glob(path.replace("*", "**/*")))] == []
+
+
+def due_after_a_change_of(file):
+    due = set()
+    for step in ci.STEPS:
+        listed = subprocess.run(["git", "ls-files", "--", *step.paths], cwd=ROOT, capture_output=True, text=True)
+        if step.paths and file in listed.stdout.splitlines():
+            due.add(step.name)
+    return due
+
+
+def test_a_change_makes_due_only_the_steps_that_use_its_package():
+    everywhere = {"slow-in-process", "platforms"}
+    assert due_after_a_change_of("blackstart/sweep/judge.py") == everywhere
+    assert due_after_a_change_of("chaos/kubernetes/pods.py") == everywhere | {"kubernetes", "all-kubernetes"}
+    assert due_after_a_change_of("chaos/audit/gaps.py") == everywhere | {"audit", "audit-shop", "external-systems"}
+    of_the_database = due_after_a_change_of("cluster/core/commands.py")
+    assert {"days-local", "contract", "all-releases"} <= of_the_database
+    assert of_the_database.isdisjoint({"audit", "audit-shop", "promises", "external-systems", "kubernetes"})
+
+
+ENTRANCES = {
+    "blackstart.pytest_plugin",
+    "chaos.commands.doctor",
+    "chaos.commands.fault",
+    "chaos.commands.isolation",
+    "chaos.commands.operating.environment",
+    "chaos.commands.schema",
+    "cluster.gameday.commands.explore",
+    "cluster.gameday.commands.plants",
+    "cluster.gameday.commands.scenario",
+    "cluster.gameday.commands.sweep",
+    "cluster.gameday.plugin",
+    "loadgen.custom.plugin",
+}
+"""They turn to a feature only when the command line or a file asks for it."""
+
+
+def test_nothing_else_imports_a_feature_that_steps_leave_out():
+    graph = grimp.build_graph("blackstart", "canaries", "chaos", "cluster", "loadgen", "reports", cache_dir=None)
+    packages = [path.replace("/", ".") for feature in ci.FEATURES for path in feature]
+    inside = set(packages).union(*map(graph.find_descendants, packages))
+    importers = set().union(*map(graph.find_modules_that_directly_import, inside))
+    assert importers - inside == ENTRANCES

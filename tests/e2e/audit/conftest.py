@@ -13,11 +13,11 @@ def images():
 
 
 @pytest.fixture
-def project(images, tmp_path):
+def project(images, without_database, tmp_path):
     folder = tmp_path / f"original-{secrets.token_hex(4)}"
     folder.mkdir()
     (folder / ".env").write_text("".join(f"{name}={image}\n" for name, image in images.items()))
-    made = Project(folder, Blackstart(tmp_path, "docker", cwd=tmp_path))
+    made = Project(folder, Blackstart(tmp_path, "docker", cwd=tmp_path, installation=without_database))
     yield made
     for process in made.blackstart.started:
         process.terminate()

@@ -1,4 +1,7 @@
-"""Debian's servers in Compose projects, on images made of this machine's own programs."""
+"""Debian's servers in Compose projects, on images made of this machine's own programs.
+
+They are played by the platform alone, with ``cluster/`` taken away.
+"""
 
 from __future__ import annotations
 
@@ -64,14 +67,14 @@ class Project:
 
 
 @pytest.fixture
-def project(image: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Project]:
+def project(image: str, without_database: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Project]:
     folder = tmp_path / f"targets-{secrets.token_hex(4)}"
     folder.mkdir()
     disks = hostops.make_disks([{"image": folder / f"{n}.img", "size": 512 << 20, "owner": [0, 0]} for n in range(3)])
     devices = {f"DISK{number}": device for number, device in enumerate(disks.values(), 1)}
     for name, value in {"IMAGE": image, "COMPOSE_PROJECT_NAME": folder.name, **devices}.items():
         monkeypatch.setenv(name, value)
-    made = Project(folder, Blackstart(tmp_path, "docker", cwd=folder))
+    made = Project(folder, Blackstart(tmp_path, "docker", cwd=folder, installation=without_database))
     try:
         yield made
         for process in made.blackstart.started:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 from contextlib import contextmanager
@@ -17,6 +16,7 @@ import pytest
 from blackstart.errors import InputError
 from loadgen.isolation.database import database_at
 from tests.helpers.blackstart import Blackstart, wait_until
+from tests.helpers.ports import reserved_port
 from tests.helpers.programs import needs
 
 pytestmark = [pytest.mark.slow, needs("pg_createcluster"), needs("mariadbd")]
@@ -39,8 +39,7 @@ def tables(url):
 @contextmanager
 def server(scheme, database, seed, initialise, serve):
     """Run two commands in a new folder that has a file ``seed``, and yield the URL of the server."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = reserved_port()
     url = f"{scheme}://tester:{quote(PASSWORD, safe='')}@127.0.0.1:{port}/{database}"
     with tempfile.TemporaryDirectory(prefix="blackstart-sql-") as home:
         Path(home, "seed").write_text(seed)
@@ -78,8 +77,8 @@ def mariadb():
 
 
 @pytest.fixture
-def command(tmp_path):
-    return Blackstart(tmp_path, "local")
+def command(without_database, tmp_path):
+    return Blackstart(tmp_path, "local", cwd=tmp_path, installation=without_database)
 
 
 def examine(command, url):

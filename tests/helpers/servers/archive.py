@@ -13,7 +13,7 @@ from pathlib import Path
 
 from cluster.store.objects import Objects
 from tests.helpers.places import ROOT
-from tests.helpers.servers.load import free_port
+from tests.helpers.ports import reserved_port
 
 ACCESS_KEY, SECRET_KEY, REGION, BUCKET = "BSATEST", "a secret of tests", "eu-west-1", "blackstart"
 LIMIT_S = 30.0
@@ -31,7 +31,7 @@ class ArchiveServer:
     def start(self, file_bytes_max: int = resource.RLIM_INFINITY) -> None:
         """``file_bytes_max``: what the disk takes of one file, by the kernel's limit."""
         self.data.mkdir(parents=True, exist_ok=True)
-        port = free_port()
+        port = reserved_port()
         listen = f"127.{port >> 8}.{port & 255}.9"  # the port for peers is always the same
         self.url = f"http://{listen}:{port}/{BUCKET}"
         events = self._home / f"{port}.jsonl"

@@ -26,6 +26,7 @@ from cluster.gameday.planning.prepare import node_refs
 from cluster.runtime import Cluster
 from cluster.store.files import RealLogDirectory
 from cluster.store.wal import Wal
+from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT
 from tests.helpers.platform.machines import PORTABLE, inject, keeps_the_contract
 from tests.helpers.programs import slow_except
@@ -56,13 +57,6 @@ def storage_cut(cluster: Cluster, direction: cuts.Direction = "both") -> Spec:
     storage = [ref for ref in node_refs(cluster) if ref.role == "storage"]
     pairs = cuts.between([ref for ref in storage if ref.name == "storage-b1"], storage, direction)
     return Spec("cut", ("storage-b1",), {}, pairs)
-
-
-def wait_until(what: Callable[[], bool], limit_s: float) -> None:
-    deadline = time.monotonic() + limit_s
-    while not what():
-        assert time.monotonic() < deadline, "it did not happen in time"
-        time.sleep(0.05)
 
 
 def test_power_off_loses_what_was_not_synced_and_nothing_else(cluster: Cluster, say: Say) -> None:

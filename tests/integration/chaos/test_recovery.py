@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +15,7 @@ from cluster import runtime
 from cluster.gameday.evidence.scrub import reader_of
 from cluster.runtime import Cluster, NodeFailed
 from cluster.runtime.control import Control
-from tests.helpers.blackstart import Blackstart
+from tests.helpers.blackstart import Blackstart, wait_until
 
 REGION = """
 name: least
@@ -65,13 +64,6 @@ def items(region: Cluster) -> dict[str, int]:
     return {item["pk"]: int(item["n"]) for item in table_of(region).scan(ConsistentRead=True)["Items"]}
 
 
-def until(condition: Callable[[], bool], limit_s: float) -> None:
-    deadline = time.monotonic() + limit_s
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.5)
-
-
 def fill(region: Cluster) -> None:
     """A table with items, all of it archived."""
     table = table_of(region)
@@ -98,7 +90,7 @@ def wait_archived(region: Cluster) -> None:
                 for replica in one["replicas"]
             )
 
-        until(archived, 60)
+        wait_until(archived, 60, every_s=0.5)
 
 
 def lose_disks(region: Cluster, *, but: str) -> None:
@@ -178,11 +170,15 @@ def test_status_reports_a_full_archive_and_recover_refuses_to_lose_what_it_lacks
     assert shell.call("fault", "inject", *full)[0] == 0, shell.said()
     assert "the archive has only 0 of" in status()[1]
     table_of(region).put_item(Item={"pk": "large", "n": 1, "padding": os.urandom(300_000)})
-    until(lambda: status()[0] == 1, 60)
+    wait_until(lambda: status()[0] == 1, 60, every_s=0.5)
     assert "cannot write to the archive" in status()[1]
-    until(lambda: shell.call("cluster", "recover", region.id, "--despite-living", "--dry-run", "--json")[0] == 2, 30)
+    wait_until(
+        lambda: shell.call("cluster", "recover", region.id, "--despite-living", "--dry-run", "--json")[0] == 2,
+        30,
+        every_s=0.5,
+    )
     assert "cannot write to the archive" in shell.said()
     assert "the archive has holes" in shell.said()
 
     assert shell.call("fault", "heal", "--cluster", region.id, "--json")[0] == 0, shell.said()
-    until(lambda: status()[0] == 0, 60)
+    wait_until(lambda: status()[0] == 0, 60, every_s=0.5)

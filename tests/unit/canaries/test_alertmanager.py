@@ -7,7 +7,7 @@ import json
 import subprocess
 import time
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -16,9 +16,9 @@ import pytest
 from canaries.notify import outbox
 from canaries.notify.file import NotifyFile
 from canaries.notify.notifier import WATCHING, Notifier
-from tests.helpers.blackstart import Blackstart
+from tests.helpers.blackstart import Blackstart, wait_until
+from tests.helpers.ports import reserved_port
 from tests.helpers.programs import needs
-from tests.helpers.servers.load import free_port
 from tests.helpers.servers.receiver import Receiver, receiving
 
 PROGRAM = "prometheus-alertmanager"
@@ -28,13 +28,6 @@ receivers: [{name: pager, webhook_configs: [{url: "URL", send_resolved: true}]}]
 """
 
 pytestmark = [pytest.mark.long, needs(PROGRAM)]
-
-
-def wait_for(what: Callable[[], object]) -> None:
-    deadline = time.monotonic() + 30.0
-    while not what():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 @pytest.fixture
@@ -48,7 +41,7 @@ class Alertmanager:
     """Its address is known before it is started."""
 
     def __init__(self, directory: Path, pager: Receiver) -> None:
-        self.address = f"127.0.0.1:{free_port()}"
+        self.address = f"127.0.0.1:{reserved_port()}"
         self.url = f"http://{self.address}"
         self._directory = directory
         self._process: subprocess.Popen[bytes] | None = None
@@ -96,24 +89,24 @@ def test_alertmanager_hears_of_an_alarm_that_fired_before_it_was_there_and_of_it
 
     notifier.hear(event("fault", "pull the plug", "injecting"))
     notifier.hear(event("alarm", "cfa-zone-b", "fired"))
-    wait_for(lambda: results == ["failing"])
+    wait_until(lambda: results == ["failing"])
     alertmanager.start()
     url = alertmanager.url
-    wait_for(lambda: "told" in results)
+    wait_until(lambda: "told" in results)
     found = alerts(url)
     assert found["cfa-zone-b"]["labels"] == {
         "alertname": "cfa-zone-b", "watched": "cluster c", "az": "b", "game_day": "pull the plug"
     }  # fmt: skip
     assert WATCHING in found
-    wait_for(lambda: alerts(url)["cfa-zone-b"]["updatedAt"] > found["cfa-zone-b"]["updatedAt"])
+    wait_until(lambda: alerts(url)["cfa-zone-b"]["updatedAt"] > found["cfa-zone-b"]["updatedAt"])
     notifier.hear(event("alarm", "cfa-zone-b", "cleared"))
-    wait_for(lambda: list(alerts(url)) == [WATCHING])
+    wait_until(lambda: list(alerts(url)) == [WATCHING])
 
     def paged() -> list[str]:
         bodies = [each.body for each in pager.heard]
         return [body["status"] for body in bodies if body["groupLabels"]["alertname"] == "cfa-zone-b"]
 
-    wait_for(lambda: "resolved" in paged())
+    wait_until(lambda: "resolved" in paged())
     notifier.close()
     assert paged() == ["firing", "resolved"]
 
@@ -155,7 +148,7 @@ def test_a_game_day_wakes_people_only_for_what_it_did_not_expect(
         assert not (tmp_path / "runs").exists()
 
         alertmanager.start()
-        wait_for(lambda: silences(alertmanager.url) == [])
+        wait_until(lambda: silences(alertmanager.url) == [])
         verdict = json.loads(blackstart.run(*asked).communicate(timeout=100)[0])
 
     assert "not silenced, and notified of every alarm: hook\n" in blackstart.said()

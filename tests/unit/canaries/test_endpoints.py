@@ -20,9 +20,9 @@ from chaos.monitoring.endpoints import endpoints_watched, parse_endpoints
 from loadgen.address import on_aws, region_of
 from loadgen.aws_credentials import KeyChain
 from reports.rundir import Probe
+from tests.helpers.blackstart import wait_until
 from tests.helpers.servers.load import deaf
 from tests.helpers.servers.odd_endpoint import KEYS, OddEndpoint, error, odd_endpoint
-from tests.helpers.watching import wait_for
 
 TABLE = "blackstart-canaries"
 
@@ -276,7 +276,7 @@ def test_an_endpoint_without_its_table_gets_it_again(endpoint: OddEndpoint, tmp_
     watching.companion.look([msgspec.structs.replace(missed, error="ConnectRefused")])
     assert endpoint.tables == {}
     watching.companion.look([missed])
-    wait_for(lambda: "it was recreated" in watching.run.run.events.read_text())
+    wait_until(lambda: "it was recreated" in watching.run.run.events.read_text())
     assert list(endpoint.tables) == [TABLE]
     watching.end()
     assert endpoint.tables == {}

@@ -20,11 +20,12 @@ from canaries.dashboard import view
 from canaries.dashboard.source import Follower
 from loadgen.table import Admin, TableFailed
 from reports.rundir import read_events
+from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import serving
 from tests.helpers.places import ROOT
-from tests.helpers.servers.load import deaf, free_port
+from tests.helpers.ports import reserved_port
+from tests.helpers.servers.load import deaf
 from tests.helpers.servers.receiver import Receiver, receiving
-from tests.helpers.watching import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(find_spec("moto") is None, reason="needs moto (extra: dev)")]
 TABLE = "blackstart-canaries"
@@ -43,7 +44,7 @@ def moto(port: int, admin: Admin) -> Iterator[None]:
             return False
 
     try:
-        wait_for(answers)
+        wait_until(answers)
         yield
     finally:
         process.kill()
@@ -70,7 +71,7 @@ def test_an_endpoint_that_goes_away_is_told_from_one_that_stays(
             "AWS_ACCESS_KEY_ID": cluster.access_key, "AWS_SECRET_ACCESS_KEY": cluster.secret_key,
             "AWS_REGION": cluster.region,
         }  # fmt: skip
-        port = free_port()
+        port = reserved_port()
         ours, theirs = cluster.endpoints["a"], f"http://127.0.0.1:{port}"
         at_ours, at_theirs = (
             Admin([url], cluster.access_key, cluster.secret_key, cluster.region) for url in (ours, theirs)
@@ -90,8 +91,8 @@ def test_an_endpoint_that_goes_away_is_told_from_one_that_stays(
         with moto(port, at_theirs):
             watching = subprocess.Popen(command, cwd=tmp_path, env=environment, stdout=subprocess.PIPE, text=True)
             try:
-                wait_for(lambda: [*(tmp_path / "runs").glob("*/canaries/here.jsonl")])
-                wait_for(lambda: b'"moto"' in next((tmp_path / "runs").glob("*/canaries/here.jsonl")).read_bytes())
+                wait_until(lambda: [*(tmp_path / "runs").glob("*/canaries/here.jsonl")])
+                wait_until(lambda: b'"moto"' in next((tmp_path / "runs").glob("*/canaries/here.jsonl")).read_bytes())
                 time.sleep(2.0)
                 assert alarms() == []
             except BaseException:
@@ -99,14 +100,14 @@ def test_an_endpoint_that_goes_away_is_told_from_one_that_stays(
                 raise
         try:
             with deaf(port):
-                wait_for(lambda: ("cfa-endpoint-moto", "fired") in alarms())
+                wait_until(lambda: ("cfa-endpoint-moto", "fired") in alarms())
             (path,) = (tmp_path / "runs").glob("*-canaries-endpoints-*")
             page = page_of(path)
             assert "Endpoint moto is below the availability threshold" in page["banner"].sentence
             assert [(zone["az"], zone["alarm"]) for zone in page["zones"]] == [("moto", True), ("ours", False)]
             with moto(port, at_theirs):
                 # It has forgotten everything, and gets the table again.
-                wait_for(lambda: ("cfa-endpoint-moto", "cleared") in alarms())
+                wait_until(lambda: ("cfa-endpoint-moto", "cleared") in alarms())
                 watching.send_signal(signal.SIGINT)
                 said = json.loads(watching.communicate(timeout=60)[0])
                 assert watching.returncode == 0

@@ -22,7 +22,8 @@ from canaries.notify.file import NotifyFile
 from canaries.notify.file import Receiver as Wanted
 from canaries.notify.notifier import Notifier
 from canaries.notify.outbox import NoticeQueue
-from tests.helpers.servers.load import free_port
+from tests.helpers.blackstart import wait_until
+from tests.helpers.ports import reserved_port
 from tests.helpers.servers.receiver import Receiver, receiving
 
 ONCE = [("cfa-zone-b", "fired"), ("cfa-zone-b", "cleared")]
@@ -33,13 +34,6 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(outbox, "PAUSE_S", 0.02)
     monkeypatch.setattr(outbox, "PAUSE_MAX_S", 0.1)
     monkeypatch.setattr(notifier, "CLOSE_S", 1.0)
-
-
-def wait_for(what: Callable[[], object]) -> None:
-    deadline = time.monotonic() + 20.0
-    while not what():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 class Told:
@@ -70,10 +64,10 @@ class Told:
 
 def play() -> list[tuple[str, str]]:
     """An alarm fires while its webhook is down; that comes back out of order, then slow, then well. What it took."""
-    port = free_port()
+    port = reserved_port()
     told = Told({"name": "hook", "webhook": f"http://127.0.0.1:{port}/x"})
     told.alarm("fired")
-    wait_for(lambda: told.results("hook"))
+    wait_until(lambda: told.results("hook"))
     answers = [500, 429, 200]
 
     def answer(number: int) -> int:
@@ -133,15 +127,12 @@ def test_a_receiver_that_hangs_holds_up_neither_the_canaries_nor_the_others(
     monkeypatch.setattr(notifier, "CLOSE_S", 0.3)
     with receiving() as well:
         told = Told({"name": "stuck", "webhook": stuck.url}, {"name": "well", "webhook": well.url})
-        began = time.monotonic()
         for number in range(50):
             told.alarm("fired", f"alarm-{number}")
-        assert time.monotonic() - began < 1.0
-        wait_for(lambda: len(well.taken()) == 50)
-        began = time.monotonic()
+        assert told.results("stuck") == [], "all were handed over while its first attempt was still under way"
+        wait_until(lambda: len(well.taken()) == 50)
         told.notifier.close()
-        assert time.monotonic() - began < 5.0
-    assert told.results("stuck") == ["left"]
+    assert told.results("stuck") == ["left"], "closing did not wait for that attempt to time out"
     assert len(told.events[-1]["notices"]) == 50
 
 
@@ -199,7 +190,7 @@ def test_what_was_heard_is_written_down_before_the_canaries_end(monkeypatch: pyt
     with receiving() as receiver:
         told = Told({"name": "hook", "webhook": receiver.url})
         told.alarm("fired")
-        wait_for(lambda: receiver.heard)
+        wait_until(lambda: receiver.heard)
         told.notifier.close()
         assert told.results("hook") == ["told"]
 
@@ -212,20 +203,20 @@ def test_alarms_go_on_where_nothing_more_can_be_written_down(monkeypatch: pytest
     with receiving() as receiver:
         told = Told({"name": "hook", "webhook": receiver.url})
         told.alarm("fired")
-        wait_for(lambda: receiver.heard)
+        wait_until(lambda: receiver.heard)
         told.alarm("cleared")
         told.notifier.close()
         assert receiver.taken() == ONCE
 
 
 def test_an_alarm_that_nobody_heard_of_is_told_by_the_next_canaries(monkeypatch: pytest.MonkeyPatch) -> None:
-    port = free_port()
+    port = reserved_port()
     hook = {"name": "hook", "webhook": f"http://127.0.0.1:{port}"}
     first = Told(hook)
     first.alarm("fired")
     first.alarm("fired", "over")
     first.alarm("cleared", "over")
-    wait_for(lambda: first.results("hook"))
+    wait_until(lambda: first.results("hook"))
     first.notifier.close()
     assert first.results("hook") == ["failing", "left"]
     with receiving(port) as receiver:
@@ -239,7 +230,7 @@ def test_a_refusal_and_a_redirect_are_said_and_not_repeated() -> None:
         told = Told({"name": "hook", "webhook": receiver.url})
         told.alarm("fired")
         told.alarm("fired", "another")
-        wait_for(lambda: len(told.reports) == 2)
+        wait_until(lambda: len(told.reports) == 2)
         told.alarm("cleared")
         told.notifier.close()
         assert told.reports == [("hook", "given-up", "answered 404"), ("hook", "given-up", "answered 302")]

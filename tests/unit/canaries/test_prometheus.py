@@ -24,8 +24,8 @@ from canaries.rules.budget import ErrorBudget
 from chaos.commands.watching.dashboard import bound
 from reports.rundir import Probe
 from reports.rundir.clock import boot_s
+from tests.helpers.ports import reserved_port
 from tests.helpers.programs import needs
-from tests.helpers.servers.load import free_port
 
 PROGRAM = "prometheus"
 pytestmark = [pytest.mark.slow, needs(PROGRAM)]
@@ -35,7 +35,7 @@ class Prometheus:
     """Scrapes one address every second."""
 
     def __init__(self, directory: Path, target: str) -> None:
-        self.url = f"http://127.0.0.1:{free_port()}"
+        self.url = f"http://127.0.0.1:{reserved_port()}"
         rules = exported(built_in(0.9), 1.0).groups
         (directory / "rules.yml").write_text(yaml.safe_dump(rules))
         config = {

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import time
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -23,6 +22,7 @@ from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.watch import Watcher
 from reports.rundir import Probe
 from reports.rundir.clock import boot_s
+from tests.helpers.blackstart import wait_until
 
 DESIGN = """\
 version: 1
@@ -133,22 +133,15 @@ def canaries_with(birds: Any) -> tuple[RealCanaries, list[dict[str, Any]]]:
     return it, told
 
 
-def wait_for(what: Any) -> None:
-    deadline = time.monotonic() + 20.0
-    while not what():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
-
-
 def test_alarms_are_told_while_they_happen_and_until_they_clear() -> None:
     birds = Birds()
     it, told = canaries_with(birds)
     it.start()
     try:
-        wait_for(lambda: any(e["event"] == "alarm" and e["state"] == "fired" for e in told))
+        wait_until(lambda: any(e["event"] == "alarm" and e["state"] == "fired" for e in told))
         birds.bad = False
         assert it.firing() == ["cfa-availability", "cfa-zone-a"]
-        wait_for(lambda: not it.firing())
+        wait_until(lambda: not it.firing())
         assert [e["name"] for e in told if e.get("state") == "cleared"].count("cfa-availability") == 1
         assert it.stop() == []
     finally:
@@ -170,7 +163,7 @@ def test_a_canary_that_dies_or_cannot_be_read_is_said_until_the_end_is_asked_for
 
     birds.probes = broken  # type: ignore[method-assign]
     it.start()
-    wait_for(lambda: it.died() is not None)
+    wait_until(lambda: it.died() is not None)
     assert "alarms failed: OSError: gone" in str(it.died())
     birds.probes = list  # type: ignore[method-assign]
     it.stop()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import threading
 import time
 from pathlib import Path
 from types import SimpleNamespace
@@ -112,14 +113,15 @@ def test_an_alarm_clears_although_the_machine_was_started_again_meanwhile(
 
 @pytest.mark.long
 def test_nobody_waits_for_a_receiver_while_canaries_watch(tmp_path: Path) -> None:
-    with receiving(answer=lambda number: int(time.sleep(2.0) or 200)) as receiver:
+    judged = threading.Event()
+    with receiving(answer=lambda number: judged.wait(60) and 200) as receiver:
         it = canaries_run(tmp_path)
         tell_receivers(load(written(tmp_path, {"name": "slow", "webhook": receiver.url}))[0], it, 30.0)
-        began = time.monotonic()
         it.emit("alarm", name="x", state="fired", az=None, threshold=0.9, shares=[0.1], window_end_boot=0.0)
         it.judged()
-        assert time.monotonic() - began < 1.0
+        judged.set()
         it.close("completed")
+        assert len(receiver.heard) == 1, "its first attempt was answered, which needs the canaries to have gone on"
         assert receiver.taken() == [("x", "fired")]
 
 

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -13,6 +12,7 @@ from chaos.monitoring.canary_run import CanaryRun
 from cluster.gameday.monitoring.cluster_observer import ClusterObserver, cluster_target
 from cluster.runtime.embedded import EmbeddedCluster
 from reports.rundir import read_events
+from tests.helpers.blackstart import wait_until
 
 
 @pytest.fixture(autouse=True)
@@ -54,18 +54,12 @@ def test_canaries_see_faults_that_come_and_go(cluster: EmbeddedCluster, tmp_path
         assert problems == []
         return [(e["name"], e["state"], e["targets"]) for e in events if e["event"] == "fault"]
 
-    def until(condition: Callable[[], bool]) -> None:
-        end = time.monotonic() + 30
-        while not condition():
-            assert time.monotonic() < end, told()
-            time.sleep(0.05)
-
     dark(cluster, "gac-a")
-    until(lambda: len(told()) == 1)
+    wait_until(lambda: len(told()) == 1, why=told)
     cluster.ask("DELETE", "/faults")
-    until(lambda: len(told()) == 2)
+    wait_until(lambda: len(told()) == 2, why=told)
     dark(cluster, "gac-b")
-    until(lambda: len(told()) == 3)
+    wait_until(lambda: len(told()) == 3, why=told)
     assert told() == [
         ("power-off 1", "injecting", ["gac-a"]),
         ("power-off 1", "healed", ["gac-a"]),

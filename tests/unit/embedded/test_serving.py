@@ -6,7 +6,6 @@ import contextlib
 import http.client
 import json
 import socket
-import time
 
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
@@ -15,6 +14,7 @@ from chaos import cli
 from cluster.runtime.control import Control, Unreachable
 from cluster.runtime.embedded import ServerRefused
 from loadgen.table import Admin
+from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import KEYED, client_of
 
 
@@ -22,15 +22,8 @@ from tests.helpers.embedded import KEYED, client_of
 def table(cluster):
     client = client_of(cluster)
     client.create_table(TableName="things", **KEYED)
-    until(lambda: client.describe_table(TableName="things")["Table"]["TableStatus"] == "ACTIVE")
+    wait_until(lambda: client.describe_table(TableName="things")["Table"]["TableStatus"] == "ACTIVE")
     return client
-
-
-def until(condition, limit_s=60.0):
-    end = time.monotonic() + limit_s
-    while not condition():
-        assert time.monotonic() < end, "the condition never came true"
-        time.sleep(0.02)
 
 
 def item(key, size=1):
@@ -66,7 +59,7 @@ def test_a_dark_zone_breaks_its_clients_connections_and_no_others(cluster, table
         with contextlib.suppress(ClientError):  # a partition that was led there has no leader for a moment
             return table.put_item(TableName="things", Item=item("in the dark"))
 
-    until(written)
+    wait_until(written)
     assert cluster.process("router-b") is None
     assert cluster.process("router-a") is not None
     assert [one["id"] for one in cluster.ask("GET", "/faults")] == [fault["id"]]
@@ -76,7 +69,7 @@ def test_a_dark_zone_breaks_its_clients_connections_and_no_others(cluster, table
         with contextlib.suppress(BotoCoreError, ClientError):
             return there.get_item(TableName="things", Key={"pk": {"S": "in the dark"}}, ConsistentRead=True).get("Item")
 
-    until(served)
+    wait_until(served)
 
 
 @pytest.mark.long
@@ -110,8 +103,8 @@ def test_a_second_dark_zone_is_refused_unless_it_is_meant(cluster, table):
 @pytest.mark.long
 def test_a_fault_ends_by_itself(cluster):
     cluster.ask("POST", "/faults", {"action": "power-off", "select": ["node=gac-a"], "for": "2s"})
-    until(lambda: cluster.ask("GET", "/faults") == [])
-    until(lambda: cluster.ask("GET", "/")["nodes"]["gac-a"] == "running")  # it has its power, and begins
+    wait_until(lambda: cluster.ask("GET", "/faults") == [])
+    wait_until(lambda: cluster.ask("GET", "/")["nodes"]["gac-a"] == "running")  # it has its power, and begins
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,8 @@ from benchmarks.subjects.hollow import LEADERS, Hollow
 from reports.checkers import linearizability
 from reports.checkers.evidence import History
 from tests.helpers.places import ROOT
-from tests.helpers.servers.load import free_port, standin
+from tests.helpers.ports import reserved_port
+from tests.helpers.servers.load import standin
 
 pytestmark = pytest.mark.long
 
@@ -68,7 +69,7 @@ def test_hollow_nodes_check_signatures_and_give_back_what_was_put() -> None:
 def test_errors_are_counted_apart_and_the_first_is_shown() -> None:
     job = Job(
         protocol="dynamodb",
-        endpoints=(f"http://127.0.0.1:{free_port()}",),
+        endpoints=(f"http://127.0.0.1:{reserved_port()}",),
         operation="get",
         concurrency=2,
         seconds=0.2,

@@ -10,7 +10,8 @@ import pytest
 
 from loadgen.address import Address, Timeouts
 from loadgen.client import LoadClient, MaybeSent, NotSent, signers_for
-from tests.helpers.servers.load import free_port, scripted, standin
+from tests.helpers.ports import reserved_port
+from tests.helpers.servers.load import scripted, standin
 from tests.helpers.servers.misbehaving import serving
 
 BODY = b'{"TableName":"t","Key":{"pk":{"S":"k0000001"}}}'
@@ -46,7 +47,7 @@ def test_a_signed_request_is_accepted_and_a_wrong_secret_is_not() -> None:
 
 def test_a_refused_connection_sent_nothing() -> None:
     with pytest.raises(NotSent, match="ConnectRefused"):
-        client(free_port()).call(0, "GetItem", BODY)
+        client(reserved_port()).call(0, "GetItem", BODY)
 
 
 def test_a_connection_that_hangs_is_given_up_in_time_and_sent_nothing() -> None:
@@ -64,11 +65,12 @@ def test_a_connection_that_hangs_is_given_up_in_time_and_sent_nothing() -> None:
 
 
 def test_no_answer_is_given_up_in_time_and_may_have_happened() -> None:
-    with scripted(lambda connection: time.sleep(20)) as port:
+    # Had the client waited until the server hangs up, its error would be another.
+    with scripted(lambda connection: time.sleep(10)) as port:
         began = time.monotonic()
         with pytest.raises(MaybeSent, match="AnswerTimeout"):
             client(port).call(0, "GetItem", BODY)
-        assert 0.25 < time.monotonic() - began < 10
+        assert time.monotonic() - began > 0.25
 
 
 def test_the_timeout_does_not_start_again_with_the_first_byte() -> None:
@@ -78,29 +80,28 @@ def test_the_timeout_does_not_start_again_with_the_first_byte() -> None:
 
 
 def test_a_request_that_is_read_slowly_is_given_up_by_the_same_bound() -> None:
+    received = []
+
     def sip(connection: socket.socket) -> None:
-        while connection.recv(1 << 20):
+        while piece := connection.recv(1 << 20):
+            received.append(len(piece))
             time.sleep(0.1)
 
     with scripted(sip) as port:
-        began = time.monotonic()
         with pytest.raises(MaybeSent, match="AnswerTimeout"):
             client(port, Timeouts(connect_s=5, answer_s=0.6)).call(0, "PutItem", bytes(100 << 20))
-        assert time.monotonic() - began < 8
+        assert sum(received) < 80 << 20, "it gave up while it was still sending"
 
 
 def test_an_answer_that_trickles_in_for_ever_is_given_up_by_the_same_bound() -> None:
     def trickle(connection: socket.socket) -> None:
         connection.sendall(b"HTTP/1.1 200 OK\r\ncontent-length: 1000\r\n\r\n")
-        for _ in range(400):
+        for _ in range(200):  # a client that outwaits these gets another error
             connection.sendall(b"x")
             time.sleep(0.05)
 
-    with scripted(trickle) as port:
-        began = time.monotonic()
-        with pytest.raises(MaybeSent, match="AnswerTimeout"):
-            client(port).call(0, "GetItem", BODY)
-        assert time.monotonic() - began < 10
+    with scripted(trickle) as port, pytest.raises(MaybeSent, match="AnswerTimeout"):
+        client(port).call(0, "GetItem", BODY)
 
 
 @pytest.mark.parametrize(

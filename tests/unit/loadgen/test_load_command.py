@@ -14,6 +14,7 @@ import pytest
 
 from chaos import cli
 from reports.rundir.history import read_history
+from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT
 from tests.helpers.servers.load import standin
 
@@ -41,10 +42,7 @@ def run_of(out: Path) -> Path:
 
 
 def await_traffic(out: Path) -> None:
-    deadline = time.monotonic() + 60
-    while not (out.exists() and any(b'"second"' in path.read_bytes() for path in out.glob("*/load/host.jsonl"))):
-        assert time.monotonic() < deadline, "no traffic within 60 s"
-        time.sleep(0.05)
+    wait_until(lambda: any(b'"second"' in path.read_bytes() for path in out.glob("*/load/host.jsonl")))
 
 
 def test_it_makes_the_table_drives_load_and_prints_one_object(tmp_path: Path) -> None:

@@ -17,7 +17,8 @@ from loadgen import seconds as load_loop
 from loadgen.stats import LoadSecond
 from reports.rundir.history import read_history
 from tests.helpers.places import ROOT
-from tests.helpers.servers.load import free_port, standin
+from tests.helpers.ports import reserved_port
+from tests.helpers.servers.load import standin
 
 pytestmark = pytest.mark.long
 
@@ -123,7 +124,7 @@ def test_it_is_ready_before_the_start_and_records_every_operation(tmp_path: Path
 
 
 def test_with_every_router_dead_arrivals_are_still_counted_and_nothing_may_have_happened(tmp_path: Path) -> None:
-    play(tmp_path, start(configure(tmp_path, [free_port(), free_port()])), 2)
+    play(tmp_path, start(configure(tmp_path, [reserved_port(), reserved_port()])), 2)
     operations, _ = read_history(tmp_path / "history")
     assert operations
     assert {(operation.outcome, operation.error) for operation in operations} == {("fail", "ConnectRefused")}
@@ -146,7 +147,7 @@ def test_no_answers_fill_the_users_and_what_cannot_be_sent_is_skipped_not_hidden
 
 
 def test_traffic_fails_over_to_another_zone_and_comes_home(tmp_path: Path) -> None:
-    home = free_port()
+    home = reserved_port()
     with standin() as away:
         process = start(configure(tmp_path, [home, away]))
         wait_for(tmp_path, process, "ready")
@@ -274,7 +275,7 @@ def test_a_worker_that_dies_is_reported_and_the_others_finish(tmp_path: Path) ->
 
 def test_the_sweep_reads_every_key_once(tmp_path: Path) -> None:
     with standin("--secret", "AK=SK") as port:
-        assert finish(start(configure(tmp_path, [free_port(), port], mode="sweep", keys=200))) == 0
+        assert finish(start(configure(tmp_path, [reserved_port(), port], mode="sweep", keys=200))) == 0
     operations, problems = read_history(tmp_path / "history")
     assert problems == []
     answered = [operation.key for operation in operations if operation.outcome == "ok"]
@@ -286,7 +287,7 @@ def test_the_sweep_reads_every_key_once(tmp_path: Path) -> None:
 
 def test_a_sweep_nobody_answers_ends_at_its_limit_and_says_what_is_missing(tmp_path: Path) -> None:
     began = time.monotonic()
-    config = configure(tmp_path, [free_port()], mode="sweep", keys=20, limit_s=1)
+    config = configure(tmp_path, [reserved_port()], mode="sweep", keys=20, limit_s=1)
     assert finish(start(config)) == 0
     assert time.monotonic() - began < 20
     assert lines(tmp_path)[-1]["missing"] == 20

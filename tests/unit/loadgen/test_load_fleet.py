@@ -13,7 +13,8 @@ import pytest
 from loadgen.fleet import Credentials, FleetFailed, LoadFleet, Zone, on_this_host
 from reports.metrics import read_load_statistics
 from reports.rundir.history import read_history
-from tests.helpers.servers.load import free_port, standin
+from tests.helpers.ports import reserved_port
+from tests.helpers.servers.load import standin
 
 pytestmark = pytest.mark.long
 
@@ -79,7 +80,7 @@ def test_what_was_skipped_is_counted_once_by_the_report(tmp_path: Path) -> None:
 
 
 def test_a_driver_that_ends_at_once_is_reported_with_its_words(tmp_path: Path) -> None:
-    fleet = LoadFleet(tmp_path, zones(free_port()), CREDENTIALS, {**SHARED, "profile": "nonsense"})
+    fleet = LoadFleet(tmp_path, zones(reserved_port()), CREDENTIALS, {**SHARED, "profile": "nonsense"})
     fleet.launch(on_this_host)
     with pytest.raises(FleetFailed, match=r"zone [ab] ended with code 2: .*no load profile 'nonsense'"):
         fleet.await_ready(60)
@@ -88,7 +89,7 @@ def test_a_driver_that_ends_at_once_is_reported_with_its_words(tmp_path: Path) -
 
 def test_warnings_in_the_log_do_not_hide_why_a_driver_ended(tmp_path: Path) -> None:
     script = "import os; print('a library warns\\n' * 100, flush=True); os.kill(os.getpid(), 9)"
-    fleet = LoadFleet(tmp_path, zones(free_port())[:1], CREDENTIALS, SHARED)
+    fleet = LoadFleet(tmp_path, zones(reserved_port())[:1], CREDENTIALS, SHARED)
     fleet.launch(lambda az, argv, **more: on_this_host(az, ["python", "-c", script], **more))
     with pytest.raises(
         FleetFailed, match=r"zone a: ended with code -9; its log ends with: a library warns \| .*warns$"

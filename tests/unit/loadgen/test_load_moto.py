@@ -16,7 +16,8 @@ from loadgen.plan import PlannedOperation
 from loadgen.table import Admin, TableFailed, ensure_table
 from loadgen.translate import API, RecordedOutcome, body_of, outcome_of
 from tests.helpers.places import ROOT
-from tests.helpers.servers.load import free_port, standin
+from tests.helpers.ports import reserved_port
+from tests.helpers.servers.load import standin
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(find_spec("moto") is None, reason="needs moto (extra: dev)")]
 
@@ -26,7 +27,7 @@ NEW = "load-a.2"
 
 @pytest.fixture(scope="module")
 def moto() -> Iterator[str]:
-    port = free_port()
+    port = reserved_port()
     process = subprocess.Popen(
         [sys.executable, "-m", "moto.server", "-p", str(port)],
         cwd=ROOT,
@@ -74,7 +75,7 @@ def test_a_chain_of_every_operation_tells_its_predecessors(moto: str) -> None:
 
 
 def test_making_a_table_that_exists_is_no_error(moto: str) -> None:
-    ensure_table(Admin([f"http://127.0.0.1:{free_port()}", moto], "AK", "SK", "us-east-1"), "load", limit_s=20)
+    ensure_table(Admin([f"http://127.0.0.1:{reserved_port()}", moto], "AK", "SK", "us-east-1"), "load", limit_s=20)
 
 
 def test_a_table_that_can_not_be_made_says_why() -> None:
@@ -87,4 +88,4 @@ def test_a_table_that_can_not_be_made_says_why() -> None:
 
 def test_a_target_that_does_not_answer_is_given_up_at_the_limit() -> None:
     with pytest.raises(TableFailed, match="no endpoint answered"):
-        ensure_table(Admin([f"http://127.0.0.1:{free_port()}"], "AK", "SK", "r"), "load", limit_s=0.3)
+        ensure_table(Admin([f"http://127.0.0.1:{reserved_port()}"], "AK", "SK", "r"), "load", limit_s=0.3)

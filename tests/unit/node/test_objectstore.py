@@ -13,8 +13,8 @@ from urllib.parse import urlsplit
 import pytest
 
 from cluster.world import ObjectFailed
+from tests.helpers.ports import reserved_port
 from tests.helpers.servers.archive import ACCESS_KEY, BUCKET, REGION, SECRET_KEY, ArchiveServer, serving
-from tests.helpers.servers.load import free_port
 
 pytestmark = pytest.mark.long
 
@@ -91,7 +91,7 @@ async def severed(archive: ArchiveServer, after_bytes: int, wait_s: float) -> As
     """The archive's URL through a way that swallows what comes after so many bytes, until the event cuts it; so many
     seconds after that the connection is closed."""
     where = urlsplit(archive.url)
-    cut, port, ways = asyncio.Event(), free_port(), []
+    cut, port, ways = asyncio.Event(), reserved_port(), []
 
     async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         ways.append(asyncio.current_task())

@@ -18,8 +18,8 @@ import pytest
 from cluster.store.objects import Objects
 from cluster.world import ObjectFailed
 from tests.helpers.places import ROOT
+from tests.helpers.ports import reserved_port
 from tests.helpers.servers.archive import ArchiveServer, serving
-from tests.helpers.servers.load import free_port
 
 pytestmark = pytest.mark.long
 
@@ -29,7 +29,7 @@ pytest.importorskip("obstore")
 @pytest.fixture(scope="module")
 def moto() -> Iterator[str]:
     pytest.importorskip("moto.server")
-    port = free_port()
+    port = reserved_port()
     process = subprocess.Popen(
         [sys.executable, "-m", "moto.server", "-p", str(port)],
         cwd=ROOT,
@@ -128,7 +128,7 @@ def test_a_put_is_believed_only_when_the_store_proves_it(
 
 
 def test_a_store_that_is_not_there_fails_in_time() -> None:
-    store = Objects(f"http://127.0.0.1:{free_port()}/bucket", "AKIDEXAMPLE", "secret")
+    store = Objects(f"http://127.0.0.1:{reserved_port()}/bucket", "AKIDEXAMPLE", "secret")
     with pytest.raises(ObjectFailed, match="put a/b"):
         asyncio.run(store.put("a/b", b"x"))
     with pytest.raises(ObjectFailed):
@@ -226,4 +226,4 @@ def test_a_proxy_is_used_where_one_was_asked_for(refusing: tuple[str, list[dict[
 
 def test_what_kept_a_request_from_the_store_is_told() -> None:
     with pytest.raises(ObjectFailed, match="Connection refused"):
-        asyncio.run(Objects(f"http://127.0.0.1:{free_port()}/bucket", "AKIDEXAMPLE", "secret").put("a/b", b"x"))
+        asyncio.run(Objects(f"http://127.0.0.1:{reserved_port()}/bucket", "AKIDEXAMPLE", "secret").put("a/b", b"x"))

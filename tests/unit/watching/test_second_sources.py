@@ -17,9 +17,10 @@ from canaries.sources.histories import Histories
 from canaries.sources.prometheus import Prometheus
 from canaries.sources.readers import BEHIND_MAX, Readers
 from reports.rundir.history import HistoryWriter
+from tests.helpers.blackstart import wait_until
+from tests.helpers.ports import reserved_port
 from tests.helpers.programs import needs
-from tests.helpers.servers.load import deaf, free_port, scripted
-from tests.helpers.watching import wait_for
+from tests.helpers.servers.load import deaf, scripted
 
 END = int(time.time()) - 3600
 SPAN = Span(0.0, 300.0, END)
@@ -37,7 +38,7 @@ def prometheus(tmp_path: Path) -> Iterator[str]:
     (tmp_path / "past").write_text("".join(lines) + "# EOF\n")
     (tmp_path / "prometheus.yml").write_text("{}")
     subprocess.run(["promtool", "tsdb", "create-blocks-from", "openmetrics", "past", "data"], cwd=tmp_path, check=True)
-    address = f"127.0.0.1:{free_port()}"
+    address = f"127.0.0.1:{reserved_port()}"
     options = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", f"--web.listen-address={address}"]
     with subprocess.Popen(["prometheus", *options], cwd=tmp_path) as process:
         yield f"http://{address}"
@@ -52,7 +53,7 @@ def test_a_real_prometheus_is_asked_about_the_window(prometheus: str) -> None:
             return Prometheus(prometheus).count(SPAN)
         return None
 
-    ((labels, requests),) = wait_for(counted).items()
+    ((labels, requests),) = wait_until(counted).items()
     assert labels == Labels(table="t", az="a", endpoint="r1", operation="Query")
     assert (requests.total, requests.throttled, requests.availability) == pytest.approx((30_000, 900, 0.98))
     assert Prometheus(prometheus).count(SPAN._replace(end_wall=END + 600)) == {}
@@ -86,7 +87,7 @@ def test_a_source_that_hangs_holds_up_no_other_and_piles_up_nothing() -> None:
         away = Prometheus(f"http://127.0.0.1:{port}").count
         readers = Readers({"hangs": lambda span: free.wait() and Counts(), "away": away})
         readers.ask(SPAN)
-        (reading,) = wait_for(lambda: [*readers.readings()])
+        (reading,) = wait_until(lambda: [*readers.readings()])
         assert (reading.source, reading.problem) == ("away", "cannot be reached: Connection refused")
         for _ in range(20):
             readers.ask(SPAN)

@@ -18,11 +18,12 @@ from canaries.sources.store import read_newest
 from chaos.cli import run
 from chaos.commands.watching.canaries import wanted_by
 from reports.rundir import read_probes
+from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import serving
-from tests.helpers.servers.load import free_port
+from tests.helpers.ports import reserved_port
 from tests.helpers.servers.odd_endpoint import error, odd_endpoint
 from tests.helpers.servers.receiver import receiving
-from tests.helpers.watching import alarms_below, wait_for, watching
+from tests.helpers.watching import alarms_below, watching
 
 Capture = pytest.CaptureFixture[str]
 URL = "'http://127.0.0.1:1'"
@@ -100,17 +101,17 @@ def test_every_operation_is_tried_timed_and_broken_down(
         a, b, c = (cluster.endpoints[az] for az in "abc")
         endpoints = [{"url": a, "az": "a"}, {"url": b, "az": "a", "name": "a2"}, {"url": c, "az": "c", "table": "own"}]
         file = {"endpoints": endpoints, "fresh-every": 2, "sources": [{"name": "clients", "histories": "none"}]}
-        port, keys = free_port(), (cluster.access_key, cluster.secret_key)
+        port, keys = reserved_port(), (cluster.access_key, cluster.secret_key)
         with watching(tmp_path, file, "--metrics", str(port), "--rules", "rules.json", keys=keys) as process:
-            (store,) = wait_for(lambda: [*tmp_path.glob("runs/*/canaries/sources.sqlite")])
-            wait_for(lambda: any(len(reading.counts) == 3 * 7 for reading in read_newest(store)))
+            (store,) = wait_until(lambda: [*tmp_path.glob("runs/*/canaries/sources.sqlite")])
+            wait_until(lambda: any(len(reading.counts) == 3 * 7 for reading in read_newest(store)))
 
             def scraped(line: str) -> bool:
                 with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=30) as answer:
                     return line in answer.read().decode()
 
-            wait_for(lambda: scraped('blackstart_source_up{source="clients"} 0'))
-            wait_for(lambda: scraped('probe_phase_seconds_count{az="a2",connection="fresh",phase="connect"}'))
+            wait_until(lambda: scraped('blackstart_source_up{source="clients"} 0'))
+            wait_until(lambda: scraped('probe_phase_seconds_count{az="a2",connection="fresh",phase="connect"}'))
             process.terminate()
             said = json.loads(process.communicate(timeout=60)[0])
     probes, _ = read_probes(store.parent)
@@ -137,10 +138,10 @@ def test_throttles_have_their_own_alarm_which_outlives_a_crash(tmp_path: Path) -
         file = {"endpoints": [{"url": endpoint.url, "name": "x"}], "operations": ["query"], "timeout": "500ms"}
         endpoint.answers["Query"] = lambda body: error("ThrottlingException")
         with watching(tmp_path, file):
-            wait_for(lambda: changes("canaries-refused-x"))
+            wait_until(lambda: changes("canaries-refused-x"))
         endpoint.answers["Query"] = lambda body: error("InternalServerError", 500)
         with watching(tmp_path, file) as process:
-            wait_for(lambda: changes("cfa-endpoint-x") and "cleared" in changes("canaries-refused-x"))
+            wait_until(lambda: changes("cfa-endpoint-x") and "cleared" in changes("canaries-refused-x"))
             process.terminate()
             assert process.wait(60) == 0
         assert endpoint.tables == {}
@@ -157,12 +158,14 @@ def test_alarms_of_a_removed_endpoint_end_at_the_receivers(tmp_path: Path, capfd
         x, y = ({"endpoints": [{"url": endpoint.url, "name": name}], "operations": ["query"]} for name in "xy")
         options = ("--out", "kept", "--notify", "n.json", "--metrics", "0")
         with watching(tmp_path, x, *options):
-            (log,) = wait_for(lambda: [it for it in tmp_path.glob("kept/*/events.jsonl") if '"told"' in it.read_text()])
+            (log,) = wait_until(
+                lambda: [it for it in tmp_path.glob("kept/*/events.jsonl") if '"told"' in it.read_text()]
+            )
         (follower := Follower(log.parent)).look()
         command = f"cd {tmp_path} && blackstart canaries --watch watch.json {' '.join(options)} --json"
         assert unwatched(follower.state, 60).more.endswith(command)
         with watching(tmp_path, y, *options):
-            wait_for(lambda: ("cfa-endpoint-y", "fired") in hook.taken())
+            wait_until(lambda: ("cfa-endpoint-y", "fired") in hook.taken())
     fired, cleared = (it.body for it in hook.heard if it.body["alarm"] == "cfa-endpoint-x")
     assert (cleared["id"], cleared["state"]) == (fired["id"], "cleared")
     assert "other endpoints" in cleared["summary"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from types import SimpleNamespace
 from typing import Any
 
@@ -120,10 +120,6 @@ def test_the_url_load_does_not_wait_for_the_end_of_an_event_stream() -> None:
         assert urls.get(server.url, Orders(run="", nodes=[])) is None
 
 
-def soon(condition: Callable[[], bool]) -> None:
-    wait_until(condition, 20.0, every_s=0.01)
-
-
 class Hanging:
     """A call into a plug-in that succeeds, but ignores its timeout while ``going`` is not set."""
 
@@ -177,16 +173,16 @@ def test_a_probe_of_any_kind_fails_while_it_is_overdue(hanging: Any) -> None:
         reading = probes.latest(probe)
         return reading is not None and reading.ok
 
-    soon(holds)
+    wait_until(holds)
     call.going.clear()
-    soon(lambda: not holds())
+    wait_until(lambda: not holds())
     assert "answer within 0.1 s" in probes.latest(probe).value
     assert not probes.read(probe).ok
     calls = call.calls
     assert not any(holds() for _ in range(100))
     assert call.calls == calls, "threads would pile up"
     call.going.set()
-    soon(holds)
+    wait_until(holds)
 
 
 @pytest.mark.usefixtures("impatient")
@@ -214,12 +210,12 @@ def test_a_node_does_not_keep_its_last_result_while_a_check_is_overdue(check: st
     def is_fine() -> bool:
         return not node.trouble and node.leads
 
-    soon(lambda: node.poll() or is_fine())
+    wait_until(lambda: node.poll() or is_fine())
     call.going.clear()
     polling = threading.Thread(target=node.poll, daemon=True)
     polling.start()
-    soon(lambda: not is_fine())
+    wait_until(lambda: not is_fine())
     assert node.trouble.partition(" (")[0] == ("" if check == "leader" else "no answer within 0.1 s")
     call.going.set()
     polling.join()
-    soon(lambda: node.poll() or is_fine())
+    wait_until(lambda: node.poll() or is_fine())

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import socket
 import subprocess
 import sys
 import time
@@ -20,6 +19,7 @@ from cluster.real.world import EXIT_STATUS, RealWorld
 from cluster.sim.simulation import NodeBug, Simulation
 from cluster.sim.world import SimWorld
 from cluster.world import World
+from tests.helpers.ports import reserved_port
 
 A, B = "storage-a1", "storage-b1"
 ADDRESSES = {A: "127.0.0.1", B: "127.0.0.2"}
@@ -95,12 +95,6 @@ def config(directory: Path, name: str) -> NodeConfig:
     )
 
 
-def free_port() -> int:
-    with socket.create_server((ADDRESSES[A], 0)) as listener:
-        port: int = listener.getsockname()[1]
-        return port
-
-
 @pytest.fixture(params=["real", "real-uvloop", "simulated"])
 def play(request: pytest.FixtureRequest, tmp_path: Path) -> Callable[[Body], None]:
     """Run a test's coroutine against two fresh nodes."""
@@ -112,7 +106,7 @@ def play(request: pytest.FixtureRequest, tmp_path: Path) -> Callable[[Body], Non
 
     def real(body: Body) -> None:
         async def main() -> None:
-            bench = RealBench(tmp_path, free_port())
+            bench = RealBench(tmp_path, reserved_port(ADDRESSES[A]))
             for world in bench.worlds.values():
                 await world.start()
             try:
@@ -289,7 +283,7 @@ class Collector(asyncio.Protocol):
 
 def test_byte_streams(play: Callable[[Body], None]) -> None:
     async def body(bench: Bench) -> None:
-        port = free_port()
+        port = reserved_port(ADDRESSES[A])
         server = await bench.b.listen(port, Echo)
         collector = Collector()
         transport = await bench.connect(port, lambda: collector)
@@ -356,10 +350,8 @@ async def main():
 asyncio.run(main())
 """
     command = [sys.executable, "-c", program, str(tmp_path)]
-    began = time.monotonic()
     done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
     assert done.returncode == EXIT_STATUS, done.stderr
-    assert time.monotonic() - began < 30
     event = json.loads((tmp_path / f"{A}.jsonl").read_text().splitlines()[-1])
     if how == "exit":
         assert (event["event"], event["reason"]) == ("exit", "fsync failed: planted")

@@ -14,6 +14,7 @@ import pytest
 from cluster.real.network import QUEUE_MESSAGES_MAX, PeerCounters, PeerNetwork, PeerOptions, SendQueue
 from cluster.runtime.control import Control, RemoteError, Unreachable
 from cluster.wire.frames import MESSAGE, PeerIdentity, encode
+from tests.helpers.ports import reserved_port
 
 KEY = bytes(range(32))
 CLUSTER = "bs000001"
@@ -34,14 +35,6 @@ class Node:
         await self.network.start("127.0.0.1", port)
 
 
-def free_ports(count: int) -> list[int]:
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports: list[int] = [s.getsockname()[1] for s in sockets]
-    for s in sockets:
-        s.close()
-    return ports
-
-
 async def until(condition: Callable[[], bool], limit_s: float = 5.0) -> None:
     deadline = time.monotonic() + limit_s
     while not condition():
@@ -50,7 +43,7 @@ async def until(condition: Callable[[], bool], limit_s: float = 5.0) -> None:
 
 
 def run(body: Callable[[dict[str, int]], Awaitable[None]]) -> None:
-    ports = dict(zip(("a", "b"), free_ports(2), strict=True))
+    ports = {"a": reserved_port(), "b": reserved_port()}
     asyncio.run(body(ports))  # type: ignore[arg-type]
 
 

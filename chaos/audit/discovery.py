@@ -52,7 +52,7 @@ def _expected_store(image: str) -> Store | None:
     kind = stores.kind_by_image(image)
     if not kind:
         return None
-    if kind == stores.MEMCACHED:
+    if stores.client_of(kind).is_in_memory:
         return Store(kind, cache=False)
     # Any directory stands for a disk, and any settings for a login that works.
     return Store(kind, cache=False, data="/", settings={} if kind in SHIPPED else None)

@@ -63,9 +63,9 @@ class StoreDiscovery:
         labels = self._written.get("labels") or {}
         if label := str(labels.get(CACHE_LABEL, "")):
             return label.lower() == "true"
-        if store.kind == stores.MEMCACHED:
-            return True
         client = stores.client_of(store.kind)
+        if client.is_in_memory:
+            return True
         if not client.is_often_a_cache:
             return False
         if store.persistence.volatile:

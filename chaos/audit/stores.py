@@ -6,12 +6,9 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 
 from loadgen.clients import SHIPPED
-from loadgen.clients.base import PING, Container, Greeting, Login, StoreClient
+from loadgen.clients.base import Container, Greeting, Login, StoreClient
 
-MEMCACHED = "memcached"
-"""The one store that has no data on disk, and so is always a cache."""
 WITHOUT_CLIENT = {
-    MEMCACHED: "memcached",
     "other": "mongo(db)?|cassandra|(elastic|open)search|(cp-)?kafka|minio|clickhouse(-server)?|couchdb|influxdb|neo4j",
 }
 """A pattern for the images of each kind."""
@@ -29,7 +26,7 @@ def images() -> dict[str, str]:
 
 def greetings() -> dict[str, Greeting]:
     """How to recognise each kind of store on a port."""
-    return {client.name: client.greeting for client in SHIPPED.values()} | {MEMCACHED: Greeting(PING, rb"ERROR\r\n")}
+    return {client.name: client.greeting for client in SHIPPED.values()}
 
 
 def kind_by_image(image: str) -> str:

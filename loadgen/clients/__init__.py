@@ -22,6 +22,7 @@ SHIPPED: Mapping[str, type[StoreClient]] = ByName(
         "mariadb": "loadgen.clients.mysql:MySQL",
         "redis": "loadgen.clients.redis:Redis",
         "valkey": "loadgen.clients.redis:Redis",
+        "memcached": "loadgen.clients.memcached:Memcached",
         "etcd": "loadgen.clients.etcd:Etcd",
         "rabbitmq": "loadgen.clients.rabbitmq:RabbitMQ",
         "dynamodb": "loadgen.clients.dynamodb:DynamoDB",

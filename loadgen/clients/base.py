@@ -88,6 +88,8 @@ class StoreClient(Client):
     promises: ClassVar[Mapping[str, str]] = {}
     """What an audit expects of it, as fields of a target file, if that differs from the workload's strongest model."""
     is_often_a_cache: ClassVar[bool] = False
+    is_in_memory: ClassVar[bool] = False
+    """Whether the server never has data on disk, and so is always a cache."""
     disk_retry_s: ClassVar[float] = 0.0
     """How long the server waits before it tries a full disk again."""
     health_interval: ClassVar[str] = ""

@@ -76,6 +76,9 @@ class Redis(StoreClient):
     def append(self, key: str, value: str) -> None:
         self.connection.append(key, value)
 
+    def increment(self, key: str) -> int:
+        return int(self.connection.incr(key))
+
     def persistence(self) -> Persistence:
         import redis
 

@@ -19,6 +19,7 @@ BUILT_IN: Mapping[str, type[Workload]] = ByName(
         "mutex": "loadgen.workloads.checked_only:Mutex",
         "set": "loadgen.workloads.sets:Sets",
         "counter": "loadgen.workloads.counter:Counters",
+        "sequence": "loadgen.workloads.sequence:Sequences",
         "queue": "loadgen.workloads.queue:Queues",
         "bank": "loadgen.workloads.bank:Banks",
         "list-append": "loadgen.workloads.list_append:ListAppend",

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
 from tests.e2e.systems.redis_project import DURABLE, start
 from tests.helpers.platform.clients import keeps_the_contract
@@ -71,3 +72,14 @@ def test_the_client_keeps_the_contract(project):
     start(project)
     client = f"{project.folder}/redis_client.py:Redis"
     keeps_the_contract(client, project.address("redis"), lambda: project.compose("stop", "--timeout", "0"))
+
+
+@pytest.mark.parametrize(("persistence", "code"), [({}, 1), ({"PERSISTENCE": DURABLE}, 0)], ids=["default", "synced"])
+def test_a_sequence_goes_back_after_a_power_cut_unless_it_is_synced(project: Any, persistence: Any, code: int) -> None:
+    start(project, **persistence)
+    targets = project.folder / "targets.yaml"
+    load = {"client": "redis", "workload": "sequence"}
+    written = yaml.safe_load(targets.read_text())
+    targets.write_text(yaml.safe_dump(written | {"load": written["load"] | load}))
+    findings = project.checks("power-cut.yaml", code)["consistency"]["findings"]
+    assert ("went-back" in [finding["anomaly"] for finding in findings]) == bool(code)

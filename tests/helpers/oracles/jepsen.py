@@ -44,6 +44,13 @@ def counter(rng, state, new, last):
     return "add", (amount := rng.choice([1, 1, 3, -2])), None, state + amount
 
 
+def sequence(rng, state, new, last):
+    if last or rng.random() < 0.5:
+        return "read", None, state, state
+    number = (state or 0) + rng.randint(1, 2)
+    return "increment", None, number, number
+
+
 def queue(rng, state, new, last):
     if last or rng.random() < 0.45:
         state = state[::-1] if rng.random() < 0.2 else state
@@ -77,6 +84,7 @@ SYSTEMS = {
     "mutex": (mutex, False),
     "set": (grow_only_set, frozenset()),
     "counter": (counter, 0),
+    "sequence": (sequence, None),
     "queue": (queue, []),
     "bank": (bank, dict.fromkeys("abc", 3)),
     "list-append": (partial(transaction, "r", "append"), {key: [] for key in "xyz"}),

@@ -93,6 +93,18 @@ def counter(calls, model):
     return accumulator(calls, model, lambda read, added: read == sum(added), within)
 
 
+def sequence(calls, model):
+    numbers = {call.value for call in calls if call.outcome == "ok" and call.value is not None}
+
+    def apply(state, call):
+        if call.f == "read":
+            return [state] if call.value == state else []
+        issued = [call.value] if call.outcome == "ok" else numbers
+        return [number for number in issued if state is None or number > state]
+
+    return ordered(calls, None, apply, real_time)
+
+
 def queue(calls, model):
     def fifo(state, call):
         if call.f == "enqueue":
@@ -168,6 +180,7 @@ ORACLES = {
     "mutex": mutex,
     "set": grow_only_set,
     "counter": counter,
+    "sequence": sequence,
     "queue": queue,
     "bank": bank,
     "list-append": transactions,

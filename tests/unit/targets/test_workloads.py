@@ -39,7 +39,7 @@ def latest(log):
 
 
 EXAMPLE = "acme.write-once"
-VIEWS = {"register": latest, EXAMPLE: latest, "set": list, "counter": sum, "bank": balances}
+VIEWS = {"register": latest, EXAMPLE: latest, "sequence": latest, "set": list, "counter": sum, "bank": balances}
 
 
 @pytest.fixture(autouse=True)
@@ -75,6 +75,9 @@ def played(tmp_path, monkeypatch, workload, *, forgets):
             log = self.logs[key]
             if function == "txn":
                 return [read for step in value if (read := self.apply(*step)) is not None]
+            if function == "increment":
+                log.append(len(log) + 1)
+                return log[-1]
             if function == "dequeue":
                 return log.pop(0) if log else None
             return VIEWS.get(workload, list)(log) if value is None else log.append(value)
@@ -112,7 +115,8 @@ def test_a_store_passes_unless_it_forgets_and_so_does_its_export(tmp_path, monke
 
 
 @pytest.mark.parametrize(
-    ("workload", "answer"), [("set", "v1"), ("counter", "1"), ("queue", 1), ("bank", []), ("list-append", [])]
+    ("workload", "answer"),
+    [("set", "v1"), ("counter", "1"), ("sequence", "x"), ("queue", 1), ("bank", []), ("list-append", [])],
 )
 def test_an_answer_of_the_wrong_form_ends_the_load(workload, answer):
     generator = BUILT_IN[workload](WorkloadSettings())

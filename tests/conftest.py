@@ -8,7 +8,7 @@ import signal
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.helpers.without_database import Installation, install
+from tests.helpers.platform.without_database import Installation, install
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     # Begun in the background of a script, this process and its children would be deaf to Ctrl-C, which tests send.

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.helpers.places import ROOT
-from tests.helpers.without_database import Installation
+from tests.helpers.platform.without_database import Installation
 
 CHECKOUT = Installation(sys.executable, ROOT)
 

@@ -16,8 +16,8 @@ import pytest
 from blackstart.errors import InputError
 from loadgen.isolation.database import database_at
 from tests.helpers.blackstart import Blackstart, wait_until
-from tests.helpers.ports import reserved_port
 from tests.helpers.programs import needs
+from tests.helpers.servers.ports import reserved_port
 
 pytestmark = [pytest.mark.slow, needs("pg_createcluster"), needs("mariadbd")]
 five_times = pytest.mark.parametrize("turn", range(5))

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from cluster.store.objects import Objects
 from tests.helpers.places import ROOT
-from tests.helpers.ports import reserved_port
+from tests.helpers.servers.ports import reserved_port
 
 ACCESS_KEY, SECRET_KEY, REGION, BUCKET = "BSATEST", "a secret of tests", "eu-west-1", "blackstart"
 LIMIT_S = 30.0

@@ -17,8 +17,8 @@ from canaries.notify import outbox
 from canaries.notify.file import NotifyFile
 from canaries.notify.notifier import WATCHING, Notifier
 from tests.helpers.blackstart import Blackstart, wait_until
-from tests.helpers.ports import reserved_port
 from tests.helpers.programs import needs
+from tests.helpers.servers.ports import reserved_port
 from tests.helpers.servers.receiver import Receiver, receiving
 
 PROGRAM = "prometheus-alertmanager"

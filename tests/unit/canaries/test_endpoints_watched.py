@@ -23,8 +23,8 @@ from reports.rundir import read_events
 from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import serving
 from tests.helpers.places import ROOT
-from tests.helpers.ports import reserved_port
 from tests.helpers.servers.load import deaf
+from tests.helpers.servers.ports import reserved_port
 from tests.helpers.servers.receiver import Receiver, receiving
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(find_spec("moto") is None, reason="needs moto (extra: dev)")]

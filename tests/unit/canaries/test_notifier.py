@@ -23,7 +23,7 @@ from canaries.notify.file import Receiver as Wanted
 from canaries.notify.notifier import Notifier
 from canaries.notify.outbox import NoticeQueue
 from tests.helpers.blackstart import wait_until
-from tests.helpers.ports import reserved_port
+from tests.helpers.servers.ports import reserved_port
 from tests.helpers.servers.receiver import Receiver, receiving
 
 ONCE = [("cfa-zone-b", "fired"), ("cfa-zone-b", "cleared")]

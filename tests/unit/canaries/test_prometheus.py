@@ -24,8 +24,8 @@ from canaries.rules.budget import ErrorBudget
 from chaos.commands.watching.dashboard import bound
 from reports.rundir import Probe
 from reports.rundir.clock import boot_s
-from tests.helpers.ports import reserved_port
 from tests.helpers.programs import needs
+from tests.helpers.servers.ports import reserved_port
 
 PROGRAM = "prometheus"
 pytestmark = [pytest.mark.slow, needs(PROGRAM)]

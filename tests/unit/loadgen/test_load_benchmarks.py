@@ -22,8 +22,8 @@ from benchmarks.subjects.hollow import LEADERS, Hollow
 from reports.checkers import linearizability
 from reports.checkers.evidence import History
 from tests.helpers.places import ROOT
-from tests.helpers.ports import reserved_port
 from tests.helpers.servers.load import standin
+from tests.helpers.servers.ports import reserved_port
 
 pytestmark = pytest.mark.long
 

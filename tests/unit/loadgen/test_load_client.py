@@ -10,9 +10,9 @@ import pytest
 
 from loadgen.address import Address, Timeouts
 from loadgen.client import LoadClient, MaybeSent, NotSent, signers_for
-from tests.helpers.ports import reserved_port
 from tests.helpers.servers.load import scripted, standin
 from tests.helpers.servers.misbehaving import serving
+from tests.helpers.servers.ports import reserved_port
 
 BODY = b'{"TableName":"t","Key":{"pk":{"S":"k0000001"}}}'
 QUICK = Timeouts(connect_s=0.3, answer_s=0.3)

@@ -17,8 +17,8 @@ from loadgen import seconds as load_loop
 from loadgen.stats import LoadSecond
 from reports.rundir.history import read_history
 from tests.helpers.places import ROOT
-from tests.helpers.ports import reserved_port
 from tests.helpers.servers.load import standin
+from tests.helpers.servers.ports import reserved_port
 
 pytestmark = pytest.mark.long
 

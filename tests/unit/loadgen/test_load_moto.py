@@ -16,8 +16,8 @@ from loadgen.plan import PlannedOperation
 from loadgen.table import Admin, TableFailed, ensure_table
 from loadgen.translate import API, RecordedOutcome, body_of, outcome_of
 from tests.helpers.places import ROOT
-from tests.helpers.ports import reserved_port
 from tests.helpers.servers.load import standin
+from tests.helpers.servers.ports import reserved_port
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(find_spec("moto") is None, reason="needs moto (extra: dev)")]
 

@@ -13,8 +13,8 @@ from urllib.parse import urlsplit
 import pytest
 
 from cluster.world import ObjectFailed
-from tests.helpers.ports import reserved_port
 from tests.helpers.servers.archive import ACCESS_KEY, BUCKET, REGION, SECRET_KEY, ArchiveServer, serving
+from tests.helpers.servers.ports import reserved_port
 
 pytestmark = pytest.mark.long
 

@@ -18,8 +18,8 @@ import pytest
 from cluster.store.objects import Objects
 from cluster.world import ObjectFailed
 from tests.helpers.places import ROOT
-from tests.helpers.ports import reserved_port
 from tests.helpers.servers.archive import ArchiveServer, serving
+from tests.helpers.servers.ports import reserved_port
 
 pytestmark = pytest.mark.long
 

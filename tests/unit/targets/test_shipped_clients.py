@@ -14,8 +14,8 @@ from loadgen.custom.plugin import load_client
 from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import serving
 from tests.helpers.platform.clients import keeps_the_contract
-from tests.helpers.ports import reserved_port
 from tests.helpers.programs import needs
+from tests.helpers.servers.ports import reserved_port
 
 
 @pytest.mark.long

@@ -18,9 +18,9 @@ from canaries.sources.prometheus import Prometheus
 from canaries.sources.readers import BEHIND_MAX, Readers
 from reports.rundir.history import HistoryWriter
 from tests.helpers.blackstart import wait_until
-from tests.helpers.ports import reserved_port
 from tests.helpers.programs import needs
 from tests.helpers.servers.load import deaf, scripted
+from tests.helpers.servers.ports import reserved_port
 
 END = int(time.time()) - 3600
 SPAN = Span(0.0, 300.0, END)

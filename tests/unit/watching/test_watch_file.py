@@ -20,8 +20,8 @@ from chaos.commands.watching.canaries import wanted_by
 from reports.rundir import read_probes
 from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import serving
-from tests.helpers.ports import reserved_port
 from tests.helpers.servers.odd_endpoint import error, odd_endpoint
+from tests.helpers.servers.ports import reserved_port
 from tests.helpers.servers.receiver import receiving
 from tests.helpers.watching import alarms_below, watching
 

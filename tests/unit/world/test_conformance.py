@@ -19,7 +19,7 @@ from cluster.real.world import EXIT_STATUS, RealWorld
 from cluster.sim.simulation import NodeBug, Simulation
 from cluster.sim.world import SimWorld
 from cluster.world import World
-from tests.helpers.ports import reserved_port
+from tests.helpers.servers.ports import reserved_port
 
 A, B = "storage-a1", "storage-b1"
 ADDRESSES = {A: "127.0.0.1", B: "127.0.0.2"}

@@ -14,7 +14,7 @@ import pytest
 from cluster.real.network import QUEUE_MESSAGES_MAX, PeerCounters, PeerNetwork, PeerOptions, SendQueue
 from cluster.runtime.control import Control, RemoteError, Unreachable
 from cluster.wire.frames import MESSAGE, PeerIdentity, encode
-from tests.helpers.ports import reserved_port
+from tests.helpers.servers.ports import reserved_port
 
 KEY = bytes(range(32))
 CLUSTER = "bs000001"

@@ -65,9 +65,13 @@ def choose(what: str, name: str, installed: Mapping[str, T]) -> T:
 @cache
 def _own_entry_points() -> metadata.EntryPoints:
     try:
-        return metadata.distribution("blackstart").entry_points
+        points = metadata.distribution("blackstart").entry_points
     except metadata.PackageNotFoundError:  # as in the image of load drivers, which has only our source
         return metadata.EntryPoints(())
+    if "blackstart.commands" not in points.groups:
+        # Updating a checkout does not update its metadata, and the database would be missing without a word.
+        print("warning: Blackstart was installed from older files: run 'pip install -e .' again", file=sys.stderr)
+    return points
 
 
 def _check(plug_in: object, bases: tuple[type[Any], ...], attributes: Sequence[str]) -> None:

@@ -12,8 +12,7 @@ import os
 import threading
 import time
 import traceback
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 
@@ -23,7 +22,7 @@ from canaries.config import EXIT_FAILED, EXIT_OK, CanaryConfig, load
 from canaries.plan import Round, Rounds
 from loadgen.arrivals import Arrivals, evenly
 from loadgen.custom.encoding import RegisterEncoding
-from loadgen.custom.loop import Lane, Loop, Step, stop_on_sigterm
+from loadgen.custom.loop import Lane, Loop, stop_on_sigterm
 from loadgen.custom.plugin import ClientThread, load_client
 from loadgen.custom.recorder import ORDERS_VARIABLE, read_orders
 from loadgen.translate import RecordedOutcome
@@ -49,25 +48,31 @@ class ClientCanary:
         prefix = orders.prefix + orders.name("canary")
         self._rounds = [Rounds(f"{prefix}-{node.name}", config.table, 1) for node in orders.nodes]
         self._register = Register(WorkloadSettings())
+        self._idle: list[list[ClientThread]] = [[] for _ in orders.nodes]
         self._lock = threading.Lock()
 
     def run(self) -> None:
         """Probe every node each interval until :attr:`stopping` is set; then wait for the probes in flight."""
-        interval_s = self._config.interval_s
-        lanes = [
-            Lane(Arrivals(evenly(1 / interval_s), interval_s), partial(self._user, node), 1, ROUNDS_AT_ONCE_MAX)
-            for node in range(len(self._nodes))
-        ]
+        lanes = [self._lane(node) for node in range(len(self._nodes))]
         Loop(lanes, boot_s(), self.stopping).run()
 
-    @contextmanager
-    def _user(self, node: int) -> Iterator[Step]:
+    def _lane(self, node: int) -> Lane:
+        interval_s = self._config.interval_s
+        arrivals = Arrivals(evenly(1 / interval_s), interval_s)
+        return Lane(arrivals, lambda: nullcontext(partial(self._step, node)), 1, ROUNDS_AT_ONCE_MAX)
+
+    def _step(self, node: int, due_s: float, skipped: int) -> None:
+        # The connection that was used last. In turns, each that an outage has broken would cost a round of its own.
+        try:
+            connection = self._idle[node].pop()
+        except IndexError:
+            connection = self._connect(node)
+        self._round(connection, node)
+        self._idle[node].append(connection)
+
+    def _connect(self, node: int) -> ClientThread:
         timeout_s = min(self._config.timeout_s, self._config.overdue_s or math.inf)
-        connection = ClientThread(
-            self._client, self._register, lambda: read_orders(self._orders_file).nodes[node], timeout_s
-        )
-        with closing(connection):
-            yield lambda due_s, skipped: self._round(connection, node)
+        return ClientThread(self._client, self._register, lambda: read_orders(self._orders_file).nodes[node], timeout_s)
 
     def _round(self, connection: ClientThread, node: int) -> None:
         with self._lock:

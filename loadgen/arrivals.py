@@ -9,6 +9,7 @@ Pure: all times are seconds since the load began.
 
 from __future__ import annotations
 
+import itertools
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -103,8 +104,8 @@ def arrival_times(shape: LoadCurve, seed: str, *, poisson: bool = True) -> Itera
 
 
 def evenly(rate: float) -> Iterator[float]:
-    """Arrival times at a constant rate a second, with equal gaps."""
-    return arrival_times(LoadCurve.constant(rate), "", poisson=False)
+    """Arrival times at a constant rate a second, with equal gaps. The first is at once."""
+    return (number / rate for number in itertools.count())
 
 
 class Arrivals:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 @contextmanager
 def locked(path: Path, *, create: bool = False, wait: bool = True, shared: bool = False) -> Iterator[None]:
-    """Hold a lock on ``path``. Without ``wait``, raises :class:`BlockingIOError` if somebody else holds one."""
+    """Hold a lock on ``path``. Without ``wait``, raises :class:`BlockingIOError` instead of waiting."""
     flags = os.O_RDONLY
     if create:
         flags = os.O_RDWR | os.O_CREAT  # NFS locks only files that are open for writing

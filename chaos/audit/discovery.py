@@ -106,8 +106,8 @@ class Discovery:
             port = known.services[name].port if name in known.services else 0
             return bool(port) and port not in ports
         kind = self._kind_by_image(name)
-        if kind in SHIPPED:
-            # A store may open other ports long before its own.
+        if kind in SHIPPED and not stores.client_of(kind).is_in_memory:
+            # A store that recovers its data may open other ports long before its own.
             return kind not in _protocols(container, ports)
         declared = self._declared_ports(name, container)
         return bool(declared) and declared.isdisjoint(ports) and waited_s < PATIENCE_S

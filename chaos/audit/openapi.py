@@ -37,10 +37,11 @@ def routes_in(text: str, path: Path, base: str) -> Routes:
 
 def _with_base_path(base: str, document: Any) -> str:
     """Add the path of the file's first server, unless the user gave one. Its host is never used."""
+    if urlsplit(base).path:
+        return base
     first_server = (document.get("servers") or [{}])[0]
     server_path = urlsplit(first_server.get("url", document.get("basePath", ""))).path
-    has_variables = "{" in server_path
-    if urlsplit(base).path or has_variables:
+    if "{" in server_path:  # it has variables
         return base
     return base + str(server_path).rstrip("/")
 

@@ -194,6 +194,8 @@ class CanaryRun:
                 f"canaries watch {self.watched.name} already, into {self.run.path}",
                 hint="`blackstart dashboard` shows them; use another --out to start more.",
             ) from error
+        except OSError as error:
+            raise InputError(f"cannot lock {self.run.path}: {error.strerror}", hint="Use another --out.") from error
 
     def _rotate(self) -> None:
         """Rotate a full log, carrying over the current state so that readers need no other file."""

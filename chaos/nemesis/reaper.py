@@ -17,6 +17,7 @@ from contextlib import closing
 from pathlib import Path
 
 from blackstart.machine import Machine
+from chaos.faults.registry import faults
 from chaos.machines import claims, state_dir
 from chaos.machines.agent.processes import start_time
 from chaos.machines.bridge import Bridged
@@ -63,6 +64,7 @@ def start(cluster: str, state_dir: Path) -> subprocess.Popen[bytes]:
 def watch(cluster_id: str, controller: tuple[int, int]) -> None:
     """Heal expired faults until there is nothing left to watch."""
 
+    faults()  # their undo is imported now, because an upgrade may replace the files before a lease expires
     machine = attach(cluster_id)
     assert machine.state_dir is not None
     journal = Journal(machine.state_dir)

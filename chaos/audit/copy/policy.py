@@ -80,7 +80,7 @@ def _privileges(service: Service) -> Iterator[str]:
         if capability.upper().removeprefix("CAP_") not in CAPABILITIES:
             yield f"cap_add: {capability}"
     for option in service.get("security_opt", ()):
-        if not option.startswith("no-new-priv"):  # the only one that takes rights away
+        if not option.startswith("no-new-priv"):  # the only one that cannot grant a right
             yield f"security_opt: {option}"
     resources = (service.get("deploy") or {}).get("resources", {})
     if resources.get("reservations", {}).get("devices"):

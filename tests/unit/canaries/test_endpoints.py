@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
@@ -184,7 +183,7 @@ class Watching:
 
     def killed(self) -> None:
         """Nobody tidies up."""
-        os.close(self.run._lock)
+        self.run._lock.close()
 
 
 def test_a_missing_table_is_made_and_removed(endpoint: OddEndpoint, tmp_path: Path) -> None:

@@ -2,11 +2,16 @@
 
 import threading
 from contextlib import contextmanager
+from types import SimpleNamespace
 
+import msgspec
 import pytest
 
+from blackstart import Client, Node
+from canaries import through_client
 from loadgen.arrivals import Arrivals, LoadCurve, arrival_times
 from loadgen.custom.loop import Lane, Loop
+from loadgen.custom.recorder import Orders
 from reports.rundir.clock import boot_s
 
 pytestmark = pytest.mark.timeout(60)
@@ -44,3 +49,26 @@ def test_users_are_added_while_all_are_busy_up_to_the_limit_and_each_is_closed()
 def test_a_step_that_raises_ends_the_loop_with_its_error():
     with pytest.raises(ZeroDivisionError):
         Loop([lane(lambda *_: None), lane(lambda *_: 1 / 0)], boot_s(), threading.Event()).run()
+
+
+def test_a_canary_keeps_to_one_connection_although_its_users_take_turns(tmp_path, monkeypatch):
+    opened = []
+
+    class Store(Client):
+        def open(self, node):
+            opened.append(self)
+
+        def write(self, key, value):
+            pass
+
+    monkeypatch.setattr(through_client, "load_client", lambda *_, **__: Store)
+    orders = tmp_path / "orders.json"
+    orders.write_bytes(msgspec.json.encode(Orders(run=str(tmp_path), nodes=[Node("n", "127.0.0.1", "a", "r")])))
+    config = SimpleNamespace(table="t", az="a", interval_s=1.0, timeout_s=30.0, overdue_s=None)
+    canary = through_client.ClientCanary(config, orders, [])
+    canary.stopping.set()  # so that each round is only its write
+    for _ in range(3):
+        user = threading.Thread(target=canary._step, args=(0, 0.0, 0))
+        user.start()
+        user.join()
+    assert (len(opened), canary.sent) == (1, 3)

@@ -23,7 +23,7 @@ from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories import runs
 from reports.histories.files import read_file
 from reports.phrases import counted
-from reports.rundir import CheckResult, Finding
+from reports.rundir import CheckResult, Finding, RunDir
 from reports.rundir.verdict import STATES
 
 app = typer.Typer(add_completion=False)
@@ -51,8 +51,11 @@ def check(
     The exit code is 0 if it is valid, 1 if it is not, 2 if it is unreadable, and 3 if the answer is unknown.
     """
     promised, path = Model.parse(model), Path(file)
+    names_run = path.is_dir() or (not path.exists() and (file in (LATEST, PREVIOUS) or (RUNS / file).is_dir()))
+    if names_run and workload is None:
+        workload = _plug_in_of(game_day(file))
     _refuse_unknown(promised, workload)
-    if path.is_dir() or (not path.exists() and (file in (LATEST, PREVIOUS) or (RUNS / file).is_dir())):
+    if names_run:
         directory = game_day(file).history
         history = History.read(directory) if directory.is_dir() else History([])
         if export:
@@ -78,12 +81,22 @@ def check(
     raise typer.Exit(decision.exit_code)
 
 
+def _plug_in_of(run: RunDir) -> str | None:
+    """A run's workload if that is a plug-in, which cannot be recognised from the history."""
+    promises = run.read_plan().promises
+    if promises is None or promises.workload in BUILT_IN:
+        return None
+    return promises.workload
+
+
 def _refuse_unknown(model: Model, workload: str | None) -> None:
     if workload is not None and "." in workload:
         workload_named(workload)  # a plug-in has models of its own, which are checked with the history
         return
     if model.name not in built_in_models():
-        raise InputError(f"there is no model {model.name!r}", hint=f"Use one of {_MODELS}.")
+        raise InputError(
+            f"there is no model {model.name!r}", hint=f"Use one of {_MODELS}, or a plug-in's with --workload."
+        )
     if workload is not None and workload not in BUILT_IN:
         raise InputError(f"there is no workload {workload!r}", hint=f"Use one of {', '.join(BUILT_IN)}.")
 

@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 
 from blackstart.client import BadClient, Invocation
+from blackstart.errors import InputError
 from blackstart.workload import Completion, Workload, WorkloadSettings
 from loadgen.arrivals import Arrivals, LoadCurve, arrival_times
 from loadgen.custom.encoding import encoding_of
@@ -24,7 +25,7 @@ from loadgen.custom.loop import TICK_S, Lane, Loop, Step, stop_on_sigterm
 from loadgen.custom.plugin import ClientThread, has, load_client
 from loadgen.custom.recorder import ORDERS_VARIABLE, Orders, Recorder, read_orders
 from loadgen.custom.share import WorkloadShare
-from loadgen.workloads import DEFAULT, workload_named
+from loadgen.workloads import DEFAULT, calling, workload_named
 from loadgen.workloads.register import LISTS
 from reports.rundir.clock import boot_ns, boot_s, wait_out_error
 from reports.rundir.history import CHANGES, SWEEP, read_history
@@ -80,7 +81,7 @@ class PluginDriver:
         read_only = self.orders.nodes[node].name in self.orders.promises.read_only
 
         def step(due_s: float, skipped: int) -> None:
-            with self._lock:
+            with self._lock, calling(type(self._workload), "next"):
                 invocation = self._share.next(skipped, read_only=read_only)
             completion = self._perform(connection, node, invocation, min(boot_ns(), round(due_s * 1e9)))
             with self._lock:
@@ -140,7 +141,7 @@ class PluginDriver:
         error = completion.error
         if error and error not in self._errors and len(self._errors) < KINDS_OF_ERROR_MAX:
             self._errors.add(error)
-            sys.stderr.write(f"{request.op} at {self.orders.nodes[node].name}: {error}\n")
+            sys.stderr.write(f"{invocation.function} at {self.orders.nodes[node].name}: {error}\n")
         return completion
 
 
@@ -156,8 +157,12 @@ def final_reads(orders: Orders) -> list[Invocation]:
     operations, _ = read_history(Path(orders.run, "history"))
     reads = {}
     for operation in operations:
-        if operation.op in CHANGES:
+        if operation.op not in CHANGES:
+            continue
+        with calling(type(workload), "final_reads"):
             for read in workload.final_reads(encoding.write_of(operation)):
+                if not isinstance(read, Invocation):
+                    raise TypeError(f"it must yield instances of blackstart.Invocation, not {read!r:.60}")
                 reads[json.dumps(read)] = read  # its value may be a list, which cannot be hashed
     return list(reads.values())
 
@@ -188,5 +193,5 @@ def main(mode: str, *arguments: str) -> None:
 if __name__ == "__main__":
     try:
         main(*sys.argv[1:])
-    except BadClient as error:
+    except (BadClient, InputError) as error:
         sys.exit(str(error))

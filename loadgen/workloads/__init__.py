@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Mapping
+import traceback
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from functools import cache
 
 from blackstart._shared.by_name import ByName
+from blackstart.errors import InputError
+from blackstart.history import Undecided
 from blackstart.plugins import choose, plug_ins
 from blackstart.workload import Workload
 
@@ -45,3 +49,20 @@ def workload_named(name: str) -> type[Workload]:
 def playable() -> list[str]:
     """The built-in workloads that have a generator."""
     return [name for name, workload in BUILT_IN.items() if not inspect.isabstract(workload)]
+
+
+@contextmanager
+def calling(workload: type[Workload], method: str) -> Iterator[None]:
+    """Report an exception in a plug-in's method as its author's mistake, an :class:`InputError`."""
+    try:
+        yield
+    except Undecided:
+        raise
+    except Exception as error:
+        if workload.name in BUILT_IN:
+            raise
+        frames = traceback.extract_tb(error.__traceback__)
+        own = [frame for frame in frames if frame.filename == inspect.getfile(workload)]
+        where = f" ({own[-1].filename}, line {own[-1].lineno})" if own else ""
+        what = f"{type(error).__name__}: {error}{where}"
+        raise InputError(f"{method}() of the workload {workload.name} failed: {what}") from error

@@ -10,6 +10,7 @@ from functools import cache, partial
 from msgspec.structs import replace
 
 from blackstart._shared.by_name import ByName
+from blackstart.errors import InputError
 from blackstart.plugins import shipped
 from reports.checkers.evidence import Check, History
 from reports.checkers.plug_ins import installed, run_checker
@@ -41,6 +42,8 @@ def check_safely(name: str, check: Callable[[], CheckResult]) -> CheckResult:
     began = time.perf_counter()
     try:
         result = check()
+    except InputError as error:  # a plug-in is missing or faulty
+        result = CheckResult(name=name, result="unknown", why=error.message)
     except Exception as error:
         where = traceback.extract_tb(error.__traceback__)[-1]
         why = f"the checker itself failed: {type(error).__name__}: {error} ({where.name}, line {where.lineno})"

@@ -136,11 +136,18 @@ def _untested(pairs: Pairs, nodes: list[str], workload: type[Workload], model: M
         drained = {call.key for call in answered if call.final and call.value is None}
         if written - drained:
             return "a queue was not drained at the end"
+    if workload.keeps_writes_as is None:
+        # The check 'durability' does not apply, so only this one can notice that nobody looked for a loss.
+        unread = written - {call.key for _, call in pairs if call.final and call.outcome == "ok"}
+        if unread:
+            return (
+                f"{counted(len(unread), 'written key has', 'written keys have')} no final read, which may hide a loss"
+            )
     if model.name == EVENTUAL:
         finals = {(operation.endpoint, call.key) for operation, call in pairs if call.final and call.outcome == "ok"}
-        unread = [node for node in nodes if any((node, key) not in finals for key in written)]
-        if unread:
-            return f"final reads through {shortened(unread)} are missing, so convergence is not known"
+        lacking = [node for node in nodes if any((node, key) not in finals for key in written)]
+        if lacking:
+            return f"final reads through {shortened(lacking)} are missing, so convergence is not known"
     if model.name in sessions.MODELS:
         return _untested_sessions(answered, after_reads=model.name == "monotonic-reads")
     return ""

@@ -6,6 +6,7 @@ from collections.abc import Hashable, Sequence
 
 from blackstart.history import BOUNDED_STALENESS, Anomaly, Call, Model, Undecided
 from blackstart.workload import Workload
+from loadgen.workloads import calling
 from reports.checkers.evidence import History, conclude
 from reports.checkers.workloads.recognition import recognise
 from reports.histories.calls import Recording
@@ -43,7 +44,7 @@ def judge(recording: Recording, workload: type[Workload], model: Model, damage: 
                     raise Undecided("what was written is never read; end the history with a final read or a drain")
                 continue
             examined += len(calls)
-            for anomaly in workload.check(calls, model):
+            for anomaly in _anomalies(workload, calls, model):
                 involved = [calls[number] for number in sorted(set(anomaly.involved))]
                 examples.setdefault(anomaly.kind, []).append((anomaly, involved))
         except Undecided as why:
@@ -58,6 +59,14 @@ def judge(recording: Recording, workload: type[Workload], model: Model, damage: 
         fine=f"the model explains {counted(examined, 'operation')}",
         bad=lambda _: f"found {listed(sorted(examples))}",
     )
+
+
+def _anomalies(workload: type[Workload], calls: Sequence[Call], model: Model) -> list[Anomaly]:
+    with calling(workload, "check"):
+        found = workload.check(calls, model)
+        if not isinstance(found, list) or not all(isinstance(anomaly, Anomaly) for anomaly in found):
+            raise TypeError(f"it returned {found!r:.60}, not a list of blackstart.Anomaly")
+    return found
 
 
 def _too_short(calls: Sequence[Call], model: Model) -> str:

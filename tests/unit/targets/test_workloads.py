@@ -11,7 +11,9 @@ import pytest
 
 from blackstart import Client, Node, WorkloadSettings
 from blackstart.client import BadClient
+from blackstart.errors import InputError
 from blackstart.history import Model
+from chaos import cli
 from loadgen import workloads
 from loadgen.custom import driver, loop
 from loadgen.custom.recorder import Orders
@@ -131,3 +133,27 @@ def test_a_plug_in_is_played_and_judged_like_a_built_in_workload(tmp_path, monke
     run, history = played(tmp_path, monkeypatch, EXAMPLE, forgets=forgets)
     results = {check.name: check.result for check in run_checks(run, history, ["consistency"])}
     assert results["consistency"] == expected
+
+
+@pytest.mark.parametrize("workload", [*playable(), EXAMPLE])
+def test_no_workload_passes_without_its_final_reads(tmp_path, monkeypatch, workload):
+    run, history = played(tmp_path, monkeypatch, workload, forgets=True)
+    unread = History([operation for operation in history.operations if not operation.is_final])
+    required = ["consistency", "durability"] if workload_named(workload).keeps_writes_as else ["consistency"]
+    assert "unknown" in {check.result for check in run_checks(run, unread, required)}
+
+
+@pytest.mark.parametrize(("check", "said"), [(lambda *_: None, "not a list of"), (lambda *_: 1 / 0, "ZeroDivision")])
+def test_a_faulty_check_names_its_plug_in(tmp_path, monkeypatch, capsys, check, said):
+    run, history = played(tmp_path, monkeypatch, EXAMPLE, forgets=False)
+    monkeypatch.setattr(workload_named(EXAMPLE), "check", check)
+    result, *_ = run_checks(run, history, ["consistency"])
+    assert (result.result, f"check() of the workload {EXAMPLE}" in result.why) == ("unknown", True)
+    assert cli.run(["check", str(run.path), "--model", "read-after-write"]) == 2
+    assert said in capsys.readouterr().err
+
+
+def test_final_reads_that_are_returned_and_not_yielded_name_their_plug_in(tmp_path, monkeypatch):
+    monkeypatch.setattr(workload_named(EXAMPLE), "final_reads", lambda _, write: write._replace(function="read"))
+    with pytest.raises(InputError, match=r"final_reads.* must yield"):
+        played(tmp_path, monkeypatch, EXAMPLE, forgets=False)

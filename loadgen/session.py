@@ -20,35 +20,37 @@ from loadgen.client import LoadClient, MaybeSent, NotSent, signers_for
 from loadgen.config import CONTROL_POLL_S, LoadConfig, LoadControl, read_control
 from loadgen.endpoints import Endpoints
 from loadgen.plan import OperationStream, PlannedOperation
-from loadgen.retries import Attempts
+from loadgen.recording import NS, LoadRecorder
 from loadgen.stats import LoadSecond
 from loadgen.surges import Mix
-from loadgen.translate import API, RecordedOutcome, body_of, outcome_of, teach
+from loadgen.translate import RecordedOutcome, teach
 from reports.rundir.clock import boot_ns
 from reports.rundir.history import HistoryWriter
 
 STOP_SLICE_S = 0.5
-NS = 1_000_000_000
 
 OnComplete = Callable[[PlannedOperation, RecordedOutcome, int], None]
 """``on_complete(operation, outcome, latency_ns)``, a callback for further statistics (Locust's events)."""
 
 
-class RecordingCaller:
+class RecordingCaller(LoadRecorder):
     """Base class of the load session and the final sweep: sends single operations and records them in a history."""
 
     def __init__(self, config: LoadConfig) -> None:
         self.config = config
         self.addresses = tuple(Address.of(url) for url in config.endpoints)
-        self.endpoints = Endpoints(config.endpoints, probe_s=config.timeouts.attempt_s)
-        self.window = LoadSecond()
+        super().__init__(
+            HistoryWriter(config.history, config.writer),
+            Endpoints(config.endpoints, probe_s=config.timeouts.attempt_s),
+            boot_ns,
+            az=config.az,
+            item_bytes=config.item_size,
+            indexed=config.profile_.indexed,
+            retries=config.retries,
+        )
         self.totals = LoadSecond()
-        self.in_flight = 0
-        self.history = HistoryWriter(config.history, config.writer)
         secret_key, session_token = config.secret()
         self._signers = signers_for(self.addresses, config.access_key, secret_key, config.region, session_token)
-        self._item_bytes = config.item_size
-        self._indexed = config.profile_.indexed
 
     def client(self) -> LoadClient:
         """Create a DynamoDB client with its own connections, for one simulated user."""
@@ -59,71 +61,24 @@ class RecordingCaller:
     ) -> tuple[RecordedOutcome, int]:
         """Send one operation and record its start and outcome in the history. Returns the outcome and the latency in ns
         from the intended time. Raises only :class:`OSError`, when the history cannot be written."""
-        op, table, key, value, expect = operation
-        body = body_of(operation, self._item_bytes, indexed=self._indexed)
-        now_ns = boot_ns()
-        if intended_ns is None:
-            intended_ns = now_ns
-        endpoint = self.endpoints.pick(now_ns / NS)
-        identity = self.history.invoke(
-            op,
-            table,
-            key,
-            value,
-            expect,
-            az=self.config.az,
-            endpoint=self.endpoints.urls[endpoint],
-            intended_ns=intended_ns,
-            t_ns=now_ns,
-        )
-        self.window.sent += 1
-        self.in_flight += 1
-        try:
-            outcome = self._attempt(client, endpoint, operation, body)
-            if self.config.retries and outcome.outcome != "ok":
-                outcome = self._try_again(client, operation, body, outcome)
-        finally:
-            self.in_flight -= 1
-        done_ns = boot_ns()
-        self.history.complete(
-            identity,
-            outcome.outcome,
-            status=outcome.status,
-            error=outcome.error,
-            value=outcome.value,
-            t_ns=done_ns,
-        )
-        latency_ns = done_ns - intended_ns
-        self.window.complete(op, outcome.outcome, latency_ns, unmet=outcome.unmet)
-        return outcome, latency_ns
-
-    def _try_again(
-        self, client: LoadClient, operation: PlannedOperation, body: bytes, first: RecordedOutcome
-    ) -> RecordedOutcome:
-        attempts = Attempts(operation, first, self.config.retries)
-        while attempts.go_on:
-            gevent.sleep(attempts.pause_s)
-            attempts.add(self._attempt(client, self.endpoints.pick(boot_ns() / NS), operation, body))
-        return attempts.outcome
-
-    def _attempt(self, client: LoadClient, endpoint: int, operation: PlannedOperation, body: bytes) -> RecordedOutcome:
-        try:
-            response = client.call(endpoint, API[operation.op], body)
-        except NotSent as error:
-            self.endpoints.failed(endpoint, boot_ns() / NS)
-            return RecordedOutcome("fail", 0, str(error), None)
-        except MaybeSent as error:
-            self.endpoints.failed(endpoint, boot_ns() / NS)
-            return RecordedOutcome("unknown", 0, str(error), None)
-        if response.status in (500, 503):
-            self.endpoints.errored(endpoint, boot_ns() / NS)
-        else:
-            self.endpoints.succeeded(endpoint)
-        return outcome_of(operation, response.status, response.body, self._item_bytes)
+        exchange = self.begin(operation, intended_ns)
+        while True:
+            try:
+                response = client.call(exchange.endpoint, exchange.api, exchange.body)
+            except NotSent as error:
+                exchange.failed("fail", str(error))
+            except MaybeSent as error:
+                exchange.failed("unknown", str(error))
+            else:
+                exchange.answered(response.status, response.body)
+            if exchange.is_over:
+                return exchange.outcome, exchange.latency_ns
+            gevent.sleep(exchange.pause_s)
+            exchange.retry()
 
     def take_window(self) -> LoadSecond:
         """Return the current statistics window, add it to the totals, and start a new one."""
-        window, self.window = self.window, LoadSecond()
+        window = super().take_window()
         self.totals.add(window)
         return window
 

@@ -15,7 +15,8 @@ from gevent.pool import Group
 from loadgen.client import LoadClient
 from loadgen.config import LoadConfig
 from loadgen.plan import PlannedOperation, sweep
-from loadgen.session import NS, RecordingCaller
+from loadgen.recording import NS
+from loadgen.session import RecordingCaller
 from reports.rundir.clock import boot_ns
 
 RETRY_PAUSE_S = 0.1

@@ -11,9 +11,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from blackstart._shared.aws.partition_hash import position_of
 from cluster.core import keys, numbers
 from cluster.core.errors import ApiError
-from cluster.core.keys import KeyAttribute, KeySchema
+from cluster.core.keys import KeyAttribute, KeySchema, encode_hash
 from cluster.core.side import SIDE
 from tests.helpers.texts import texts
 
@@ -188,3 +189,8 @@ def test_lookups_must_give_exactly_the_key(key: dict[str, Any]) -> None:
     with pytest.raises(ApiError) as refused:
         keys.check_lookup_key(with_sort("N"), key)
     assert refused.value.message == "The provided key element does not match the schema"
+
+
+@pytest.mark.parametrize("key", ["k", "key-17", "größe", "a\0b"])
+def test_the_load_and_the_reports_hash_a_key_as_the_database_does(key: str) -> None:
+    assert position_of(key).to_bytes(4, "big") == encode_hash("S", key)[:4]

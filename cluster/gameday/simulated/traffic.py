@@ -29,11 +29,10 @@ from loadgen.arrivals import Arrivals, Offered, arrival_times
 from loadgen.endpoints import Endpoints
 from loadgen.plan import OperationStream, PlannedOperation, sweep
 from loadgen.profiles import profile_named
-from loadgen.retries import Attempts
+from loadgen.recording import LoadRecorder
 from loadgen.schema import LATER_S, later_body, table_body
-from loadgen.stats import LoadSecond
 from loadgen.surges import Mix, Surge, divided, shape_of
-from loadgen.translate import API, RecordedOutcome, body_of, outcome_of, teach
+from loadgen.translate import API, RecordedOutcome, teach
 from reports.rundir import HistoryWriter, RunDir
 from reports.rundir.events import Emit
 
@@ -48,66 +47,41 @@ DRAIN_S: Final = 30.0
 _to_json = msgspec.json.Encoder().encode
 
 
-class ZoneLoad:
+class ZoneLoad(LoadRecorder):
     """Sends one zone's simulated load, and records its history and statistics."""
 
     def __init__(self, traffic: SimTraffic, az: str, routers: list[str], writer: str, run: RunDir) -> None:
-        self.az = az
-        self._sim = traffic.sim
-        self._clock = HostClock(traffic.sim)
-        self._spec = traffic.spec
-        urls = tuple(f"http://{name}:8000" for name in routers)
-        self._endpoints = Endpoints(urls, probe_s=ANSWER_S)
+        spec = traffic.spec
+        profile = profile_named(spec.profile)
+        super().__init__(
+            HistoryWriter(run.history / f"{writer}.log", writer, gather=GATHER_BYTES),
+            Endpoints(tuple(f"http://{name}:8000" for name in routers), probe_s=ANSWER_S),
+            HostClock(traffic.sim).boot_ns,
+            az=az,
+            item_bytes=spec.item_bytes,
+            indexed=profile.indexed,
+            retries=spec.retries,
+        )
         self._clients = [SimClient(traffic.sim, f"client-{az}", name) for name in routers]
-        self.history = HistoryWriter(run.history / f"{writer}.log", writer, gather=GATHER_BYTES)
-        profile = profile_named(traffic.spec.profile)
-        self._indexed = profile.indexed
-        plan = OperationStream(profile, table=TABLE, keys=traffic.spec.keys, seed=traffic.seed, writer=writer)
-        self.mix = Mix(plan, traffic.rate, traffic.surges, keys=traffic.spec.keys, seed=traffic.seed)
-        self.window = LoadSecond()
+        plan = OperationStream(profile, table=TABLE, keys=spec.keys, seed=traffic.seed, writer=writer)
+        self.mix = Mix(plan, traffic.rate, traffic.surges, keys=spec.keys, seed=traffic.seed)
 
     async def perform(self, operation: PlannedOperation, intended_ns: int | None = None) -> RecordedOutcome:
         """Send one operation and return its outcome, recording both request and response in the history."""
-        op, table, key, value, expect = operation
-        now_ns = self._clock.boot_ns()
-        intended = now_ns if intended_ns is None else intended_ns
-        at = self._endpoints.pick(now_ns / 1e9)
-        identity = self.history.invoke(
-            op, table, key, value, expect, az=self.az, endpoint=self._endpoints.urls[at], intended_ns=intended,
-            t_ns=now_ns,
-        )  # fmt: skip
-        self.window.sent += 1
-        body = body_of(operation, self._spec.item_bytes, indexed=self._indexed)
-        outcome = await self._attempt(at, operation, body)
-        if self._spec.retries and outcome.outcome != "ok":
-            outcome = await self._try_again(operation, body, outcome)
-        ended, status, failure, seen = outcome
-        done_ns = self._clock.boot_ns()
-        self.history.complete(identity, ended, status=status, error=failure, value=seen, t_ns=done_ns)
-        self.window.complete(op, ended, done_ns - intended, unmet=outcome.unmet)
-        return outcome
-
-    async def _try_again(self, operation: PlannedOperation, body: bytes, first: RecordedOutcome) -> RecordedOutcome:
-        attempts = Attempts(operation, first, self._spec.retries)
-        while attempts.go_on:
-            await asyncio.sleep(attempts.pause_s)
-            attempts.add(await self._attempt(self._endpoints.pick(self._clock.boot_s()), operation, body))
-        return attempts.outcome
-
-    async def _attempt(self, at: int, operation: PlannedOperation, body: bytes) -> RecordedOutcome:
-        try:
-            response = await self._clients[at].exchange(API[operation.op], body, ANSWER_S)
-        except NoConnection as error:
-            self._endpoints.failed(at, self._clock.boot_s())
-            return RecordedOutcome("fail", 0, f"ConnectFailed: {error}", None)
-        except NoAnswer as error:
-            self._endpoints.failed(at, self._clock.boot_s())
-            return RecordedOutcome("unknown", 0, str(error), None)
-        if response.status in (500, 503):
-            self._endpoints.errored(at, self._clock.boot_s())
-        else:
-            self._endpoints.succeeded(at)
-        return outcome_of(operation, response.status, response.body, self._spec.item_bytes)
+        exchange = self.begin(operation, intended_ns)
+        while True:
+            try:
+                response = await self._clients[exchange.endpoint].exchange(exchange.api, exchange.body, ANSWER_S)
+            except NoConnection as error:
+                exchange.failed("fail", f"ConnectFailed: {error}")
+            except NoAnswer as error:
+                exchange.failed("unknown", str(error))
+            else:
+                exchange.answered(response.status, response.body)
+            if exchange.is_over:
+                return exchange.outcome
+            await asyncio.sleep(exchange.pause_s)
+            exchange.retry()
 
 
 class SimTraffic:
@@ -155,8 +129,8 @@ class SimTraffic:
 
     async def create_table(self) -> None:
         """Make the load's tables through the cluster's own API and return once they are active."""
-        for name, it in self.spec.tables.items():
-            await self._create(table_body(profile_named(self.spec.profile), name, it.partitions, it.units))
+        for name, table in self.spec.tables.items():
+            await self._create(table_body(profile_named(self.spec.profile), name, table.partitions, table.units))
 
     async def _create(self, body: dict[str, Any]) -> None:
         az, routers = next(iter(self._routers.items()))
@@ -231,7 +205,7 @@ class SimTraffic:
         with path.open("wb") as file:
             while not self._stopping:
                 await asyncio.sleep(began + second + 1 - self._clock.boot_s())
-                window, zone.window = zone.window, LoadSecond()
+                window = zone.take_window()
                 window.offered = offered.until(second + 1)
                 arrivals.expire(second + 1)
                 window.skipped, skipped = arrivals.skipped - skipped, arrivals.skipped

@@ -342,7 +342,7 @@ def test_a_driver_that_cannot_write_its_evidence_stops_and_says_so(tmp_path: Pat
 
 def test_a_defect_of_the_generator_is_reported_and_the_operation_stays_open(tmp_path: Path) -> None:
     planted = (
-        "import sys, loadgen.session as s\n"
+        "import sys, loadgen.recording as s\n"
         "judge, calls = s.outcome_of, []\n"
         "def broken(*a):\n"
         "    calls.append(1)\n"

@@ -25,9 +25,13 @@ REASON_BYTES = 1024
 def played(path: Path) -> Iterator[None]:
     """Lock ``path`` to mark the run as in progress until the context ends. Writes nothing."""
     with contextlib.ExitStack() as stack:
-        # A file system that cannot lock directories must not keep anybody from playing.
-        with contextlib.suppress(OSError):
+        try:
             stack.enter_context(locked(path))
+        except OSError as error:
+            # A file system that cannot lock directories must not keep anybody from playing. Only a failure to open the
+            # path names a file.
+            if error.filename is not None:
+                raise
         yield
 
 

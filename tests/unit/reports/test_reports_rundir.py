@@ -28,6 +28,7 @@ from reports.rundir import (
     read_ledger,
 )
 from reports.rundir.history import Problem, read_records
+from reports.rundir.playing import played
 from reports.rundir.schema import DIRECTORY, KINDS, evenly, schema_of, text_of
 from tests.helpers.places import ROOT
 from tests.helpers.texts import texts
@@ -253,3 +254,8 @@ def test_schemas_do_not_depend_on_how_a_library_keeps_docstrings() -> None:
     assert evenly({"properties": {"description": {"type": "string"}}})["properties"]["description"] == {
         "type": "string"
     }
+
+
+def test_a_run_that_cannot_be_opened_is_not_played_without_its_lock(tmp_path: Path) -> None:
+    with pytest.raises(FileNotFoundError), played(tmp_path / "missing"):
+        pass

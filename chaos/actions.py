@@ -5,6 +5,7 @@ It is outside :mod:`chaos.playbook`, which imports the systems' actions to build
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
@@ -56,9 +57,9 @@ class SystemAction(BaseAction):
     if TYPE_CHECKING:  # each subclass has the field, and lists it after the common ones
         action: str
 
+    @abstractmethod
     def complete(self, planned: Planned, nodes: Sequence[NodeRef]) -> Planned:
         """Add the options and targets to this action's entry in the plan. Raises ``InputError``."""
-        raise NotImplementedError
 
     @classmethod
     def problems(cls, playbook: Any, document: Document) -> Iterable[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from typing import Any, ClassVar
 
 from loadgen.clients.base import TABLE, StoreClient
@@ -23,14 +24,14 @@ class SqlClient(StoreClient):
     table_options: ClassVar[str] = ""
 
     @classmethod
+    @abstractmethod
     def connect(cls, database: str, timeout_s: int, **options: Any) -> Any:
         """A connection that commits each statement. ``options`` are the driver's, such as ``host`` and ``user``."""
-        raise NotImplementedError
 
     @classmethod
+    @abstractmethod
     def is_conflict(cls, error: Any) -> bool:
         """Whether an error of the driver means that a concurrent transaction was in the way."""
-        raise NotImplementedError
 
     def execute(self, statement: str, *values: str) -> Any:
         cursor = self.connection.cursor()

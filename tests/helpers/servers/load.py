@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from tests.helpers.places import ROOT
+from tests.helpers.servers.ports import bound_socket
 
 
 @contextmanager
@@ -64,7 +65,5 @@ def scripted(serve: Callable[[socket.socket], None]) -> Iterator[int]:
 @contextmanager
 def deaf(port: int = 0) -> Iterator[int]:
     """A port that refuses everybody, and that nobody else can get meanwhile."""
-    with socket.socket() as bound:
-        bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        bound.bind(("127.0.0.1", port))
+    with bound_socket(port=port) as bound:
         yield bound.getsockname()[1]

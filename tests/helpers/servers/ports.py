@@ -1,8 +1,15 @@
 """Ports on loopback that no other process can get by chance."""
 
+import atexit
 import socket
 
-_reservations = []
+
+def bound_socket(address="127.0.0.1", port=0):
+    """A socket that holds a port without listening."""
+    bound = socket.socket()
+    bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    bound.bind((address, port))
+    return bound
 
 
 def reserved_port(address="127.0.0.1"):
@@ -11,8 +18,6 @@ def reserved_port(address="127.0.0.1"):
     A socket stays bound to it, without listening, until the process ends. So the kernel gives it to nobody who asks for
     any free port, as the tests of other workers do all the time.
     """
-    reservation = socket.socket()
-    reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    reservation.bind((address, 0))
-    _reservations.append(reservation)
+    reservation = bound_socket(address)
+    atexit.register(reservation.close)
     return reservation.getsockname()[1]

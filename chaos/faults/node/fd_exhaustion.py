@@ -28,6 +28,8 @@ class FdExhaustion(Kind[FdExhaustionOptions]):
     verb = "ran out of file descriptors"
     undone = "put the limit of open files back"
     ends_process = True
+    _at_injection = ENDED
+    """What was read back within the injection, for a target that dies of the fault at once."""
 
     def limiting(self, victim: Victim, to: str) -> dict[str, Any]:
         found = victim.host.call("descriptors", process=victim.process, left=self.options.left)
@@ -38,12 +40,17 @@ class FdExhaustion(Kind[FdExhaustionOptions]):
         return [step("apart", **self.limiting(victim, "limit"))]
 
     def inject(self, victim: Victim) -> None:
-        victim.host.call("apart", **self.limiting(victim, "tight"))
+        limiting = self.limiting(victim, "tight")
+        in_force = victim.host.call("apart", **limiting)
+        main = str(victim.process[0])
+        if main in in_force:
+            told = f"its limit was lowered to {in_force[main]}, and then it ended"
+            self._at_injection = Effect.of(in_force[main] == limiting["limits"][main], told)
 
     def verify(self, victim: Victim) -> Effect:
         found = victim.host.call("descriptors", process=victim.process)
         if not found:
-            return ENDED
+            return self._at_injection
         told = f"it can open {found[0]['free']} more, under a limit of {found[0]['limit']}"
         return Effect.of(found[0]["free"] <= self.options.left + CLOSED_MEANWHILE_MAX, told)
 

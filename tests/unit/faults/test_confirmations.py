@@ -10,6 +10,7 @@ from blackstart.change import Effect
 from blackstart.errors import InputError
 from blackstart.fault import Spec
 from blackstart.machine import MachineNode
+from chaos.faults.node.fd_exhaustion import FdExhaustion
 from chaos.machines.record import TargetRecord
 from chaos.machines.ssh.machine import SshMachine
 from chaos.nemesis.nemesis import Nemesis
@@ -77,3 +78,14 @@ def test_a_service_that_runs_without_its_pidfile_has_not_stopped():
     assert machine.running("a")
     answers["alive"] = False
     assert not machine.running("a")
+
+
+@pytest.mark.parametrize(
+    ("in_force", "state"), [({"7": 9}, "confirmed"), ({"7": 1024}, "mismatch"), ({}, "not-confirmed")]
+)
+def test_a_target_that_dies_without_descriptors_is_judged_by_the_limit_that_it_had(in_force, state):
+    answers = iter([[{"process": [7, 1], "tight": 9}], in_force, []])
+    victim = SimpleNamespace(process=[7, 1], host=SimpleNamespace(call=lambda *_, **__: next(answers)))
+    fault = FdExhaustion({})
+    fault.inject(victim)
+    assert fault.verify(victim).state == state

@@ -168,9 +168,11 @@ def descriptors(process: Process, left: int = 0) -> list[dict[str, Any]]:
 
 
 @op
-def limit_descriptors(process: Process, limits: dict[str, int]) -> None:
-    """Set the target's soft file descriptor limits by pid; newer processes get the main one's. Run through ``apart``:
-    it assumes each process's real user, to avoid needing CAP_SYS_RESOURCE."""
+def limit_descriptors(process: Process, limits: dict[str, int]) -> dict[str, int]:
+    """Set the target's soft file descriptor limits by pid; newer processes get the main one's. Returns the limits that
+    the kernel then reports. Run through ``apart``: it assumes each process's real user, to avoid needing
+    CAP_SYS_RESOURCE."""
+    in_force = {}
     for pid, _ in family(process):
         with contextlib.suppress(ProcessLookupError, IndexError):
             os.setresgid(int(status(pid, "Gid")[0]), -1, -1)
@@ -178,6 +180,8 @@ def limit_descriptors(process: Process, limits: dict[str, int]) -> None:
             hard = resource.prlimit(pid, resource.RLIMIT_NOFILE)[1]
             soft = limits.get(str(pid), limits[str(process[0])])
             resource.prlimit(pid, resource.RLIMIT_NOFILE, (min(soft, hard), hard))
+            in_force[str(pid)] = resource.prlimit(pid, resource.RLIMIT_NOFILE)[0]
+    return in_force
 
 
 @op

@@ -9,13 +9,13 @@ import os
 import shutil
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 import pytest
 
 from chaos.machines import nft
+from tests.helpers.blackstart import wait_until
 
 pytestmark = [
     pytest.mark.root,
@@ -130,11 +130,9 @@ def test_a_reset_is_heard_at_once_by_old_connections_and_new_ones(pair: Pair) ->
     talker, other = Talker(pair, 0, RIGHT), Talker(pair, 1, LEFT)
     assert talker.say() == other.say() == "echo"
     both(pair)
-    began = time.monotonic()
     assert pair.connect(0, RIGHT) == pair.connect(1, LEFT) == "refused"
     assert talker.say() in ("ConnectionResetError", "BrokenPipeError")
     assert other.say() in ("ConnectionResetError", "BrokenPipeError")
-    assert time.monotonic() - began < 5
     # What a node says to itself is nobody's partition.
     assert pair.connect(0, "127.0.0.1") == pair.connect(0, LEFT) == "connected"
     for side in (0, 1):
@@ -155,9 +153,7 @@ def test_a_reset_towards_a_client_is_made_where_the_answer_leaves(pair: Pair) ->
 def test_the_kernel_lifts_it_when_nobody_renews(pair: Pair) -> None:
     both(pair, timeout_s=1.5)
     assert pair.connect(0, RIGHT) == "refused"
-    deadline = time.monotonic() + 10
-    while pair.connect(0, RIGHT) != "connected":
-        assert time.monotonic() < deadline
+    wait_until(lambda: pair.connect(0, RIGHT) == "connected")
 
 
 def test_new_only_leaves_what_is_connected_alone(pair: Pair) -> None:

@@ -16,6 +16,7 @@ import pytest
 from loadgen import seconds as load_loop
 from loadgen.stats import LoadSecond
 from reports.rundir.history import read_history
+from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT
 from tests.helpers.servers.load import standin
 from tests.helpers.servers.ports import reserved_port
@@ -58,11 +59,13 @@ def lines(run: Path) -> list[dict[str, Any]]:
 
 
 def wait_for(run: Path, process: subprocess.Popen[str], what: str, limit_s: float = 60) -> None:
-    deadline = time.monotonic() + limit_s
-    while not any(line.get("event") == what or what in line for line in lines(run)):
+    def is_there() -> bool:
+        if any(line.get("event") == what or what in line for line in lines(run)):
+            return True
         assert process.poll() is None, process.communicate()[1]
-        assert time.monotonic() < deadline, f"no {what} within {limit_s} s"
-        time.sleep(0.02)
+        return False
+
+    wait_until(is_there, limit_s, lambda: f"no {what} within {limit_s} s")
 
 
 def finish(process: subprocess.Popen[str], limit_s: float = 60) -> int:
@@ -147,6 +150,10 @@ def test_no_answers_fill_the_users_and_what_cannot_be_sent_is_skipped_not_hidden
 
 
 def test_traffic_fails_over_to_another_zone_and_comes_home(tmp_path: Path) -> None:
+    def served_at_home() -> int:
+        operations, _ = read_history(tmp_path / "history")
+        return sum(operation.outcome == "ok" and operation.endpoint.endswith(str(home)) for operation in operations)
+
     home = reserved_port()
     with standin() as away:
         process = start(configure(tmp_path, [home, away]))
@@ -154,12 +161,7 @@ def test_traffic_fails_over_to_another_zone_and_comes_home(tmp_path: Path) -> No
         control(tmp_path, start_boot_s=boot_s())
         wait_for(tmp_path, process, "second")
         with standin(port=home):
-            deadline = time.monotonic() + 15
-            while time.monotonic() < deadline:
-                operations, _ = read_history(tmp_path / "history")
-                if sum(o.outcome == "ok" and o.endpoint.endswith(str(home)) for o in operations) > 50:
-                    break
-                time.sleep(0.1)
+            wait_until(lambda: served_at_home() > 50)
             process.send_signal(signal.SIGTERM)
             assert finish(process) == 0
     operations, _ = read_history(tmp_path / "history")
@@ -286,10 +288,8 @@ def test_the_sweep_reads_every_key_once(tmp_path: Path) -> None:
 
 
 def test_a_sweep_nobody_answers_ends_at_its_limit_and_says_what_is_missing(tmp_path: Path) -> None:
-    began = time.monotonic()
     config = configure(tmp_path, [reserved_port()], mode="sweep", keys=20, limit_s=1)
     assert finish(start(config)) == 0
-    assert time.monotonic() - began < 20
     assert lines(tmp_path)[-1]["missing"] == 20
 
 

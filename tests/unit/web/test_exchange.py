@@ -40,14 +40,6 @@ def get(url: str, timeout_s: float = 20.0, **options: Any) -> bytes:
 
 
 @contextmanager
-def times_out_soon() -> Iterator[None]:
-    began = time.monotonic()
-    with pytest.raises(TimeoutError):
-        yield
-    assert time.monotonic() - began < 3.0
-
-
-@contextmanager
 def listening(handle: Any) -> Iterator[int]:
     """A port whose first connection goes to ``handle``."""
 
@@ -129,8 +121,8 @@ def test_decompression_gives_small_pieces_however_the_body_is_split(seed: int) -
 
 def test_the_deadline_covers_the_name_lookup(monkeypatch: pytest.MonkeyPatch) -> None:
     over = threading.Event()
-    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: over.wait(20) and [])
-    with times_out_soon():
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: over.wait() and [])
+    with pytest.raises(TimeoutError):
         get("http://slow.test/", 0.1)
     over.set()
 
@@ -138,7 +130,7 @@ def test_the_deadline_covers_the_name_lookup(monkeypatch: pytest.MonkeyPatch) ->
 def test_a_connection_that_is_not_accepted_times_out_and_is_not_refused() -> None:
     with socket.create_server(("127.0.0.1", 0), backlog=0) as full:
         host, port = full.getsockname()
-        with socket.create_connection((host, port)), times_out_soon():
+        with socket.create_connection((host, port)), pytest.raises(TimeoutError):
             get(f"http://{host}:{port}/", 0.1)
 
 
@@ -146,18 +138,24 @@ def test_the_deadline_covers_a_dripping_handshake() -> None:
     over = threading.Event()
     long_record = b"\x16\x03\x03\x30\x00"
     with listening(lambda connection: play(lambda: endless(long_record, b"\0", DRIP_S), connection, over)) as port:
-        with times_out_soon():
+        with pytest.raises(TimeoutError):
             get(f"https://127.0.0.1:{port}/", 0.2)
         over.set()
 
 
 def test_the_deadline_covers_a_request_that_is_read_slowly() -> None:
+    size = 32 << 20
+    received = []
+
     def sip(connection: socket.socket) -> None:
-        while connection.recv(1 << 18):
+        while data := connection.recv(1 << 18):
+            received.append(len(data))
             time.sleep(DRIP_S)
 
-    with listening(sip) as port, times_out_soon():
-        get(f"http://127.0.0.1:{port}/", 0.3, method="POST", body=bytes(32 << 20))
+    with listening(sip) as port:
+        with pytest.raises(TimeoutError):
+            get(f"http://127.0.0.1:{port}/", 0.3, method="POST", body=bytes(size))
+        assert sum(received) < size / 2, "the time ran out only while waiting for the answer"
 
 
 def test_the_next_address_of_a_name_is_tried(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -66,6 +66,8 @@ class FaultDescription(ABC, Generic[OptionsT]):
     ends_process: ClassVar[bool] = False
     """Whether targets may die of it. They then stay down until it ends. In Blackstart's own database, the undo of a
     :class:`Fault` has to start them; elsewhere, and for a ``Kind``, that is automatic."""
+    builds_up: ClassVar[bool] = False
+    """Whether only the requests that it hits can confirm it. The read-back at its end then replaces the first one."""
     occupies: ClassVar[str] = ""
     """Faults with the same value here cannot be active on one node at the same time."""
 

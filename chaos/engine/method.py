@@ -23,6 +23,7 @@ from chaos.engine.pause import MethodPause
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Ask, Clock, Injection, Scheduler, Targets, Work
 from chaos.engine.view import View
+from chaos.faults.registry import faults
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.planning.plan import RunPlan, disturbance, pairs_of, patience_of, resolve_late, to_guard
 from chaos.playbook.model import Playbook
@@ -329,4 +330,4 @@ def _builds_up(kind: str) -> bool:
     """Whether an action's effect builds up, so that the read-back at its end replaces the one at its start."""
     if kind in system_actions():
         return system_actions()[kind].builds_up
-    return kind == "api-fault"  # it is confirmed by the requests that it has hit
+    return kind in faults() and faults()[kind].builds_up

@@ -158,6 +158,7 @@ class ApiFault(Fault[ApiFaultOptions, Database]):
     """The selected routers answer some requests as DynamoDB does on a bad day: throttled, lost, late, stale."""
 
     name = "api-fault"
+    builds_up = True
     takes = ApiFaultOptions
     verb = "answered badly"
     undone = "tell the routers to answer normally (each also does so when the lease ends)"

@@ -110,7 +110,7 @@ class PerNode(Fault[Any, Linux | Simulator]):
             return Effect(
                 "not-confirmed", f"{escaped} ended or restarted in the middle of the fault, which may have ended it"
             )
-        return None
+        return self.verify(machine, spec, lease) if self.builds_up else None
 
     def _each(self, work: Callable[[_Target], Any]) -> dict[str, Any]:
         return for_each(self._targets, lambda node: work(self._targets[node]))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pydantic import Field
 
-from blackstart.change import Effect
+from blackstart.change import Effect, Step, step
 from blackstart.fault import Harm
 from chaos.faults.network.links import UNWITNESSED, Between
 from chaos.faults.network.netem import Netem
@@ -27,13 +27,17 @@ class Bandwidth(Netem[BandwidthOptions], Queued[BandwidthOptions]):
     name = "bandwidth"
     takes = BandwidthOptions
     verb = "had little bandwidth"
-    place = ("mangle", "POSTROUTING")
+    places = (("mangle", "POSTROUTING"),)
 
     def harm(self) -> Harm:
         return "cut"
 
-    def link(self) -> dict[str, float]:
-        return {"bytes_per_s": self.options.mbit * 125_000}
+    @property
+    def bytes_per_s(self) -> float:
+        return self.options.mbit * 125_000
+
+    def program(self, victim: Victim) -> Step:
+        return step("hold_packets", bytes_per_s=self.bytes_per_s)
 
     def netem(self) -> str:
         packets = max(16, round(self.options.mbit * 125 * BACKLOG_MAX_S))  # of 1,000 bytes

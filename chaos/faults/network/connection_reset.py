@@ -22,4 +22,4 @@ class ConnectionReset(Filter[Between]):
         return {"input": [rule], "output": [rule]}
 
     def verify(self, victim: Victim) -> Effect:
-        return self.stopped(victim, "reset", talk=True)
+        return self.stopped(victim, "reset", talk="\n")

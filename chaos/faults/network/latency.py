@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pydantic import Field
 
-from blackstart.change import Effect
+from blackstart.change import Effect, Step, step
 from blackstart.fault import Harm
 from chaos.faults.fields import Duration
 from chaos.faults.network.links import UNWITNESSED, Between
@@ -27,13 +27,13 @@ class Latency(Netem[LatencyOptions], Queued[LatencyOptions]):
     name = "latency"
     takes = LatencyOptions
     verb = "had a slow network"
-    place = ("raw", "OUTPUT")
+    places = (("raw", "OUTPUT"),)
 
     def harm(self) -> Harm:
         return "cut" if self.options.delay + self.options.jitter >= 0.5 else "none"
 
-    def link(self) -> dict[str, float]:
-        return {"delay_s": self.options.delay, "jitter_s": self.options.jitter}
+    def program(self, victim: Victim) -> Step:
+        return step("hold_packets", delay_s=self.options.delay, jitter_s=self.options.jitter)
 
     def netem(self) -> str:
         """Its jitter goes both ways, and keeps packets in order only if there is a rate."""

@@ -1,10 +1,10 @@
-"""Faults that delay the target's outgoing packets (:mod:`chaos.machines.agent.targetops.queue`). IPv4 only."""
+"""Faults whose packets wait in a queue of the kernel until a program of the agent decides on them. IPv4 only."""
 
 from __future__ import annotations
 
 import zlib
 from abc import abstractmethod
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from blackstart.change import Step, step
 from blackstart.fault import OptionsT
@@ -19,41 +19,62 @@ NFQUEUE = Mechanism(
 
 
 class Queued(LinkFault[OptionsT]):
-    """Base class of faults that delay packets in an NFQUEUE. Subclasses implement :meth:`link` and ``verify``."""
+    """Base class of faults that send packets to an NFQUEUE. Subclasses implement :meth:`program` and ``verify``."""
 
     undone = "remove its netem queue, or its firewall rules and its packet queue"
     needs = (NFQUEUE,)
     mechanism = "NFQUEUE"
-    place: ClassVar[tuple[str, str]]
-    """Table and chain of iptables. A packet that leaves a queue skips the rest of the table: each kind has its own."""
+    places: ClassVar[tuple[tuple[str, str], ...]]
+    """Tables and chains of iptables. A packet that leaves a queue skips the rest of the chain: each kind has its
+    own."""
 
     @abstractmethod
-    def link(self) -> dict[str, float]:
-        """The delay or bandwidth to impose on the link, as arguments of the agent's ``hold_packets``."""
+    def program(self, victim: Victim) -> Step:
+        """The operation of the agent that serves the queue."""
+
+    def match(self, *, incoming: bool) -> str:
+        """Options of iptables that limit which packets are queued."""
+        return ""
 
     def undo(self, victim: Victim) -> list[Step]:
-        where = {"network": victim.network, "table": self.place[0], "hook": self.place[1]}
-        absent = victim.host.call("absent_hook", **where)
-        return [step("delete_chain", **where, tag=victim.tag, absent=absent), step("end_program", tag=victim.tag)]
+        # The program goes first: it has to end what it began before packets can pass it by.
+        steps = [step("end_program", tag=victim.tag)]
+        for table, hook in self.places:
+            where = {"network": victim.network, "table": table, "hook": hook}
+            absent = victim.host.call("absent_hook", **where)
+            steps.append(step("delete_chain", **where, tag=_chain(victim, hook), absent=absent))
+        return steps
 
     def renewal(self, victim: Victim) -> list[Step]:
         return [step("renew_program", tag=victim.tag)]
 
     def inject(self, victim: Victim) -> None:
-        tag, number = victim.tag, 1024 + zlib.crc32(victim.tag.encode()) % 60_000
-        queue = {"network": victim.network, "number": number, "lease_s": victim.lease_s}
-        victim.host.call("apart", call="hold_packets", tag=tag, **queue, **self.link())
-        rules = [f"-N {tag}"]
+        number = 1024 + zlib.crc32(victim.tag.encode()) % 60_000
+        queue: dict[str, Any] = {"network": victim.network, "number": number, "lease_s": victim.lease_s}
+        call, arguments = self.program(victim)
+        victim.host.call("apart", call=call, tag=victim.tag, **queue, **arguments)
+        for table, hook in self.places:
+            for rule in self._rules(victim, hook, number):
+                victim.host.call("run_in", network=victim.network, argv=["iptables", "-w", "-t", table, *rule.split()])
+
+    def _rules(self, victim: Victim, hook: str, number: int) -> list[str]:
+        chain = _chain(victim, hook)
+        incoming = hook == "INPUT"
+        interface, far, near = ("-i", "-s", "--dport") if incoming else ("-o", "-d", "--sport")
+        rules = [f"-N {chain}"]
         if victim.spared is not None and ":" not in victim.spared[0]:
-            rules.append(f"-A {tag} -d {victim.spared[0]} -p tcp --sport {victim.spared[1]} -j RETURN")
+            rules.append(f"-A {chain} {far} {victim.spared[0]} -p tcp {near} {victim.spared[1]} -j RETURN")
         for spared in victim.also_spared:
             if spared.isdecimal():
                 ends = ("tcp --sport", "tcp --dport", "udp --sport", "udp --dport")
-                rules += [f"-A {tag} -p {end} {spared} -j RETURN" for end in ends]
+                rules += [f"-A {chain} -p {end} {spared} -j RETURN" for end in ends]
             elif ":" not in spared:
-                rules.append(f"-A {tag} -d {spared} -j RETURN")
-        whom = "" if victim.peers is None else f"-d {','.join(victim.peers)}"
-        rules.append(f"-A {tag} ! -o lo {whom} -j NFQUEUE --queue-num {number} --queue-bypass")
-        for rule in [*rules, f"-A {self.place[1]} -j {tag}"]:
-            argv = ["iptables", "-w", "-t", self.place[0], *rule.split()]
-            victim.host.call("run_in", network=victim.network, argv=argv)
+                rules.append(f"-A {chain} {far} {spared} -j RETURN")
+        whom = "" if victim.peers is None else f"{far} {','.join(victim.peers)}"
+        which = f"! {interface} lo {whom} {self.match(incoming=incoming)}"
+        rules.append(f"-A {chain} {which} -j NFQUEUE --queue-num {number} --queue-bypass")
+        return [*rules, f"-A {hook} -j {chain}"]
+
+
+def _chain(victim: Victim, hook: str) -> str:
+    return f"{victim.tag}i" if hook == "INPUT" else victim.tag

@@ -73,7 +73,7 @@ class Filter(LinkFault[OptionsT]):
                 return found
             time.sleep(0.1)
 
-    def stopped(self, victim: Victim, expected: str, *, talk: bool = False) -> Effect:
+    def stopped(self, victim: Victim, expected: str, *, talk: str = "") -> Effect:
         """Verify that a probe connection ends as ``expected`` and that it hit our rules."""
         told = ""
         if self.witness is not None and not (talk and self.witness[1] == CLOSED_PORT):

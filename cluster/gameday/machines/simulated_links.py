@@ -42,7 +42,7 @@ def worsen(sim: Simulation, links: Sequence[tuple[str, str]], **by: float) -> Ca
 
 
 def bandwidth(fault: Bandwidth, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-    heal = worsen(sim, [(node, peer) for peer in (*peers, PROBE)], byte_s=1 / fault.link()["bytes_per_s"])
+    heal = worsen(sim, [(node, peer) for peer in (*peers, PROBE)], byte_s=1 / fault.bytes_per_s)
     sim.network.send(node, PROBE, bytes(fault.burst))
     return Simulated(fault.judge(sim.network.delay(node, PROBE) or 0.0), heal)
 
@@ -68,7 +68,9 @@ def dependency_cut(fault: DependencyCut, sim: Simulation, node: str, peers: Sequ
 
 
 def latency(fault: Latency, sim: Simulation, node: str, peers: Sequence[str]) -> Simulated:
-    heal = worsen(sim, [(node, peer) for peer in (*peers, PROBE)], **fault.link())
+    heal = worsen(
+        sim, [(node, peer) for peer in (*peers, PROBE)], delay_s=fault.options.delay, jitter_s=fault.options.jitter
+    )
     took_s = sim.network.delay(node, PROBE) or 0.0
     return Simulated(Effect.of(took_s >= fault.options.delay, f"a message takes {took_s * 1000:.0f} ms"), heal)
 

@@ -12,7 +12,7 @@ from blackstart.errors import FaultRefused
 from blackstart.fault import Spec
 from chaos.faults.per_node import PerNode
 from chaos.faults.registry import faults
-from chaos.machines.linux import for_each
+from chaos.machines.linux import Linux, for_each
 from chaos.machines.registry import attach
 from chaos.nemesis.nemesis import Nemesis
 from cluster.gameday.selftest import WITNESS
@@ -21,7 +21,9 @@ LEASE_S = 4.0
 
 
 def main(cluster_id: str, wanted: dict[str, str]) -> None:
-    nemesis = Nemesis(attach(cluster_id), LEASE_S)
+    machine = attach(cluster_id)
+    assert isinstance(machine, Linux)
+    nemesis = Nemesis(machine, LEASE_S)
     nemesis.hold(lambda text: print(text, file=sys.stderr))
 
     def bring_in(node: str) -> tuple[str, str]:
@@ -31,6 +33,8 @@ def main(cluster_id: str, wanted: dict[str, str]) -> None:
             nemesis.preflight(kind, spec)
             fault = nemesis.prepare(kind, f"t{list(wanted).index(node)}", spec)
             fault.inject()
+            if faults()[kind].builds_up:
+                _send_request(machine, node)
             return fault.verify()
         except Exception as error:
             return "unavailable" if isinstance(error, FaultRefused) else "error", str(error)
@@ -40,6 +44,12 @@ def main(cluster_id: str, wanted: dict[str, str]) -> None:
     effects |= {node: bring_in(node) for node in wanted if node not in effects}
     print(json.dumps(effects), flush=True)
     sys.stdin.read()
+
+
+def _send_request(machine: Linux, node: str) -> None:
+    """Give a fault on requests something to hit. A storage node answers this one by hanging up."""
+    to = {"address": machine.address(node), "port": machine.nodes[node].port}
+    machine.host_of(WITNESS).call("reach", network=machine.identity(WITNESS), **to, talk="GET / HTTP/1.1\r\n\r\n")
 
 
 if __name__ == "__main__":

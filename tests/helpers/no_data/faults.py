@@ -169,7 +169,7 @@ def real(
 
 
 CASES: dict[str, dict[str, Callable[[Path], str]]] = {
-    **real(REAL, [*SIMULATED_KINDS, "dns-failure", "memory-pressure", *OF_MACHINES]),
+    **real(REAL, [*SIMULATED_KINDS, "dns-failure", "memory-pressure", "response-lost", "http-error", *OF_MACHINES]),
     # Whether their target is dead does not matter to these.
     **real(REAL, ["bit-rot"], dead=False),
     **real(("cluster", "engines", "kubernetes"), ["api-fault", "drain"], dead=False),

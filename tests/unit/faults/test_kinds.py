@@ -35,6 +35,8 @@ MISUSES = {
     "packet-duplication": (ONE, "with: {percent: 101}", "percent"),
     "connection-refused": ("all", "", BUDGET),
     "connection-reset": (ONE, f"with: {{peers: {ONE}}}", "no other node"),
+    "response-lost": (ONE, "with: {percent: 0}", "percent"),
+    "http-error": (ONE, "with: {path: orders}", "like /orders"),
     "dns-failure": (ONE, "with: {how: lie}", "timeout"),
     "dependency-cut": (ONE, "with: {name: memds, host: queue}", "either 'name'"),
     "pause": ("role=storage", "", BUDGET),

@@ -10,6 +10,7 @@ it. Operations that undo are idempotent, and do nothing where the victim is gone
 
 from chaos.machines.agent.targetops import (
     agent,
+    answers,
     clocks,
     disks,
     inside,
@@ -25,6 +26,7 @@ from chaos.machines.agent.targetops import (
 
 __all__ = [
     "agent",
+    "answers",
     "clocks",
     "disks",
     "inside",

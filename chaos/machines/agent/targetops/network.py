@@ -85,11 +85,11 @@ def stream_to(address: str) -> socket.socket:
 
 @op
 def reach(
-    network: Process | None, address: str, port: int, timeout_s: float = 1.0, behind: int = 0, talk: bool = False
+    network: Process | None, address: str, port: int, timeout_s: float = 1.0, behind: int = 0, talk: str = ""
 ) -> dict[str, Any]:
     """Probe a TCP port from the target: ``result`` is connected, refused, reset or silent, after ``seconds``.
 
-    ``behind`` so many bytes to the discard port; ``talk`` sends an empty line and waits for what comes of it.
+    ``behind`` so many bytes to the discard port; ``talk`` is sent, and the probe waits for what comes of it.
     """
 
     def attempt() -> dict[str, Any]:
@@ -102,7 +102,7 @@ def reach(
                     datagrams.sendto(bytes(1000), (address, DISCARD_PORT))
                 stream.connect((address, port))
                 if talk:
-                    stream.send(b"\n")
+                    stream.send(talk.encode())
                     stream.recv(1)
                 result = "connected"
             except OSError as error:

@@ -26,7 +26,10 @@ for name, source in sources.items():
     exec(compile(source, name, "exec"), vars(module))
 sys.modules["chaos.machines.agent.targetops.programs"].main(request)
 """
-OURS = ("inside", "programs", "network", "queue", "netem", "disks", "limits", "clocks", "units", "services", "agent")
+OURS = (
+    "inside", "programs", "network", "queue", "segments", "protocols", "interception", "answers", "netem", "disks",
+    "limits", "clocks", "units", "services", "agent",
+)  # fmt: skip
 MODULES = ("chaos.machines.agent.hostops", *(f"chaos.machines.agent.targetops.{name}" for name in OURS))
 """Each after those that it imports."""
 ANSWER_TIMEOUT_S = 40.0

@@ -14,6 +14,7 @@ import socket
 import struct
 from collections import deque
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from chaos.machines.agent.hostops import OpFailed, boot_clock, op
 from chaos.machines.agent.targetops.inside import Process, alive, in_network
@@ -25,9 +26,10 @@ NETLINK_NETFILTER, SO_RCVBUFFORCE = 12, 33
 PACKET, VERDICT, CONFIG, VERDICT_BATCH = 0x300, 0x301, 0x302, 0x303
 REQUEST, ACK = 1, 4
 CFG_CMD, CFG_PARAMS, CFG_QUEUE_MAXLEN, CFG_MASK, CFG_FLAGS = 1, 2, 3, 4, 5
-PACKET_HDR, VERDICT_HDR, CAP_LEN = 1, 2, 13
+PACKET_HDR, VERDICT_HDR, PAYLOAD, CAP_LEN = 1, 2, 10, 13
 BIND, COPY_PACKET, FAIL_OPEN, GSO = 1, 2, 1, 4
 DROP, ACCEPT = 0, 1
+INPUT_HOOK = 1
 
 PACKETS_MAX = 65_536
 BACKLOG_MAX_S = 0.5
@@ -53,17 +55,25 @@ class ShapedLink:
         return self._last
 
 
+class QueuedPacket(NamedTuple):
+    id: int
+    length: int
+    is_incoming: bool
+    beginning: bytes
+
+
 class PacketQueue:
     """One of the kernel's packet queues. ``whole``: a large send is one packet, and is not cut into segments."""
 
-    def __init__(self, number: int, *, whole: bool) -> None:
+    def __init__(self, number: int, *, whole: bool, copied_bytes: int = 1) -> None:
         self._number = number
+        self._message_bytes = 4096 + copied_bytes
         self.socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER)
         self.socket.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 16 << 20)
         flags = struct.pack(">I", FAIL_OPEN | (GSO if whole else 0))
         settings = {
             CFG_CMD: struct.pack(">BxH", BIND, 0),
-            CFG_PARAMS: struct.pack(">IB", 1, COPY_PACKET),  # a packet's length is told only if it is cut short
+            CFG_PARAMS: struct.pack(">IB", copied_bytes, COPY_PACKET),
             CFG_QUEUE_MAXLEN: struct.pack(">I", PACKETS_MAX),
             CFG_MASK: flags,
             CFG_FLAGS: flags,
@@ -79,21 +89,28 @@ class PacketQueue:
             body += struct.pack("=HH", 4 + len(value), name) + value + bytes(-len(value) % 4)
         self.socket.send(struct.pack("=IHHII", 16 + len(body), kind, flags, 0, 0) + body)
 
-    def arrived(self) -> Iterator[tuple[int, int]]:
-        """Yield the ids and lengths of newly queued packets; only a few, so that due packets are not delayed."""
+    def arrived(self) -> Iterator[QueuedPacket]:
+        """Yield newly queued packets; only a few, so that due packets are not delayed."""
         with contextlib.suppress(BlockingIOError):
             for _ in range(64):
-                message, at, words = self.socket.recv(4096), 20, {}
+                message, at, attributes = self.socket.recv(self._message_bytes), 20, {}
                 if struct.unpack_from("=H", message, 4)[0] != PACKET:
                     continue
                 while at + 4 <= len(message):
                     length, name = struct.unpack_from("=HH", message, at)
-                    words[name] = int.from_bytes(message[at + 4 : at + 8], "big")
+                    attributes[name] = message[at + 4 : at + length]
                     at += (length + 3) & ~3
-                yield words[PACKET_HDR], words[CAP_LEN]
+                number, _, hook = struct.unpack_from(">IHB", attributes[PACKET_HDR])
+                beginning = attributes[PAYLOAD]
+                # A packet's length is told only if it is cut short.
+                length = int.from_bytes(attributes.get(CAP_LEN, b""), "big") or len(beginning)
+                yield QueuedPacket(number, length, hook == INPUT_HOOK, beginning)
 
     def drop(self, packet: int) -> None:
         self._send(VERDICT, {VERDICT_HDR: struct.pack(">II", DROP, packet)})
+
+    def release(self, packet: int) -> None:
+        self._send(VERDICT, {VERDICT_HDR: struct.pack(">II", ACCEPT, packet)})
 
     def release_up_to(self, packet: int) -> None:
         self._send(VERDICT_BATCH, {VERDICT_HDR: struct.pack(">II", ACCEPT, packet)})
@@ -119,11 +136,11 @@ def hold_packets(
             # Not epoll, which rounds to milliseconds.
             select.select([queue.socket], [], [], max(0.0, held[0][0] - boot_clock()) if held else 0.1)
             now = boot_clock()
-            for packet, length in queue.arrived():
-                if (due := link.departure(now, length)) is None:
-                    queue.drop(packet)
+            for packet in queue.arrived():
+                if (due := link.departure(now, packet.length)) is None:
+                    queue.drop(packet.id)
                 else:
-                    held.append((due, packet))
+                    held.append((due, packet.id))
             last = None
             while held and held[0][0] <= now:
                 last = held.popleft()[1]

@@ -1,0 +1,71 @@
+"""Faults on the requests that a target serves (:mod:`chaos.machines.agent.targetops.interception`)."""
+
+from __future__ import annotations
+
+import time
+from abc import abstractmethod
+from typing import TypeVar
+
+from pydantic import Field
+
+from blackstart.change import Effect, Step, step
+from blackstart.fault import Harm
+from chaos.faults.network.links import Between
+from chaos.faults.network.queued import Queued
+from chaos.faults.network.rules import TRAFFIC_WAIT_S
+from chaos.machines.agent.targetops.interception import Treatment
+from chaos.machines.linux import Victim
+
+
+class RequestOptions(Between):
+    port: int | None = Field(default=None, ge=1, le=65535, description="only this port of the targets")
+    percent: float = Field(default=100, gt=0, le=100, description="of the requests")
+
+
+RequestOptionsT = TypeVar("RequestOptionsT", bound=RequestOptions)
+
+
+class Intercepted(Queued[RequestOptionsT]):
+    """Base class of faults on requests. Subclasses implement :meth:`treatment` and :meth:`fate`."""
+
+    undone = "end the program that follows its connections, and remove its firewall rules"
+    occupies = "requests"
+    builds_up = True
+    # Answers first, or one could escape between the two rules.
+    places = (("mangle", "OUTPUT"), ("mangle", "INPUT"))
+    _was_verified = False
+
+    @abstractmethod
+    def treatment(self) -> Treatment: ...
+
+    @abstractmethod
+    def fate(self) -> str:
+        """What happened to the requests that were hit, as the end of a sentence."""
+
+    def harm(self) -> Harm:
+        return "cut"
+
+    def candidates(self, victim: Victim) -> list[tuple[str, int]]:
+        return []  # a request of our own would be carried out
+
+    def program(self, victim: Victim) -> Step:
+        return step("intercept_answers", name=victim.tag, port=self.options.port, treatment=self.treatment()._asdict())
+
+    def match(self, *, incoming: bool) -> str:
+        if self.options.port is None:
+            return "-p tcp"
+        return f"-p tcp {'--dport' if incoming else '--sport'} {self.options.port}"
+
+    def verify(self, victim: Victim) -> Effect:
+        # Waiting again at the end would make the fault last longer than planned.
+        deadline = time.monotonic() + (0.0 if self._was_verified else TRAFFIC_WAIT_S)
+        self._was_verified = True
+        while True:
+            counts = victim.host.call("intercepted", name=victim.tag)
+            if counts["hit"] or time.monotonic() >= deadline:
+                break
+            time.sleep(0.1)
+        if not counts["seen"]:
+            return Effect("not-confirmed", "no request that it applies to has arrived")
+        told = f"{counts['hit']:,} of {counts['seen']:,} requests {self.fate()}"
+        return Effect("confirmed" if counts["hit"] else "not-confirmed", told)

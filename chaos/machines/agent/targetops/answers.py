@@ -1,0 +1,100 @@
+"""The program that loses, delays or replaces a server's answers. Its queue fails open, like that of a slow link."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import random
+import select
+import socket
+from pathlib import Path
+from typing import Any
+
+from chaos.machines.agent.hostops import OpFailed, boot_clock, op
+from chaos.machines.agent.targetops.inside import Process, alive, in_network
+from chaos.machines.agent.targetops.interception import Interceptor, Treatment
+from chaos.machines.agent.targetops.programs import detach
+from chaos.machines.agent.targetops.queue import PacketQueue
+from chaos.machines.agent.targetops.segments import Segment, packet_of, read_segment
+
+COPIED_BYTES = 8192
+"""Enough for any request line that servers accept."""
+IDLE_S = 0.1
+LISTENING = "0A"
+
+
+class AnswerQueue(PacketQueue):
+    """A packet queue that can also send packets of its own, in the same network."""
+
+    def __init__(self, number: int) -> None:
+        super().__init__(number, whole=True, copied_bytes=COPIED_BYTES)
+        self._raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
+        self._raw.setblocking(False)
+
+    def send(self, segment: Segment) -> None:
+        address, _ = segment.destination
+        with contextlib.suppress(OSError):  # another fault may have cut the way
+            self._raw.sendto(packet_of(segment), (socket.inet_ntoa(address), 0))
+
+
+def listening_ports() -> list[int]:
+    """The TCP ports that are open in this thread's network."""
+    ports = []
+    for table in ("tcp", "tcp6"):
+        with contextlib.suppress(FileNotFoundError):  # there may be no IPv6
+            for line in Path(f"/proc/thread-self/net/{table}").read_text().splitlines():
+                _, local, _, state, *_ = line.split()
+                if state == LISTENING:
+                    ports.append(int(local.partition(":")[2], 16))
+    return ports
+
+
+@op
+def intercept_answers(
+    network: Process | None, number: int, lease_s: float, name: str, port: int | None, treatment: dict[str, Any]
+) -> None:
+    """Apply a :class:`Treatment` to the packets of an NFQUEUE queue, in the background. Run through ``apart``."""
+    queue = in_network(network, lambda: AnswerQueue(number))
+    ports = [port] if port else in_network(network, listening_ports)
+    interceptor = Interceptor(Treatment(**treatment), ports, queue, random.Random(), learns=not port)
+    inquiries = socket.socket(socket.AF_UNIX)
+    inquiries.bind(f"\0{name}")
+    inquiries.listen()
+    detach(lease_s)
+    try:
+        # Our sockets would keep the network of a dead target, and its address, alive.
+        while network is None or alive(network):
+            due_in_s = interceptor.advance(boot_clock()) or IDLE_S
+            readable, _, _ = select.select([queue.socket, inquiries], [], [], min(due_in_s, IDLE_S))
+            interceptor.advance(boot_clock())
+            _take_packets(queue, interceptor)
+            if inquiries in readable:
+                with contextlib.suppress(OSError), inquiries.accept()[0] as inquiry:
+                    inquiry.send(json.dumps(interceptor.counts).encode())
+    finally:
+        interceptor.release_all()
+        queue.socket.close()  # or the resets would wait in the queue, and be dropped with it
+        interceptor.reset_all()
+
+
+def _take_packets(queue: AnswerQueue, interceptor: Interceptor) -> None:
+    for packet in queue.arrived():
+        segment = read_segment(packet.beginning, packet.length)
+        if segment is None:
+            queue.release(packet.id)
+        elif packet.is_incoming:
+            interceptor.incoming(packet.id, segment)
+        else:
+            interceptor.outgoing(packet.id, segment)
+
+
+@op
+def intercepted(name: str) -> dict[str, int]:
+    """How many requests the program has ``seen``, and how many it has ``hit``."""
+    with socket.socket(socket.AF_UNIX) as inquiry:
+        inquiry.settimeout(5.0)
+        try:
+            inquiry.connect(f"\0{name}")
+            return dict(json.loads(inquiry.recv(4096)))
+        except (OSError, ValueError):
+            raise OpFailed("the program that kept the fault active has exited") from None

@@ -1,0 +1,64 @@
+"""Tells a client's requests from the handshakes with which it opens a connection. Pure."""
+
+from __future__ import annotations
+
+import re
+
+_TLS_HANDSHAKE, _TLS_DATA = 0x16, 0x17
+_HTTP_REQUEST = re.compile(rb"([A-Z]+) (?:https?://[^/ ]+)?([^ ?]+)\S* HTTP/1\.[01]\r\n")
+_HTTP_INTERIM = re.compile(rb"HTTP/1\.1 10[023] ")
+_REDIS_GREETING = re.compile(rb"\*\d+\r\n\$\d+\r\n(HELLO|AUTH|CLIENT|SELECT)\r\n", re.IGNORECASE)
+_POSTGRESQL_VERSIONS = (b"\x00\x03", b"\x04\xd2")  # the second asks for encryption
+_AMQP_OPENING = (b"\x00\x0a", b"\x00\x14")  # the methods of connections and of channels
+
+
+def http_request(data: bytes) -> tuple[str, str] | None:
+    """The method and the path, without its query, if the data begins an HTTP/1 request."""
+    line = _HTTP_REQUEST.match(data)
+    if line is None:
+        return None
+    return line[1].decode(), line[2].decode("latin-1")
+
+
+def is_interim_response(data: bytes) -> bool:
+    """Whether the data is only a response such as ``100 Continue``, after which the real one is still to come."""
+    return bool(_HTTP_INTERIM.match(data)) and data.find(b"\r\n\r\n") + 4 == len(data)
+
+
+def begins_tls(data: bytes) -> bool:
+    return data[:2] == bytes([_TLS_HANDSHAKE, 3])
+
+
+def has_tls_data(data: bytes) -> bool:
+    """Whether one of the TLS records is encrypted data. In TLS 1.3 so is the client's last handshake message, but a
+    client awaits no answer to that."""
+    at = 0
+    while data[at + 1 : at + 2] == b"\x03":
+        if data[at] == _TLS_DATA:
+            return True
+        at += 5 + int.from_bytes(data[at + 3 : at + 5], "big")
+    return False
+
+
+def is_login(data: bytes) -> bool:
+    """Whether a message belongs to the login of PostgreSQL, MySQL, Redis or AMQP."""
+    return _is_postgresql_login(data) or _is_mysql_login(data) or _is_amqp_login(data) or _is_redis_login(data)
+
+
+def _is_postgresql_login(data: bytes) -> bool:
+    if data[:1] == b"p":  # a password
+        return int.from_bytes(data[1:5], "big") == len(data) - 1
+    return int.from_bytes(data[:4], "big") == len(data) and data[4:6] in _POSTGRESQL_VERSIONS
+
+
+def _is_mysql_login(data: bytes) -> bool:
+    # Each command starts to count its packets from 0, while a login follows the server's greeting.
+    return int.from_bytes(data[:3], "little") == len(data) - 4 and data[3] > 0
+
+
+def _is_amqp_login(data: bytes) -> bool:
+    return data.startswith(b"AMQP") or (data[:1] == b"\x01" and data[7:9] in _AMQP_OPENING)
+
+
+def _is_redis_login(data: bytes) -> bool:
+    return _REDIS_GREETING.match(data) is not None

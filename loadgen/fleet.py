@@ -6,6 +6,7 @@ Processes are started in each zone's network by the caller's :class:`Launcher`
 
 from __future__ import annotations
 
+import os
 import signal
 import subprocess
 import sys
@@ -222,12 +223,21 @@ def log_tail(log: Path) -> str:
     return " | ".join(line.strip() for line in lines) or "(no output)"
 
 
-def on_this_host(az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path) -> Driver:
+def on_this_host(
+    az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path, env: Mapping[str, str] | None = None
+) -> Driver:
     """A :class:`Launcher` that starts the driver as a local subprocess, with our own Python interpreter."""
     command = [sys.executable if argv[0] == "python" else argv[0], *argv[1:]]
     with log.open("ab") as out:
         # A session of its own: Ctrl-C at the terminal is the controller's to handle.
-        return subprocess.Popen(command, stdout=out, stderr=out, start_new_session=True, preexec_fn=_die_with_parent)
+        return subprocess.Popen(
+            command,
+            stdout=out,
+            stderr=out,
+            env={**os.environ, **(env or {})},
+            start_new_session=True,
+            preexec_fn=_die_with_parent,
+        )
 
 
 def _die_with_parent() -> None:

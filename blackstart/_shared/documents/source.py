@@ -42,15 +42,15 @@ def find(name: str, shipped: Path, kind: str, beside: Path | None = None) -> Pat
     raise DocumentError("", [f"no such {kind}: {shown if name.isprintable() else repr(shown)}"], hint=hint)
 
 
-def read_text(path: Path) -> str:
+def read_text(path: Path, limit: int = BYTES_MAX) -> str:
     """The text of a file. Raises :class:`DocumentError`."""
     name = name_of(path)
     try:
         with path.open("rb") as file:
-            data = file.read(BYTES_MAX + 1)
+            data = file.read(limit + 1)
     except OSError as error:
         raise DocumentError(name, [f"cannot be read: {error.strerror}"]) from None
-    return decode(data, name)
+    return decode(data, name, limit)
 
 
 def name_of(path: Path) -> str:
@@ -58,14 +58,14 @@ def name_of(path: Path) -> str:
     return "standard input" if str(path) == STANDARD_INPUT else str(path)
 
 
-def decode(data: bytes, name: str) -> str:
+def decode(data: bytes, name: str, limit: int = BYTES_MAX) -> str:
     """Text from UTF-8, UTF-16 or UTF-32, with a byte-order mark or without, as YAML and JSON have it.
 
     Any other encoding can only be guessed, so it is refused with the place that shows it. Raises
     :class:`DocumentError`.
     """
-    if len(data) > BYTES_MAX:
-        raise DocumentError(name, [f"larger than {BYTES_MAX >> 20} MiB, the limit for this kind of file"])
+    if len(data) > limit:
+        raise DocumentError(name, [f"larger than {limit >> 20} MiB, the limit for this kind of file"])
     encoding = json.detect_encoding(data)
     try:
         return data.decode(encoding)

@@ -193,7 +193,7 @@ class _Reader:
             return self.lose(path, f"the tag {tag.replace(_TAG, '!!')} is not understood: only plain values are")
         if self.variables is not None and "${" in text:
             try:
-                text, tag = self.variables.expand(text, prose=is_prose(shapes)), _TAG + "str"
+                text, tag = self.expanded(self.variables, text, shapes), _TAG + "str"
             except MissingVariable as missing:
                 return self.lose(path, str(missing))
         wanted = kinds(shapes)
@@ -212,6 +212,12 @@ class _Reader:
             except ValueError:
                 return text
         return spelled(text, shapes)
+
+    def expanded(self, variables: Variables, text: str, shapes: Sequence[Shape]) -> str:
+        if variables.deferred and kinds(shapes).isdisjoint({"integer", "number"}):
+            variables.expand(text)  # a missing one is still an error now
+            return text
+        return variables.expand(text, prose=is_prose(shapes))
 
     def lose(self, path: Path, why: str) -> None:
         self.document.problems.append(f"{self.document.where(path)}: {why}")

@@ -31,6 +31,8 @@ class Variables:
     """Each variable that was asked for, and what it was."""
     settable: bool = True
     """The command has an option ``--set``."""
+    deferred: bool = False
+    """Whether all but numbers and durations keep their variables for later, so that the document holds no secret."""
 
     def expand(self, text: str, *, prose: bool = False) -> str:
         """Substitute the variables in ``text``. Raises :class:`MissingVariable`, unless ``prose`` is set."""

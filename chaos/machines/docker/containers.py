@@ -241,17 +241,8 @@ class Containers(Machine):
         key = (node, *argv)
         result = self._executing.get(key)
         if result is None or result.done():
-            result = self._executing[key] = Future()
-            threading.Thread(target=self._execute, args=(node, argv, result), daemon=True).start()
+            result = self._executing[key] = begin_command(self.api, self.nodes[node].container, argv)
         return result.result(timeout_s)
-
-    def _execute(self, node: str, argv: Sequence[str], result: Future[tuple[int, str]]) -> None:
-        try:
-            made = self.api.exec_create(self.nodes[node].container, list(argv))
-            output = self.api.exec_start(made).decode(errors="replace")
-            result.set_result((self.api.exec_inspect(made)["ExitCode"], output))
-        except Exception as error:
-            result.set_exception(RuntimeFailed(str(getattr(error, "explanation", error))))
 
     def empty_file(self, node: str, file: str) -> None:
         """Empty a file in the data directory of a container that is off. The engine mounts the volume for that."""
@@ -265,3 +256,19 @@ class Containers(Machine):
             return bytes(self.api.logs(self.nodes[node].container, since=int(since_wall_s), tail=LOG_LINES))
         except docker.errors.APIError:  # gone, or its logging driver cannot be read
             return b""
+
+
+def begin_command(api: Any, container: str, argv: Sequence[str]) -> Future[tuple[int, str]]:
+    """Start a command in a container. Its result is the exit code and the output, or :class:`RuntimeFailed`."""
+    result: Future[tuple[int, str]] = Future()
+
+    def run() -> None:
+        try:
+            made = api.exec_create(container, list(argv))
+            output = api.exec_start(made).decode(errors="replace")
+            result.set_result((api.exec_inspect(made)["ExitCode"], output))
+        except Exception as error:
+            result.set_exception(RuntimeFailed(str(getattr(error, "explanation", error))))
+
+    threading.Thread(target=run, daemon=True).start()
+    return result

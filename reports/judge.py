@@ -18,6 +18,7 @@ import msgspec
 from blackstart.claims import Claim, excused_by
 from reports import canaries, expectations, metrics, wording
 from reports.checkers.evidence import History
+from reports.checkers.journey import NAME as JOURNEY
 from reports.checkers.registry import run_checks
 from reports.pressure import HostPressure
 from reports.run_claims import decided
@@ -37,7 +38,7 @@ from reports.rundir import (
     read_ledger,
     read_probes,
 )
-from reports.rundir.history import truncations
+from reports.rundir.history import JOURNEYS, truncations
 from reports.rundir.host import HostSample, read_host_samples
 from reports.system_report import SystemReport, system_report_type
 
@@ -117,11 +118,17 @@ def judge(
     ``accepted`` are labels of untested claims, besides those that the run itself accepted."""
     plan, events = evidence.plan, evidence.events
     ended, reason = _ending(events, ended, reason)
-    checks = [*run_checks(evidence.run, evidence.history, plan.checks, plan.extra.get("known_checks", ())), *also]
+    checks = [
+        *run_checks(evidence.run, evidence.history, _required(evidence), plan.extra.get("known_checks", ())),
+        *also,
+    ]
     if ended != "completed":
         verified = _came_to(events, "verify")
         checks = [check if verified and check.name not in WATCHING else _not_reached(check, ended) for check in checks]
     load = metrics.summarise(evidence.load, sum(evidence.skipped.values()))
+    for check in checks:
+        if check.name == JOURNEY and check.looked_at:  # requests do not say which of them write
+            load = msgspec.structs.replace(load, acknowledged_writes=check.looked_at)
     faults = _with_planned(metrics.fault_records(events), plan)
     # Nobody writes to a neighbour between its surges, which is no outage.
     steady = [each for each in evidence.load if each.table not in plan.extra.get("neighbours", ())]
@@ -168,6 +175,15 @@ def judge(
     if busy:
         why.append(f"Latency and availability may have suffered from the host: {busy}.")
     return msgspec.structs.replace(verdict, why=why)
+
+
+def _required(evidence: Evidence) -> list[str]:
+    """The plan's checks. A locustfile may also declare writes in a module that the plan has not seen."""
+    plan = evidence.plan
+    is_decided = JOURNEY in (*plan.checks, *plan.extra.get("left_out", ()))
+    if is_decided or not any(operation.table == JOURNEYS for operation in evidence.history.operations):
+        return plan.checks
+    return [*plan.checks, JOURNEY]
 
 
 def _gaps(evidence: Evidence, reason: str) -> Iterator[Claim]:

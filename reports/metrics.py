@@ -27,7 +27,7 @@ from reports.rundir import (
     Operation,
     Recovery,
 )
-from reports.rundir.history import CHANGES
+from reports.rundir.history import CHANGES, JOURNEYS
 
 SLICES = 4
 """Slices of the key space in which "time without writes" is measured; a new table has this many partitions, of equal
@@ -70,7 +70,7 @@ def percentile(values: Sequence[float], share: float) -> float | None:
 
 def load_operations(operations: Iterable[Operation]) -> list[Operation]:
     """The operations that the load sent, without the final verification reads."""
-    return [operation for operation in operations if not operation.is_final]
+    return [operation for operation in operations if not operation.is_final and operation.table != JOURNEYS]
 
 
 def is_good(operation: Operation) -> bool:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from reports.checkers.journey import NAME as JOURNEY
+from reports.checkers.journey import fates_in_words
 from reports.checkers.registry import checks
 from reports.expectations import STEADY_STATE
 from reports.phrases import (
@@ -127,6 +129,8 @@ def _of_data(verdict: Verdict) -> dict[str, str]:
     if durable := passed.get("durability"):
         survived = every(durable.looked_at, "acknowledged write") + " survived"
         clauses["durability"] = durable.why if durable.found else survived
+    if journey := passed.get(JOURNEY):
+        clauses[JOURNEY] = journey.why
     return clauses
 
 
@@ -205,6 +209,8 @@ def broken(verdict: Verdict) -> dict[str, str]:
 def _failed_check(check: CheckResult) -> str:
     if check.name == "durability":
         return counted(check.found, "acknowledged write was", "acknowledged writes were") + " lost"
+    if check.name == JOURNEY:
+        return fates_in_words(check.counts)
     if check.name in checks() and checks()[check.name].failure:
         return checks()[check.name].failure
     return _FAILED.get(check.name, f"{check.name} failed")

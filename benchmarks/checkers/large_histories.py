@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import resource
+import shutil
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -17,9 +18,9 @@ from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
-from benchmarks.checkers import jepsen_histories
+from benchmarks.checkers import jepsen_histories, journey_histories
 from blackstart.history import Model
-from reports.checkers import durability, linearizability, transactions
+from reports.checkers import durability, journey, linearizability, transactions
 from reports.checkers.evidence import History
 from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories.calls import Recording
@@ -114,6 +115,10 @@ def _against(model: str, recording: Recording) -> CheckResult:
     return recognise_and_judge(recording, Model.parse(model))[1]
 
 
+def _of_journeys(history: History) -> CheckResult:
+    return journey.check(history, strikes=[])
+
+
 def _judged(path: Path, check: Callable[[Any], CheckResult]) -> dict[str, Any]:
     began = time.process_time()
     history = read_file(path) if path.suffix == ".edn" else History.read(path)
@@ -138,6 +143,9 @@ def _cases(home: Path, operations: int, losses: int) -> Iterator[tuple[str, Path
         write_history(path := home / "load.log", calls(operations, losses))
         yield from ((shape, path, check) for check in checks)
         path.unlink()
+    _in_new_process(journey_histories.write_history, home / "journey", operations, losses)
+    yield "journey: as many writes, each read twice and listed", home / "journey", _of_journeys
+    shutil.rmtree(home / "journey")
     path = home / "history.edn"
     for shape, (workload, models) in jepsen_histories.SHAPES.items():
         # Not in this process, whose peak of memory the others would inherit.

@@ -17,8 +17,9 @@ from chaos.commands.deployer import deployer
 from chaos.commands.terminal import console
 from chaos.playbook import find, json_schema
 from chaos.playbook.load import KIND
-from chaos.playbook.reference import table_of, tables
+from chaos.playbook.reference import table_of, tables, tables_by_block
 from chaos.systems.external import file as target_file
+from loadgen.journey import file as journey_file
 
 app = typer.Typer(add_completion=False)
 
@@ -29,6 +30,7 @@ class SchemaKind(StrEnum):
     PLAYBOOKS = "playbooks"
     TOPOLOGIES = "topologies"
     TARGETS = "targets"
+    JOURNEYS = "journeys"
     NOTIFY = "notify"
     RULES = "rules"
     WATCH = "watch"
@@ -36,6 +38,7 @@ class SchemaKind(StrEnum):
 
 MODULES = {
     SchemaKind.TARGETS: target_file,
+    SchemaKind.JOURNEYS: journey_file,
     SchemaKind.NOTIFY: notify_file,
     SchemaKind.RULES: rules_file,
     SchemaKind.WATCH: watch_file,
@@ -43,6 +46,7 @@ MODULES = {
 TITLES = {
     SchemaKind.TOPOLOGIES: "Topologies",
     SchemaKind.TARGETS: "Target files",
+    SchemaKind.JOURNEYS: "Journeys",
     SchemaKind.NOTIFY: "Notify files",
     SchemaKind.RULES: "Rules files",
     SchemaKind.WATCH: "Watch files",
@@ -81,6 +85,8 @@ def field_tables(what: SchemaKind) -> dict[str, list[str]]:
     if what == SchemaKind.PLAYBOOKS:
         return tables()
     kind, _ = format_of(what)
+    if what == SchemaKind.JOURNEYS:
+        return tables_by_block(kind.schema, TITLES[what], base="Request")
     return {TITLES[what]: table_of(kind.schema)}
 
 

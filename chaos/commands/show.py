@@ -99,6 +99,9 @@ def load_text(prepared: Prepared) -> str:
     offered = f"{mix}, {load.rate:g} operations/s offered{floor}, at most {load.users} in flight, {load.keys} keys"
     if not isinstance(subject, ExternalTarget):
         return f"{offered} of {load.item_bytes} bytes"
+    if subject.journeys:
+        beside = f" and {counted(subject.urls, 'URL')}" if subject.urls else ""
+        return f"{', '.join(subject.journeys)}{beside}, {load.rate:g} a second{floor}; it WRITES to {subject.host}"
     if subject.urls:
         return f"{counted(subject.urls, 'URL')}, {load.rate:g} requests/s{floor}"
     if subject.locustfile:

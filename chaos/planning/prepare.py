@@ -60,6 +60,9 @@ class ExternalTarget:
     places: Sequence[str]
     """Where each node is, if the target file does not show it."""
     clients_in_zones: bool
+    journeys: Sequence[str]
+    host: str
+    """Where journeys or Locust send their requests."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,6 +28,7 @@ _WRITTEN: dict[str, tuple[str, Callable[[Any], str]]] = {
     SHARE_PATTERN: ("share", str),
 }
 """The type name and the formatter of defaults for each known pattern."""
+_CONTAINERS = {"": "", "[]": "one or a list of: ", ".NAME": "by name: "}
 _FIELDS = ["| Field | Takes | Default | |", "| --- | --- | --- | --- |"]
 
 
@@ -51,19 +52,32 @@ def tables() -> dict[str, list[str]]:
     return {"Fields": _FIELDS + [f"| {row}" for row in _rows(schema, root, "", {"method"})], "Actions": rows}
 
 
-def _rows(schema: Schema, shape: Shape, above: str, without: set[str]) -> Iterator[str]:
-    """Yield a Markdown table row for each field of the JSON Schema ``shape``; nested fields get dotted names."""
+def tables_by_block(schema: Schema, title: str, base: str) -> dict[str, list[str]]:
+    """A table for each block of a format in which many blocks extend a ``base``, which dotted names would repeat."""
+    blocks = {title: schema.root, **schema.root["$defs"]}
+    common = blocks[base]["properties"].keys()
+    tables = {}
+    for name, block in blocks.items():
+        inherited = common if name != base and common <= block["properties"].keys() else ()
+        rows = _rows(schema, block, "", set(inherited), nested=False)
+        tables[f"{name}: the fields of a {base}, and" if inherited else name] = _FIELDS + [f"| {row}" for row in rows]
+    return tables
+
+
+def _rows(schema: Schema, shape: Shape, above: str, without: set[str], *, nested: bool = True) -> Iterator[str]:
+    """Yield a Markdown table row for each field of the JSON Schema ``shape``; ``nested`` fields get dotted names."""
     for name, field in shape["properties"].items():
         if name in without:
             continue
         shapes = schema.alternatives([field])
         block, mark = _block(schema, shapes)
-        if block is not None:
+        if block is not None and nested:
             yield from _rows(schema, block, f"{above}{name}{mark}.", set())
             continue
         default = "required" if name in shape.get("required", ()) else _default(field, shapes)
         about = field.get("description", "")
-        cells = (f"`{above}{name}`", _takes(shapes), default, "" if about in (DURATION_TEXT, SIZE_TEXT) else about)
+        takes = _takes(shapes) if block is None else f"{_CONTAINERS[mark]}{block['title']}"
+        cells = (f"`{above}{name}`", takes, default, "" if about in (DURATION_TEXT, SIZE_TEXT) else about)
         yield " ".join(f"{cell} |" if cell else "|" for cell in cells)
 
 

@@ -1,6 +1,6 @@
 """A locustfile that is loaded alongside the user's and records every request reported to Locust.
 
-Such requests give availability and latency. What they mean is not known, so no checker judges them.
+Such requests give availability and latency. Only the writes that the locustfile declares are judged.
 
 Locust reports a request only when it ends, so its two HTTP clients are wrapped to see those that hang.
 """
@@ -23,6 +23,7 @@ from locust.contrib.fasthttp import FastHttpSession
 
 from loadgen.custom.ports import confine
 from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Orders, Recorder, in_words, read_orders
+from loadgen.journey.locust_writes import DeclaredWrites, is_reading
 from reports.rundir.clock import boot_ns
 from reports.rundir.history import REQUEST
 
@@ -48,6 +49,8 @@ class LocustRecorder:
 
         @functools.wraps(send)
         def request(session: Any, method: str, url: str, *args: Any, **options: Any) -> Any:
+            if is_reading():
+                return send(session, method, url, *args, **options)
             token = object()
             path = re.sub(r"^\w+://[^/]*", "", str(url))  # the rest may contain a password
             self._pending[token] = (f"{method} {options.get('name') or path}", boot_ns())
@@ -82,13 +85,14 @@ class LocustRecorder:
         self._recorder.complete(number, "unknown" if error else "ok", error=error)
 
 
-def record(**_: Any) -> None:
+def record(environment: Any, **_: Any) -> None:
     orders = read_orders(Path(os.environ[ORDERS_VARIABLE]))
     recorder = LocustRecorder(orders)
     for client in (HttpSession, FastHttpSession):
         client.request = recorder.tracking(client.request)  # type: ignore[method-assign]
     events.request.add_listener(recorder.ended)  # type: ignore[no-untyped-call]
     events.quit.add_listener(recorder.quit)  # type: ignore[no-untyped-call]
+    events.quit.add_listener(DeclaredWrites(orders, environment.host).close)  # type: ignore[no-untyped-call]
     gevent.spawn(recorder.tick)
 
 

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import os
 import socket
+import ssl
 from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from blackstart._shared.web.network import Connect, connect_tcp
 from loadgen.address import PORTS
 from loadgen.custom.recorder import Orders, read_orders
 
@@ -33,6 +36,27 @@ def destination(orders: Orders, host: str, port: int) -> tuple[str, int]:
         if node.role == role and node.address:
             return node.address, int(inside)
     raise ConnectionRefusedError(f"{role} is off")
+
+
+def connect_for(orders: Orders) -> Connect:
+    """A way for an HTTP exchange to reach its :func:`destination`."""
+
+    def connect(host: str, port: int, timeout_s: float) -> socket.socket:
+        return connect_tcp(*destination(orders, host, port), timeout_s)
+
+    return connect
+
+
+def tls_for(url: str, *, by_address: bool) -> ssl.SSLContext | None:
+    """The settings of TLS for a URL. A node that is known by its address usually has a self-signed certificate."""
+    if urlsplit(url).scheme != "https":
+        return None
+    return _tls(verifies=not by_address)
+
+
+@cache
+def _tls(*, verifies: bool) -> ssl.SSLContext:
+    return ssl.create_default_context() if verifies else ssl._create_unverified_context()
 
 
 def confine(orders: Path, *modules: Any) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections import defaultdict
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
@@ -42,6 +43,12 @@ class Orders(msgspec.Struct, frozen=True, kw_only=True):
     urls: list[str] = []
     ports: dict[int, str] = {}
     """Where the load's connections to a port of localhost go instead, as ``ROLE:PORT``."""
+    journeys: dict[str, dict[str, Any]] = {}
+    """By their names in reports. Variables are not yet put in."""
+    host: str = ""
+    """Where journeys or Locust send their requests."""
+    settle_s: float = 0.0
+    """How long a journey's missing write is awaited at least."""
     zones: tuple[str, ...] = ("",)
     """Where the load's drivers run. The controller's machine has no name."""
     zone: str = ""

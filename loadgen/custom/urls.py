@@ -8,18 +8,15 @@ from __future__ import annotations
 import itertools
 import math
 import os
-import socket
-import ssl
 import threading
 from contextlib import closing, nullcontext
 from pathlib import Path
 from urllib.parse import urlsplit
 
 from blackstart._shared.web.client import ExchangeFailed, exchange
-from blackstart._shared.web.network import connect_tcp
 from loadgen.arrivals import Arrivals, evenly
 from loadgen.custom.loop import Lane, Loop, stop_on_sigterm
-from loadgen.custom.ports import destination
+from loadgen.custom.ports import connect_for, tls_for
 from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Orders, Recorder, in_words, read_orders
 from reports.phrases import distinct
 from reports.rundir.clock import boot_ns
@@ -41,16 +38,9 @@ def routes_of(urls: list[str]) -> dict[str, str]:
 
 def get(url: str, orders: Orders) -> str | None:
     """Request a URL, without following redirects. Returns the error, if any."""
-
-    def connect(host: str, port: int, timeout_s: float) -> socket.socket:
-        return connect_tcp(*destination(orders, host, port), timeout_s)
-
-    tls = None
-    if orders.ports and urlsplit(url).scheme == "https":
-        # With ports, the peer is known by its address, and its certificate is usually self-signed.
-        tls = ssl._create_unverified_context()
+    tls = tls_for(url, by_address=bool(orders.ports))
     try:
-        with exchange(url, timeout_s=orders.timeout_s, connect=connect, tls=tls) as response:
+        with exchange(url, timeout_s=orders.timeout_s, connect=connect_for(orders), tls=tls) as response:
             if not response.is_event_stream:
                 for _ in response.pieces():
                     pass  # only an answer that arrives whole and in time is a success
@@ -63,9 +53,9 @@ def get(url: str, orders: Orders) -> str | None:
         return in_words(error)
 
 
-def drive(path: Path, stopping: threading.Event) -> None:
+def lane_of(path: Path, recorder: Recorder, rate: float) -> Lane:
+    """The requests for the URLs of the orders at ``path``."""
     orders = read_orders(path)
-    recorder = Recorder(orders, "urls")
     routes = itertools.cycle(list(routes_of(orders.urls).items()))
     turn = threading.Lock()
 
@@ -77,10 +67,14 @@ def drive(path: Path, stopping: threading.Event) -> None:
         recorder.complete(number, "unknown" if error else "ok", error=error)
 
     # Twice as many users as are busy when every request runs into its time limit, so that none is ever skipped.
-    users_max = int(2 * orders.rate * orders.timeout_s) + 1
-    lane = Lane(Arrivals(evenly(orders.rate), math.inf), lambda: nullcontext(request), 1, users_max)
-    with closing(recorder):
-        Loop([lane], recorder.began_s, stopping).run(recorder.flush)
+    users_max = int(2 * rate * orders.timeout_s) + 1
+    return Lane(Arrivals(evenly(rate), math.inf), lambda: nullcontext(request), 1, users_max)
+
+
+def drive(path: Path, stopping: threading.Event) -> None:
+    orders = read_orders(path)
+    with closing(Recorder(orders, "urls")) as recorder:
+        Loop([lane_of(path, recorder, orders.rate)], recorder.began_s, stopping).run(recorder.flush)
 
 
 if __name__ == "__main__":

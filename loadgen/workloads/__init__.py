@@ -15,6 +15,8 @@ from blackstart.plugins import choose, plug_ins
 from blackstart.workload import Workload
 
 DEFAULT = "register"
+JOURNEY = "journey"
+"""It comes with its own client, and is chosen by ``load.journey``."""
 # `blackstart check` takes the first that fits a history.
 BUILT_IN: Mapping[str, type[Workload]] = ByName(
     {
@@ -29,6 +31,7 @@ BUILT_IN: Mapping[str, type[Workload]] = ByName(
         "list-append": "loadgen.workloads.list_append:ListAppend",
         "rw-register": "loadgen.workloads.checked_only:ReadWriteRegister",
         "multi-register": "loadgen.workloads.checked_only:MultiRegister",
+        JOURNEY: "loadgen.workloads.journey:Journeys",
     }
 )
 
@@ -47,8 +50,8 @@ def workload_named(name: str) -> type[Workload]:
 
 
 def playable() -> list[str]:
-    """The built-in workloads that have a generator."""
-    return [name for name, workload in BUILT_IN.items() if not inspect.isabstract(workload)]
+    """The built-in workloads that a client can be asked to play."""
+    return [name for name, workload in BUILT_IN.items() if name != JOURNEY and not inspect.isabstract(workload)]
 
 
 @contextmanager

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -10,7 +11,8 @@ import msgspec
 
 from blackstart.excuses import Excused
 from reports.audit.result import KINDS, Audit
-from reports.phrases import listed
+from reports.checkers.journey import all_there, fates_in_words
+from reports.phrases import counted, listed
 from reports.render import markdown
 from reports.render.junit import junit
 from reports.render.suite import plain_page
@@ -51,6 +53,7 @@ def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
                 for it in caches
             ),
         ],
+        "Journeys": _journeys(audit),
         "Retries": [line for it in audit.experiments for line in it.retries],
         "No restart policy": [f"Docker would not start {listed(manual)} after a crash; the audit does."]
         if manual
@@ -59,6 +62,18 @@ def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
         "Excused": [f"{use.what.rstrip('.')} [{use.excuse}]" for use in _excused(audit)],
     }
     return ((title, lines) for title, lines in sections.items() if lines)
+
+
+def _journeys(audit: Audit) -> list[str]:
+    counts: Counter[str] = Counter()
+    for outcome in audit.experiments:
+        counts.update(outcome.journey)
+    if not counts["acknowledged"]:
+        return []
+    source = listed(audit.journeys) or "the locustfile"
+    if fates := fates_in_words(counts):
+        return [f"Of the {counted(counts['acknowledged'], 'acknowledged write')} of {source}, {fates}."]
+    return [f"With {source}, {all_there(counts['acknowledged'], counts)}."]
 
 
 def _not_tested(audit: Audit) -> list[str]:

@@ -15,15 +15,19 @@ from reports.phrases import counted
 
 KINDS = {
     "loss": "Lost writes",
+    "duplicate": "Work done twice",
     "down": "A service stays down",
     "recovery": "Routes do not recover",
     "overload": "Lasting overload",
+    "late": "Writes appear late",
     "hang": "No timeout",
     "cache": "Hard dependency on a cache",
 }
 """The kinds of finding, worst first."""
 _CLAUSES = {
     "loss": "{} loses writes",
+    "duplicate": "writes are duplicated around a fault of {}",
+    "late": "writes appear late around a fault of {}",
     "down": "{} stays down",
     "recovery": "routes do not recover after a fault of {}",
     "overload": "routes stay slow after a fault of {}",
@@ -66,6 +70,8 @@ class Outcome(msgspec.Struct, kw_only=True):
     waited_s: float
     retries: list[str] = []
     writes: Writes | None = None
+    journey: dict[str, int] = {}
+    """The journeys' writes: how many were ``acknowledged``, and the counts of their check."""
     settings: list[str] = []
     excused: list[Excused] = []
 
@@ -144,6 +150,7 @@ class Audit(msgspec.Struct, kw_only=True):
     accepted: list[str] = []
     services: list[ServiceInfo] = []
     dependencies: list[tuple[str, str]] = []
+    journeys: list[str] = []
     routes: dict[str, float] = {}
     """The median latency without a fault, in milliseconds."""
     experiments: list[Outcome] = []

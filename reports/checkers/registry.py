@@ -22,6 +22,7 @@ OF_THE_HISTORY = {
     "eventual_reads": "reports.checkers.eventual_reads:CHECK",
     "transactions": "reports.checkers.transactions:CHECK",
     "consistency": "reports.checkers.promises.consistency:CHECK",
+    "journey": "reports.checkers.journey:CHECK",
 }
 OF_THE_RUN = {
     "corruption": "reports.checkers.corruption:CHECK",

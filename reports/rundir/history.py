@@ -72,6 +72,8 @@ ANY_ITEM = "*"
 UNTOLD = "\x00untold"
 REQUEST = "request"
 """The ``op`` of whatever a user's locustfile sends; ``key`` is Locust's name for it."""
+JOURNEYS = "(journeys)"
+"""The ``table`` of a journey's writes and reads. They are no load: its requests are recorded beside them."""
 CONDITION_FAILED = "ConditionalCheckFailedException"
 CANCELLED = ("TransactionCanceledException", "TransactionConflictException")
 """Errors of a healthy database under contention: nothing was applied."""

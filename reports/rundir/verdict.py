@@ -75,7 +75,8 @@ class ModelResult(msgspec.Struct, kw_only=True, frozen=True):
 class CheckResult(msgspec.Struct, kw_only=True, frozen=True):
     """What one checker says. ``looked_at`` counts what it judged (operations, replicas, things); the list of findings
     is cut, ``found`` is their full number. Where a target file makes promises, ``consistency`` has ``models``, and
-    ``durability`` has ``lost_s``: the most seconds of writes that one fault cost."""
+    ``durability`` has ``lost_s``: the most seconds of writes that one fault cost. ``journey`` has ``counts``: the
+    writes that were ``lost``, ``duplicated``, ``never-finished``, ``read-late``, and ``not-listed``."""
 
     name: str
     result: Result
@@ -87,6 +88,7 @@ class CheckResult(msgspec.Struct, kw_only=True, frozen=True):
     models: list[ModelResult] = []
     lost_s: float | None = None
     excused: list[Excused] = []
+    counts: dict[str, int] = {}
 
 
 class Availability(msgspec.Struct, kw_only=True, frozen=True):

@@ -25,7 +25,7 @@ from chaos.errors import FileProblems
 from chaos.faults.fields import Duration, Selectors
 from chaos.kubernetes.settings import Kubernetes
 from chaos.playbook.load import SELECTOR
-from chaos.playbook.questions import ADDRESS, Question, Url, Words
+from chaos.playbook.questions import ADDRESS, Question, Url, Words, as_url
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import PASSWORD_VARIABLE
 from loadgen.workloads import DEFAULT, playable, workload_named
@@ -34,6 +34,7 @@ EXAMPLE = Path(__file__).with_name("example.yaml")
 WORD_PATTERN = r"^[a-z0-9][a-z0-9_.-]{0,62}$"
 NO_DATA = "none"
 NODES_MAX = 200
+JOURNEYS_MAX = 20
 PLATFORMS = {"kubernetes": "workload"}
 """The sections that put all nodes on a platform, each with the field of a node that only it understands."""
 
@@ -128,7 +129,12 @@ class OwnLoad(Strict):
         default={}, description="send the load for a port of localhost to ROLE:PORT, and refuse all other connections"
     )
     locustfile: str | None = Field(default=None, description="instead of client: any locustfile")
-    host: str | None = Field(default=None, description="Locust's --host; {address} stands for the first node's")
+    journey: list[str] = Field(
+        default=[], max_length=JOURNEYS_MAX, description="instead of client, and beside any urls: journey files"
+    )
+    host: str | None = Field(
+        default=None, description="where a journey writes, or Locust's --host; {address} stands for the first node's"
+    )
     select: Selectors = Field(default=["all"], description="the nodes that clients connect to")
     timeout: Duration = Field(
         default=5.0,
@@ -174,10 +180,10 @@ class OwnLoad(Strict):
 
     @model_validator(mode="after")
     def is_one_load(self) -> OwnLoad:
-        if sum(map(bool, (self.client, self.locustfile, self.urls))) != 1:
-            raise ValueError("give exactly one of client, locustfile, urls")
+        if sum(map(bool, (self.client, self.locustfile, self.urls or self.journey))) != 1:
+            raise ValueError("give exactly one of client, locustfile, urls, journey; the last two also go together")
         if self.ports if self.client else self.settings:
-            raise ValueError("'settings' belong to 'client', and 'ports' to 'urls' and 'locustfile'")
+            raise ValueError("'settings' belong to 'client', and 'ports' to 'urls', 'locustfile' and 'journey'")
         if "password" in self.settings:
             raise ValueError(f"settings are stored with the run: give the password in the variable {PASSWORD_VARIABLE}")
         if not all(str(port).isdecimal() for port in self.ports):
@@ -186,8 +192,12 @@ class OwnLoad(Strict):
             raise ValueError("to request a node's own address, write localhost in 'urls' and add 'ports'")
         if self.client and self.client.endswith(".py"):
             raise ValueError("'client' names a file but no class: write FILE.py:CLASS")
-        if self.host is not None and self.locustfile is None:
-            raise ValueError("'host' belongs to 'locustfile'")
+        if self.host is not None and self.locustfile is None and not self.journey:
+            raise ValueError("'host' belongs to 'locustfile' and 'journey'")
+        if self.journey and self.host is None:
+            raise ValueError("a journey needs the 'host' that it may write to, such as http://localhost:8080")
+        if self.journey and self.host:
+            as_url(self.host)
         return self
 
 
@@ -249,6 +259,8 @@ class TargetFile(Strict):
 
     @model_validator(mode="after")
     def promises_can_be_checked(self) -> TargetFile:
+        if self.makes_promises and self.load and self.load.journey:
+            raise ValueError("a journey promises each write once, and its own 'within': leave the other promises out")
         if self.makes_promises and not (self.load and self.load.client):
             raise ValueError("only a client can check what is promised: add 'load: {client: FILE.py:CLASS}'")
         if not self.makes_promises:
@@ -287,7 +299,7 @@ class TargetFile(Strict):
         """Identifies the file whose faults are to be healed, whatever it promises."""
         ignored: dict[str, Any] = dict.fromkeys(("system", "spare", "consistency", "durability"), True)
         ignored |= {"roles": {"__all__": {"consistency", "read_only"}}}
-        ignored["load"] = {"workload", "settle", "settings", "urls", "ports"}
+        ignored["load"] = {"workload", "settle", "settings", "urls", "ports", "journey"}
         unused = [it for it in PLATFORMS if not getattr(self, it)]  # earlier releases recorded it without them
         ignored |= dict.fromkeys(unused, True) | {"nodes": {"__all__": {PLATFORMS[it] for it in unused}}}
         return hashlib.sha256(self.model_dump_json(exclude=ignored).encode()).hexdigest()
@@ -344,7 +356,7 @@ KIND = DocumentKind(
         "role": _WORD,
     },
     elsewhere={"workload": "write load: {workload: NAME}"},
-    others={"method": "a playbook", "zones": "a topology", "services": "a Compose file"},
+    others={"method": "a playbook", "write": "a journey", "zones": "a topology", "services": "a Compose file"},
 )
 
 

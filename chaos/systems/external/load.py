@@ -107,7 +107,10 @@ def _check_http(own: OwnLoad, spec: LoadSpec, nodes: Sequence[NodeRef]) -> None:
     if own.locustfile:
         require_locust()
     elif spec.rate > urls.RATE_MAX:
-        raise InputError(f"load.rate is {spec.rate:g}; the limit for URLs is {urls.RATE_MAX}", hint="Use a locustfile.")
+        limit = f"the limit for {'journeys' if own.journey else 'URLs'} is {urls.RATE_MAX}"
+        raise InputError(f"load.rate is {spec.rate:g}; {limit}", hint="Use a locustfile.")
+    elif own.journey and spec.users > USERS_MAX:
+        raise InputError(f"load.users is {spec.users}; the limit for journeys is {USERS_MAX}")
 
 
 class CustomLoad:
@@ -137,6 +140,7 @@ class CustomLoad:
             keys=spec.keys, seed=prepared.seed, promises=promises or Promises(), urls=own.urls if own else [],
             settings={name: str(value) for name, value in own.settings.items()} if own else {},
             ports={int(port): destination for port, destination in own.ports.items()} if own else {},
+            host=(own.host or "") if own else "", settle_s=own.settle if own else 0.0,
         )  # fmt: skip
         self._lines: defaultdict[str, list[Line]] = defaultdict(list)
         self._drivers: dict[str, Driver] = {}
@@ -196,10 +200,14 @@ class CustomLoad:
         path = log.resolve().with_name(f"{orders.name('orders')}.json")
         path.parent.mkdir(exist_ok=True)
         self._give(path, orders)
+        env = {ORDERS_VARIABLE: str(path), **self._secrets()}
         if orders.zone and isinstance(self._cluster, Clients):
-            env = {ORDERS_VARIABLE: str(path), PASSWORD_VARIABLE: os.environ.get(PASSWORD_VARIABLE, "")}
             return self._cluster.launch(az, argv, mounts=self._mounts, log=log.resolve(), env=env)
-        return on_this_host(az, ["env", f"{ORDERS_VARIABLE}={path}", sys.executable, *argv[1:]], mounts=mounts, log=log)
+        return on_this_host(az, argv, mounts=mounts, log=log, env=env)
+
+    def _secrets(self) -> dict[str, str]:
+        """The variables with what drivers need, but the orders must not hold."""
+        return {PASSWORD_VARIABLE: os.environ.get(PASSWORD_VARIABLE, "")}
 
     def canaries(self, spec: CanarySpec, run: RunDir) -> RealCanaries:
         """Create a canary beside each driver, which probes the load's nodes through the user's client."""
@@ -288,18 +296,22 @@ class CustomLoad:
         return form_of(promises) is not None and bool(losses_of(History.read(self._history), promises).findings)
 
     def _settle(self, check: Callable[[], None]) -> None:
-        settled = time.monotonic() + (self._own.settle if self._own else 0.0)
+        settled = time.monotonic() + self._orders.settle_s
         while time.monotonic() < settled:
             check()
             time.sleep(LOOK_S)
 
     def _read_all(self, writer: str, limit_s: float, check: Callable[[], None]) -> Line:
-        zone = self._orders.zones[0]
-        self._launch([*DRIVER, writer, str(limit_s)], [zone])
+        swept = self._run_sweep([*DRIVER, writer, str(limit_s)], limit_s, check)
+        if swept["answered"] < swept["keys"]:
+            zone = self._orders.zones[0]
+            swept["problems"].append(f"the client's errors are in {self._log(zone)}: {self._said(zone)}")
+        return swept
+
+    def _run_sweep(self, argv: Sequence[str], limit_s: float, check: Callable[[], None]) -> Line:
+        self._launch(argv, self._orders.zones[:1])
         problems = self._outwait(limit_s, check)
         swept = NOTHING_READ if problems else json.loads((self._directory / SWEPT).read_bytes())
-        if swept["answered"] < swept["keys"]:
-            problems.append(f"the client's errors are in {self._log(zone)}: {self._said(zone)}")
         return {**swept, "problems": problems}
 
     def _outwait(self, limit_s: float, check: Callable[[], None]) -> list[str]:

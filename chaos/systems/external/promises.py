@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from pathlib import Path
 
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef, select
 from chaos.systems.external.file import TargetFile, TargetRole
+from chaos.systems.external.journeys import declares_writes
 from loadgen.workloads import workload_named
 from reports.checkers.workloads.queue import AT_MOST_ONCE
 from reports.checkers.workloads.strength import STRICT
@@ -34,8 +36,10 @@ def promises_of(targets: TargetFile, nodes: Sequence[NodeRef]) -> Promises | Non
     )
 
 
-def history_checks(targets: TargetFile) -> set[str]:
-    """The checks that judge the history of the load."""
+def history_checks(targets: TargetFile, beside: Path) -> set[str]:
+    """The checks that judge the history of the load, whose files are ``beside`` the target file."""
+    if targets.load and (targets.load.journey or declares_writes(targets.load, beside)):
+        return {"journey"}
     if not (targets.load and targets.load.client):
         return set()
     if not targets.makes_promises:

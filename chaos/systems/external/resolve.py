@@ -31,9 +31,11 @@ from chaos.planning.plan import RunPlan, to_guard
 from chaos.planning.prepare import ExternalTarget, Prepared, alarms_of, check_alarms, planned
 from chaos.playbook import Playbook, load
 from chaos.playbook.model import parse_mode
+from chaos.playbook.questions import ADDRESS
 from chaos.systems.external import file
 from chaos.systems.external.discovery import discover
 from chaos.systems.external.health import groups_of
+from chaos.systems.external.journeys import DEFAULT_LOAD, check_services, read_journeys
 from chaos.systems.external.load import check_load
 from chaos.systems.external.promises import promises_of
 from loadgen.workloads import DEFAULT
@@ -83,9 +85,19 @@ def find(path: Path, variables: Variables) -> ResolvedTargets:
             if record.machine and it.container
         ],
         record.clients_in_zones,
+        own.journey if own else [],
+        _host_by_name(own, record),
         targets,
         record,
     )
+
+
+def _host_by_name(own: file.OwnLoad | None, record: TargetRecord) -> str:
+    """The load's host, with a node's name in place of its address."""
+    if own is None or own.host is None:
+        return ""
+    first = next((node.name for node in select(own.select, nodes_of(record))), ADDRESS)
+    return own.host.replace(ADDRESS, first)
 
 
 def nodes_of(record: TargetRecord) -> list[NodeRef]:
@@ -108,6 +120,10 @@ def prepare_external(
     verify = playbook.verify.model_copy(update={"checks": list(dict.fromkeys([*playbook.verify.checks, *checkers]))})
     playbook = playbook.model_copy(update={"canaries": canaries, "verify": verify, "topology": resolved.name})
     nodes = nodes_of(resolved.record)
+    if resolved.targets.load is not None and resolved.journeys:
+        check_services(read_journeys(resolved.targets.load, path.resolve().parent), nodes)
+        unset = {name: value for name, value in DEFAULT_LOAD.items() if name not in playbook.load.model_fields_set}
+        playbook = playbook.model_copy(update={"load": playbook.load.model_copy(update=unset)})
     prepared = planned(playbook, playbook_path, resolved, path, nodes, seed, variables)
     machine = connect(resolved.record)
     try:

@@ -26,6 +26,7 @@ from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.prepare import Prepared
 from chaos.systems.external.aftermath import recovered, still_failing
 from chaos.systems.external.health import UNASKED, TargetHealth, probe_target
+from chaos.systems.external.journeys import JourneyLoad
 from chaos.systems.external.load import CustomLoad
 from chaos.systems.external.locks import occupied, refuse_taken
 from chaos.systems.external.plug_in import call
@@ -51,7 +52,7 @@ class ExternalSystem(InstrumentedSystem):
         self.prepared, self.stop = prepared, stop
         self.targets, self.record = prepared.subject.targets, prepared.subject.record
         refuse_taken(self.record)
-        seen = history_checks(self.targets)
+        seen = history_checks(self.targets, prepared.topology_path.resolve().parent)
         seen = seen | {"leftovers"} if self.record.engine else seen
         seen = seen | {"alarms"} if prepared.playbook.canaries.enabled else seen
         shared = [ONE_MACHINE, OUTSIDE] if self.record.engine else [OUTSIDE]
@@ -99,12 +100,18 @@ class ExternalSystem(InstrumentedSystem):
         faults = Nemesis(machine, self.prepared.playbook.safety.lease, health)
         self._closing.callback(faults.close)
         faults.hold(lambda text: emit("note", text=text))
-        load = self._load = CustomLoad(self.targets.load, machine, self.prepared, self.records, self.about.promises)
+        load = self._load = self._new_load()
         self._closing.callback(load.close)
         targets = Targets(self.prepared.plan.nodes, health, faults)
         return Parts(
             targets, load, self._canaries(load), probe_target=partial(probe_target, machine), in_vain=load.in_vain
         )
+
+    def _new_load(self) -> CustomLoad:
+        own = self.targets.load
+        if own is None or not (own.journey or own.locustfile):
+            return CustomLoad(own, self.machine, self.prepared, self.records, self.about.promises)
+        return JourneyLoad(own, self.machine, self.prepared, self.records, self.stop.check)
 
     def _await_health(self, health: TargetHealth) -> None:
         def well_within(limit_s: float, *, patient: bool) -> bool:

@@ -1,0 +1,80 @@
+"""Lets a locustfile declare its writes, so that a game day finds those that are lost, duplicated or late.
+
+::
+
+    class Shopper(HttpUser):
+        @task
+        def order(self):
+            with write(read=self.find) as order:
+                response = self.client.post("/orders", json={"note": order.value})
+                if response.status_code == 201:
+                    order.acknowledge(id=response.json()["id"])
+
+        def find(self, value, id):
+            return self.client.get(f"/orders/{id}", name="/orders/ID")
+
+Under plain Locust, the values are unique and nothing is read back.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+import secrets
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from typing import Any, NamedTuple
+
+from blackstart._shared.documents.units import parse_duration
+
+__all__ = ["Write", "write"]
+DETAILS_BYTES_MAX = 16 << 10
+
+
+class Write:
+    """One write. It must send :attr:`value` to the application."""
+
+    def __init__(self, value: str, acknowledged: Callable[[dict[str, Any]], None]) -> None:
+        self.value = value
+        self._acknowledged = acknowledged
+
+    def acknowledge(self, **details: Any) -> None:
+        """Say that the application has confirmed it. The read gets the ``details``, which are stored with the run."""
+        if len(json.dumps(details)) > DETAILS_BYTES_MAX:
+            raise ValueError(f"the details of a write must be JSON of at most {DETAILS_BYTES_MAX >> 10} KiB")
+        self._acknowledged(details)
+
+
+class Declaration(NamedTuple):
+    user: type
+    request: str
+    read: str
+    counter: str
+    within_s: float
+
+
+@contextmanager
+def _unrecorded(declaration: Declaration) -> Iterator[Write]:
+    yield Write(f"bs{secrets.token_hex(8)}", lambda details: None)
+
+
+recording: Callable[[Declaration], AbstractContextManager[Write]] = _unrecorded
+"""A game day replaces it."""
+
+
+def write(
+    *, read: Callable[..., Any], count: Callable[[str], int] | None = None, within: str | float = 0, name: str = ""
+) -> AbstractContextManager[Write]:
+    """Declare a write, which may have happened unless the block acknowledges it.
+
+    ``read(value, **details)`` and ``count(value)`` are methods of the user. They are called on a new user of the same
+    class, after its ``on_start``. The first returns a response that must have the value in its body, or whether the
+    value is there; it has ``within`` so long to show it. The second returns how many copies there are.
+    """
+    for method in filter(None, (read, count)):
+        if not inspect.ismethod(method):
+            raise TypeError("'read' and 'count' must be methods of the Locust user, such as self.find")
+    assert inspect.ismethod(read)
+    user = type(read.__self__)
+    counter = count.__name__ if count else ""
+    return recording(Declaration(user, name or user.__name__, read.__name__, counter, parse_duration(within)))

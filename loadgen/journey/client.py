@@ -1,0 +1,153 @@
+"""The client that plays journeys."""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter
+from collections.abc import Iterator, Mapping
+
+from blackstart.client import Client, Invocation
+from loadgen.journey.answers import Answer, Item, Unreadable
+from loadgen.journey.file import JourneyFile, Lookup
+from loadgen.journey.session import Listener, Names, Session, SessionLost
+from loadgen.journey.site import Failed, Site
+from loadgen.journey.templates import Value
+from loadgen.workloads.journey import Terms, Written, ids_of, values_in
+
+PAGES_MAX = 10_000
+ABSENT = (404, 410)
+
+Captured = Mapping[str, Mapping[str, Value]]
+"""By journey, the values that its setup has captured."""
+
+
+def terms_of(source: str, file: JourneyFile) -> Terms:
+    journey = file.journey
+    lookups = {"read": journey.read, "list": journey.list_}
+    return Terms(
+        source=source,
+        request=journey.write_label,
+        read=journey.read.label,
+        within_s=journey.read.within,
+        listed=journey.list_ is not None,
+        list_needs_details=bool(journey.list_ and journey.list_.names() & journey.captured_by_write()),
+        deleted=bool(journey.delete),
+        shared=tuple(name for name, lookup in lookups.items() if lookup and not journey.names_the_write(lookup)),
+    )
+
+
+class JourneyClient(Client):
+    """One user of some journeys, which are known by their sources. An operation's value is a :class:`Written`.
+
+    It writes in one session and reads in another, because a session may show what was never stored, as in the message
+    "your order was saved".
+    """
+
+    functions = ("write", "read", "list", "delete")
+
+    def __init__(
+        self, files: Mapping[str, JourneyFile], site: Site, captured: Captured, listener: Listener = lambda *_: None
+    ) -> None:
+        self._writers: dict[str, Session] = {}
+        self._readers: dict[str, Session] = {}
+        for source, file in files.items():
+            self._writers[source] = Session(file, site, captured.get(source, {}), listener)
+            self._readers[source] = Session(file, site, captured.get(source, {}), listener)
+
+    def invoke(self, operation: Invocation) -> object:
+        """A write returns what it has captured; a read or a list, how many items show each value that it has met."""
+        written: Written = operation.value
+        names: Names = {"value": operation.key, **ids_of(written.value), **written.details}
+        writer, reader = self._writers[written.terms.source], self._readers[written.terms.source]
+        if operation.function == "write":
+            return _write(writer, names)
+        if operation.function == "delete":
+            writer.sign_in()
+            writer.play(writer.journey.delete, names)
+            return None
+        lookup = reader.journey.read if operation.function == "read" else reader.journey.list_
+        assert lookup is not None
+        # One sighting is enough for a read.
+        wanted = operation.key if operation.function == "read" else ""
+        try:
+            return _count(reader, lookup, names, wanted)
+        except SessionLost:
+            return _count(reader, lookup, names, wanted)
+
+
+def _write(session: Session, names: Names) -> Names:
+    journey = session.journey
+    preparing = list(itertools.takewhile(lambda request: request.method == "GET", journey.write[:-1]))
+    try:
+        session.sign_in()
+        session.play(preparing, names)
+    except SessionLost:
+        session.sign_in()
+        session.play(preparing, names)
+    # The rest is never repeated: behind a proxy that retries, even a refusal may follow work that was done.
+    session.play(journey.write[len(preparing) :], names, redirect_succeeds=False)
+    return {name: names[name] for name in sorted(journey.kept_names())}
+
+
+def _count(session: Session, lookup: Lookup, names: Names, wanted: str) -> Counter[str]:
+    """How many items show each value, on all pages or up to the one with ``wanted``."""
+    session.sign_in()
+    counts: Counter[str] = Counter()
+    on_earlier_pages: set[bytes] = set()
+    try:
+        for items in _pages(session, lookup, names):
+            # An item is on two pages if it is pinned, or if their order is not stable. That is no duplicate.
+            new = [item for item in items if item.digest not in on_earlier_pages]
+            for item in new:
+                on_earlier_pages.add(item.digest)
+                counts.update(values_in(item.text))
+            if not new or wanted in counts:
+                break
+    except Unreadable as error:
+        raise Failed(f"{lookup.label}: {error}") from None
+    except Failed as error:
+        raise type(error)(f"{lookup.label}: {error}") from None
+    return counts
+
+
+def _pages(session: Session, lookup: Lookup, names: Names) -> Iterator[list[Item]]:
+    """The items of each page."""
+    paging = lookup.sent_names()
+    is_counted = not paging.isdisjoint({"page", "offset"})
+    # A page about one write may link to the next one's, and has no pages.
+    follows_links = lookup.items is not None or not session.journey.names_the_write(lookup)
+    url, offset, cursor = "", 0, ""
+    for page in range(1, PAGES_MAX + 1):
+        position: Names = {**names, "page": page, "offset": offset, "next": cursor}
+        answer = session.send(lookup, position, url)
+        if _is_absent(session, lookup, answer, is_past_the_end=is_counted and page > 1):
+            return
+        session.require_success(lookup, answer, position, redirect_succeeds=False)
+        items = answer.items(lookup.items)
+        _refuse_login_page(session, answer, items)
+        yield items
+        offset += len(items)
+        if is_counted:
+            continue
+        following = session.find(lookup.next, answer, position) if lookup.next else follows_links and answer.next_page()
+        if not following:
+            return
+        if "next" in paging:
+            cursor = str(following)
+        else:
+            url = session.site.at_home(str(following), answer.url)
+    raise Failed(f"it has more than {PAGES_MAX:,} pages")
+
+
+def _is_absent(session: Session, lookup: Lookup, answer: Answer, *, is_past_the_end: bool) -> bool:
+    """Whether the answer says that there is nothing. A page that all writes share must exist."""
+    if answer.status not in ABSENT or answer.status in lookup.status:
+        return False
+    return is_past_the_end or session.journey.names_the_write(lookup)
+
+
+def _refuse_login_page(session: Session, answer: Answer, items: list[Item]) -> None:
+    """Some applications answer a lost session with their login form, and the status 200."""
+    if session.journey.login and not any(values_in(item.text) for item in items) and answer.asks_for_password():
+        session.lose()
+        raise SessionLost("the page asks for a password")

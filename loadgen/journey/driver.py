@@ -1,0 +1,162 @@
+"""The process that plays journeys: ``python -m loadgen.journey.driver proof | load | sweep PATIENCE``.
+
+The orders have the journeys, and the environment has their secrets.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+import threading
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from functools import partial
+from pathlib import Path
+
+import msgspec
+
+from loadgen.arrivals import Arrivals, LoadCurve, arrival_times
+from loadgen.custom import urls
+from loadgen.custom.driver import PATIENCE_S, SWEPT
+from loadgen.custom.loop import Lane, Loop, Step, stop_on_sigterm
+from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, Orders, Recorder, read_orders
+from loadgen.journey.client import JourneyClient, terms_of
+from loadgen.journey.file import Journey, JourneyFile
+from loadgen.journey.final_reads import FinalReads
+from loadgen.journey.proof import Proof, Unproven, send_setup
+from loadgen.journey.read_back import ReadBack
+from loadgen.journey.site import Failed, Site
+from loadgen.journey.templates import Value
+from loadgen.journey.visitor import Ledger, Visitor
+from loadgen.workloads.journey import Terms, Written
+from reports.rundir.clock import boot_ns, wait_out_error
+from reports.rundir.history import SWEEP
+
+SECRETS_VARIABLE = "BLACKSTART_JOURNEY_SECRETS"
+PROVED, PROGRESS, WRITES = "proof.jsonl", "progress.jsonl", "final-reads.json"
+"""Files beside the orders. The first two go to the controller, and the last comes from it."""
+
+
+class Secrets(msgspec.Struct):
+    """What a driver needs, but no file of the run may hold."""
+
+    variables: dict[str, str] = {}
+    captured: dict[str, dict[str, Value]] = {}
+    """By source, what its setup has captured."""
+
+
+class Proved(msgspec.Struct):
+    captured: dict[str, dict[str, Value]] = {}
+    setup_failures: list[str] = []
+    problem: str = ""
+
+
+def ledger_of(orders: Orders, writer: str) -> Ledger:
+    return Ledger(Path(orders.run, "history", f"{orders.name(writer)}.log"))
+
+
+def sweep(path: Path, new_visitor: Callable[[Ledger], Visitor], patience_s: float) -> None:
+    """Do the final reads of all writes of a run, and leave their number for the controller."""
+    wait_out_error()
+    orders = read_orders(path)
+    by_source: defaultdict[str, list[Written]] = defaultdict(list)
+    for written in msgspec.json.decode(path.with_name(WRITES).read_bytes(), type=list[Written]):
+        by_source[written.terms.source].append(written)
+
+    def say(text: str) -> None:
+        with path.with_name(PROGRESS).open("a") as file:
+            print(json.dumps(text), file=file)
+
+    keys = answered = 0
+    with closing(ledger_of(orders, SWEEP)) as ledger:
+        for writes in by_source.values():
+            reads = FinalReads(writes, partial(new_visitor, ledger), orders.settle_s, patience_s, say)
+            reads.run()
+            keys += len(reads.acknowledged)
+            answered += sum(reads.sightings[written.value] is not None for written in reads.acknowledged)
+    path.with_name(SWEPT).write_text(json.dumps({"keys": keys, "answered": answered}))
+
+
+class JourneyDriver:
+    def __init__(self, path: Path, secrets: Secrets) -> None:
+        self.orders = read_orders(path)
+        self.stopping = threading.Event()
+        self._path = path
+        self._secrets = secrets
+        self._site = Site(partial(read_orders, path))
+        self._files = {}
+        for source, journey in self.orders.journeys.items():
+            self._files[source] = JourneyFile(Journey.model_validate(journey), secrets.variables)
+
+    def visitor(self, ledger: Ledger, requests: Recorder | None = None) -> Visitor:
+        return Visitor(JourneyClient(self._files, self._site, self._secrets.captured), ledger, requests)
+
+    def prove(self) -> Proved:
+        proved = Proved(self._secrets.captured)
+        proofs = []
+        with closing(ledger_of(self.orders, "proof")) as ledger:
+            for source, file in self._files.items():
+                try:
+                    proved.captured[source], failures = send_setup(file, self._site)
+                    proved.setup_failures += failures
+                    proofs.append(Proof(self.visitor(ledger), terms_of(source, file)))
+                    proofs[-1].run()
+                except Unproven as why:
+                    proved.problem = f"the journey {source} does not prove itself: {why}"
+                    break
+            if proved.problem:  # there will be no final reads to delete them
+                for proof in proofs:
+                    proof.clean_up()
+        return proved
+
+    def load(self) -> None:
+        """Write until :attr:`stopping` is set. Each journey and each URL gets an equal share of the rate."""
+        orders = self.orders
+        share = orders.rate / (len(self._files) + len(orders.urls))
+        read_back = ReadBack()
+        with (
+            closing(Recorder(orders, "requests")) as requests,
+            closing(ledger_of(orders, "journeys")) as ledger,
+            read_back.serving(partial(self.visitor, ledger, requests)),
+        ):
+            lanes = []
+            for source, file in self._files.items():
+                times = arrival_times(LoadCurve.constant(share), f"{orders.seed}/{orders.zone}/{source}")
+                user = partial(self._user, partial(self.visitor, ledger, requests), terms_of(source, file), read_back)
+                on_skip = partial(requests.skip, OUTSIDE.az)
+                lanes.append(Lane(Arrivals(times, PATIENCE_S), user, 1, orders.users, on_skip))
+            if orders.urls:
+                lanes.append(urls.lane_of(self._path, requests, share * len(orders.urls)))
+            Loop(lanes, requests.began_s, self.stopping).run(requests.flush)
+
+    @contextmanager
+    def _user(self, new_visitor: Callable[[], Visitor], terms: Terms, read_back: ReadBack) -> Iterator[Step]:
+        visitor = new_visitor()
+
+        def step(due_s: float, skipped: int) -> None:
+            with suppress(Failed):
+                written = visitor.write(terms, min(boot_ns(), round(due_s * 1e9)))
+                if not self.stopping.is_set():
+                    read_back.read(visitor, written)
+
+        yield step
+
+
+def main(mode: str, patience_s: str = "0") -> None:
+    path = Path(os.environ[ORDERS_VARIABLE])
+    driver = JourneyDriver(path, msgspec.json.decode(os.environ[SECRETS_VARIABLE], type=Secrets))
+    if mode == "proof":
+        proved = msgspec.json.encode(driver.prove())
+        with open(path.with_name(PROVED), "wb", opener=partial(os.open, mode=0o600)) as file:
+            file.write(proved)
+    elif mode == SWEEP:
+        sweep(path, driver.visitor, float(patience_s))
+    else:
+        stop_on_sigterm(driver.stopping)
+        driver.load()
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

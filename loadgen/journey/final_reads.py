@@ -1,0 +1,203 @@
+"""After the load: reads every acknowledged write again, counts the copies of all writes, and deletes them."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from queue import LifoQueue
+from typing import TypeVar
+
+from blackstart.workload import Completion
+from loadgen.journey.site import Failed
+from loadgen.journey.visitor import Visitor
+from loadgen.workloads.journey import Written
+from reports.phrases import counted, span
+from reports.rundir.clock import boot_ns, boot_s
+
+VISITORS = 4
+PAUSES_S = (1.0, 5.0)
+"""Between two rounds, at first and at most."""
+PROGRESS_S = 15.0
+TRUNCATED = "the page shows only some of the values: give it 'next', or read each value by itself"
+
+T = TypeVar("T")
+Sightings = dict[str, bool | None]
+"""By value, whether a read has shown it; None if the read has failed."""
+
+
+class FinalReads:
+    """For the writes of one source. What is missing is awaited until it is due, and for ``settle_s`` at least. Reads
+    that fail are repeated for ``patience_s``."""
+
+    def __init__(
+        self,
+        writes: Sequence[Written],
+        new_visitor: Callable[[], Visitor],
+        settle_s: float,
+        patience_s: float,
+        say: Callable[[str], None],
+    ) -> None:
+        self.acknowledged = [written for written in writes if written.acknowledged_s is not None]
+        self.sightings: Sightings = {}
+        self._writes = list(writes)
+        self._terms = writes[0].terms
+        self._settle_s = settle_s
+        self._patience_s = patience_s
+        self._say = say
+        # The last one used goes first, so that no more of them log in than are needed.
+        self._visitors: LifoQueue[Visitor] = LifoQueue()
+        for _ in range(VISITORS):
+            self._visitors.put(new_visitor())
+        self._ledger = self._visitors.queue[0].ledger
+        self._answered_s = self._said_s = boot_s()
+        self._held_back: dict[str, int] = {}
+        """The values that a shared page has lacked, and when it was read."""
+
+    def run(self) -> None:
+        self._await(self.acknowledged)
+        if self._needs_new_write():
+            self._write_once_more()
+        if self._terms.listed:
+            self._count_copies()
+        if self._terms.deleted:
+            self._delete()
+
+    def _await(self, pending: list[Written]) -> None:
+        last_chance_s = boot_s() + self._settle_s
+        give_up_s = boot_s() + self._patience_s
+        unanswered = len(pending)
+        pause_s, longest_pause_s = PAUSES_S
+        while pending:
+            began_s = boot_s()
+            self.sightings |= self._read(pending)
+            missing = [written for written in pending if self.sightings[written.value] is False]
+            failed = [written for written in pending if self.sightings[written.value] is None]
+            due_s = max([last_chance_s, *(written.due_s for written in missing)])
+            if len(failed) < unanswered:
+                unanswered = len(failed)
+                give_up_s = boot_s() + self._patience_s
+            pending = missing if began_s < due_s else []
+            if boot_s() < give_up_s or pending:
+                pending += failed
+            if missing and pending:
+                self._progress(f"waiting up to {span(due_s - boot_s())} for {counted(len(missing), 'missing write')}")
+            if pending:
+                time.sleep(pause_s)
+                pause_s = min(2 * pause_s, longest_pause_s)
+
+    def _read(self, writes: Sequence[Written]) -> Sightings:
+        if "read" in self._terms.shared:
+            return self._read_shared_page(writes)
+        return self._for_each(writes, Visitor.read, "reading")
+
+    def _read_shared_page(self, writes: Sequence[Written]) -> Sightings:
+        began_ns = boot_ns()
+        counts = self._look_once("read", writes)
+        if counts is None:
+            return dict.fromkeys(written.value for written in writes)
+        for written in writes:
+            if written.value in counts:
+                self._held_back.pop(written.value, None)
+                self._ledger.looked("read", written.value, began_ns, Completion("ok", 1))
+            else:
+                self._held_back[written.value] = began_ns
+        return {written.value: written.value in counts for written in writes}
+
+    def _look_once(self, function: str, writes: Sequence[Written]) -> Mapping[str, int] | None:
+        """What a page shows that all writes share. None if it cannot be read, which is recorded for one of them."""
+        began_ns = boot_ns()
+        try:
+            return self._visitors.queue[-1].look(function, writes[0], "")
+        except Failed as error:
+            self._ledger.looked(function, writes[0].value, began_ns, Completion("fail", error=str(error)))
+            return None
+
+    def _needs_new_write(self) -> bool:
+        """Whether what is missing may be the fault of the read, and not of the application."""
+        outcomes = set(self.sightings.values())
+        return False in outcomes and (True not in outcomes or "read" in self._terms.shared)
+
+    def _write_once_more(self) -> None:
+        """Show that the read works: it finds a new value, which pushes no other off a shared page."""
+        seen_before = {value for value, shown in self.sightings.items() if shown}
+        verdict = Completion("fail", error="the page lacks values, and a new one could not be written to test it")
+        with suppress(Failed):
+            new = self._visitors.queue[-1].write(self._terms)
+            self._writes.append(new)
+            self._await([new])
+            if "read" in self._terms.shared and (counts := self._look_once("read", [new])) is not None:
+                is_whole = {new.value, *seen_before} <= counts.keys()
+                verdict = Completion("ok", 0) if is_whole else Completion("fail", error=TRUNCATED)
+        for value, began_ns in self._held_back.items():
+            self._ledger.looked("read", value, began_ns, verdict)
+
+    def _count_copies(self) -> None:
+        give_up_s = boot_s() + self._patience_s
+        # What was not acknowledged has captured nothing, but its value may be enough to look for it.
+        pending = [written for written in self._writes if self._can_list(written)]
+        while (pending := self._list(pending)) and boot_s() < give_up_s:
+            time.sleep(PAUSES_S[0])
+
+    def _can_list(self, written: Written) -> bool:
+        return written.acknowledged_s is not None or not self._terms.list_needs_details
+
+    def _list(self, writes: Sequence[Written]) -> list[Written]:
+        """Record how many items show each write. Returns those for which that has failed."""
+        if not writes:
+            return []
+        if "list" in self._terms.shared:
+            began_ns = boot_ns()
+            counts = self._look_once("list", writes)
+            if counts is None:
+                return list(writes)
+            for written in writes:
+                self._ledger.looked("list", written.value, began_ns, Completion("ok", counts.get(written.value, 0)))
+            return []
+        outcomes = self._for_each(writes, Visitor.count, "listing")
+        return [written for written in writes if outcomes[written.value] is None]
+
+    def _delete(self) -> None:
+        """Only what was just seen: after a loss, its id may belong to something else."""
+        present = [written for written in self._writes if self.sightings.get(written.value)]
+        if not present:
+            return
+
+        def delete(visitor: Visitor, written: Written) -> bool:
+            visitor.delete(written)
+            return True
+
+        deleted = sum(filter(None, self._for_each(present, delete, "deleting").values()))
+        self._say(f"{self._terms.source}: deleted {deleted:,} of {counted(len(present), 'write')}")
+
+    def _for_each(
+        self, writes: Sequence[Written], work: Callable[[Visitor, Written], T], doing: str
+    ) -> dict[str, T | None]:
+        """The result for each value; None where the work has failed, or was given up because nothing succeeds."""
+        self._answered_s = boot_s()
+
+        def attempt(written: Written) -> T | None:
+            if boot_s() > self._answered_s + self._patience_s:
+                return None
+            visitor = self._visitors.get()
+            try:
+                result = work(visitor, written)
+            except Failed:
+                return None
+            finally:
+                self._visitors.put(visitor)
+            self._answered_s = boot_s()
+            return result
+
+        results: dict[str, T | None] = {}
+        with ThreadPoolExecutor(VISITORS) as pool:
+            for written, result in zip(writes, pool.map(attempt, writes), strict=True):
+                results[written.value] = result
+                self._progress(f"{doing}: {len(results):,} of {counted(len(writes), 'write')}")
+        return results
+
+    def _progress(self, text: str) -> None:
+        if boot_s() > self._said_s + PROGRESS_S:
+            self._said_s = boot_s()
+            self._say(text)

@@ -1,0 +1,146 @@
+"""Sets a journey up, and tries it before any fault. A journey that cannot fail would prove nothing."""
+
+from __future__ import annotations
+
+import shlex
+import time
+from collections.abc import Callable, Iterator, Sequence
+
+from loadgen.journey.file import JourneyFile
+from loadgen.journey.session import Listener, Names, Session
+from loadgen.journey.site import Failed, Site
+from loadgen.journey.templates import Scope, without_secrets
+from loadgen.journey.visitor import Ledger, Visitor
+from loadgen.workloads.journey import Terms, Written, ids_of
+from reports.rundir.clock import boot_s
+
+COMMAND_S = 120.0
+POLL_S = 0.2
+GRACE_S = 3.0
+"""How much longer than it may take a value is awaited, to tell a slow application from a wrong read."""
+
+Execute = Callable[[str, Sequence[str], float], tuple[int, str]]
+"""``execute(service, argv, timeout_s)``: the exit code and the output. Raises :class:`OSError`."""
+
+
+class Unproven(Exception):
+    """A journey cannot tell a write that is there from one that is not. The text says what to change."""
+
+
+def run_commands(file: JourneyFile, execute: Execute) -> Iterator[str]:
+    """Run the commands of the setup, and yield how each has failed.
+
+    That is no error by itself: "create the user" fails from the second run on. The proof shows whether it matters.
+    """
+    scope = Scope({}, file.variables)
+    for step in file.journey.setup:
+        if not step.command:
+            continue
+        argv = [scope.text(word) for word in step.command]
+        try:
+            code, output = execute(scope.text(str(step.service)), argv, COMMAND_S)
+        except TimeoutError:
+            code, output = 1, f"it took more than {COMMAND_S:g} s"
+        if code:
+            last_line = without_secrets(output, file.variables).strip().rpartition("\n")[2]
+            yield f"{shlex.join(step.command)[:100]} ended with {code}: {last_line[:200]}"
+
+
+def send_setup(file: JourneyFile, site: Site, listener: Listener = lambda *_: None) -> tuple[Names, list[str]]:
+    """Send the requests of the setup. Returns what they have captured, and how some have failed.
+
+    Raises :class:`Unproven` if a value is missing for that.
+    """
+    value = Ledger(None).new_value()
+    session = Session(file, site, {"value": value, **ids_of(value)}, listener)
+    captured: Names = {}
+    failures = []
+    for step in file.journey.setup:
+        if step.command:
+            continue
+        try:
+            session.play([step], captured)
+        except Failed as error:
+            if step.capture:
+                raise Unproven(f"setup: {error}") from None
+            failures.append(str(error))
+    return captured, failures
+
+
+class Proof:
+    """Two writes and their reads. ``say`` hears of each fact that is established."""
+
+    def __init__(self, visitor: Visitor, terms: Terms, say: Callable[[str], None] = lambda _: None) -> None:
+        self.written: list[Written] = []
+        self._visitor = visitor
+        self._terms = terms
+        self._say = say
+
+    def run(self) -> None:
+        """Raises :class:`Unproven`."""
+        try:
+            first = self._write(self._visitor.ledger.new_value())
+            self._await(first)
+            self._refuse_echo(first, self._visitor.ledger.new_value(control=True))
+            self._say("another value is not found")
+            value = self._visitor.ledger.new_value()
+            self._refuse_echo(first, value)
+            self._say("the next value is absent before its write")
+            self._await(self._write(value))
+            if not self._visitor.read(first):
+                raise Unproven("a second write hides the first: each write must create something of its own")
+            self._say("the first value is still there")
+            if self._terms.listed:
+                self._count()
+        except Failed as error:
+            raise Unproven(str(error)) from None
+
+    def clean_up(self) -> None:
+        """Delete what can be seen of its writes, if the journey says how."""
+        for written in self.written:
+            try:
+                if self._terms.deleted and self._visitor.read(written):
+                    self._visitor.delete(written)
+                    self._say(f"{written.value} is deleted")
+                else:
+                    self._say(f"{written.value} stays in the system")
+            except Failed as error:
+                self._say(f"{written.value} could not be deleted: {error}")
+
+    def _write(self, value: str) -> Written:
+        try:
+            written = self._visitor.write(self._terms, value=value)
+        except Failed as error:
+            hint = "; if a redirect acknowledges it, give its 'status'" if "HTTP 30" in str(error)[-8:] else ""
+            raise Unproven(f"the write is not acknowledged: {error}{hint}") from None
+        self.written.append(written)
+        self._say(f"the write of {value} is acknowledged")
+        return written
+
+    def _await(self, written: Written) -> None:
+        overdue_s = None
+        while not self._visitor.read(written):
+            if boot_s() > written.due_s + GRACE_S:
+                hint = "The read has a session of its own; work in the background needs 'within'."
+                raise Unproven(f"{self._terms.read} does not show a value that was written. {hint}")
+            overdue_s = boot_s() - written.due_s
+            time.sleep(POLL_S)
+        if overdue_s is not None and overdue_s >= 0:
+            took_s = boot_s() - written.due_s + self._terms.within_s
+            raise Unproven(
+                f"a value appears only after {took_s:.1f} s, even without a fault: raise the read's 'within'"
+            )
+        self._say("the read shows it")
+
+    def _refuse_echo(self, written: Written, other: str) -> None:
+        if self._visitor.read(written, other):
+            hint = "Say with 'items' where in the response the results are."
+            raise Unproven(f"{self._terms.read} shows a value that was never written, as an echo of its query. {hint}")
+
+    def _count(self) -> None:
+        """A list that is too short is no reason to refuse the journey: the verdict says what it has left untested."""
+        latest = self.written[-1]
+        copies = self._visitor.look("list", latest, latest.value).get(latest.value, 0)
+        if copies > 1:
+            raise Unproven(f"the list shows one write {copies} times, even without a fault: check its 'items'")
+        self._say("the list shows it once" if copies else "the list does not show it, so duplicates may go unseen")

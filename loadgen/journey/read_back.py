@@ -1,0 +1,98 @@
+"""Reads each acknowledged write during the load: at once, and then less and less often until it is seen or due."""
+
+from __future__ import annotations
+
+import heapq
+import itertools
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+
+from blackstart.workload import Completion
+from loadgen.journey.site import Failed
+from loadgen.journey.visitor import Visitor
+from loadgen.workloads.journey import Written
+from reports.rundir.clock import boot_ns, boot_s
+
+READERS = 4
+PAUSE_MIN_S = 0.25
+BLIND = "it shows no value at all"
+
+
+class ReadBack:
+    """The writes that have not been seen yet. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._waiting: list[tuple[float, int, Written]] = []
+        self._order = itertools.count()
+        self._changed = threading.Condition()
+        self._closed = False
+        self._witnesses: dict[str, Written] = {}
+        """By source, a write that has been seen."""
+
+    def read(self, visitor: Visitor, written: Written) -> None:
+        """Read a write now, and later again if it may still appear."""
+        began_ns = boot_ns()
+        is_due = began_ns / 1e9 >= written.due_s
+        try:
+            shown = written.value in visitor.look("read", written, written.value)
+            if is_due and not shown:
+                self._require_sight(visitor, written)
+            completion = Completion("ok", int(shown))
+        except Failed as error:
+            shown = False
+            completion = Completion("fail", error=str(error))
+        visitor.ledger.looked("read", written.value, began_ns, completion)
+        if shown:
+            self._note_sighting(visitor, written)
+        elif not is_due:
+            age_s = boot_s() - written.due_s + written.terms.within_s
+            self.add(written, min(written.due_s, boot_s() + max(PAUSE_MIN_S, age_s)))
+
+    def _require_sight(self, visitor: Visitor, missing: Written) -> None:
+        """A proxy says "not found" of everything while its application is down. That is a read that fails."""
+        witness = self._witnesses.get(missing.terms.source)
+        if witness is not None and witness.value not in visitor.look("read", witness, witness.value):
+            raise Failed(BLIND)
+
+    def _note_sighting(self, visitor: Visitor, written: Written) -> None:
+        source = written.terms.source
+        if source in self._witnesses:
+            return
+        with suppress(Failed):
+            visitor.read(written, visitor.ledger.new_value(control=True))
+            self._witnesses[source] = written
+
+    def add(self, written: Written, at_s: float = 0.0) -> None:
+        """Leave a read to the threads of :meth:`serving`."""
+        with self._changed:
+            heapq.heappush(self._waiting, (at_s, next(self._order), written))
+            self._changed.notify()
+
+    @contextmanager
+    def serving(self, new_visitor: Callable[[], Visitor]) -> Iterator[None]:
+        """Within the block, threads do the reads that were added. What is left then gets its final read."""
+        threads = [threading.Thread(target=self._serve, args=(new_visitor(),), daemon=True) for _ in range(READERS)]
+        for thread in threads:
+            thread.start()
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._closed = True
+                self._changed.notify_all()
+            for thread in threads:
+                thread.join()
+
+    def _serve(self, visitor: Visitor) -> None:
+        while (written := self._take()) is not None:
+            self.read(visitor, written)
+
+    def _take(self) -> Written | None:
+        with self._changed:
+            while not self._closed:
+                wait_s = self._waiting[0][0] - boot_s() if self._waiting else None
+                if wait_s is not None and wait_s <= 0:
+                    return heapq.heappop(self._waiting)[2]
+                self._changed.wait(wait_s)
+        return None

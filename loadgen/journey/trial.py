@@ -1,0 +1,51 @@
+"""Plays one journey from this process and without a record: for ``journey --try``, and for an audit's first look."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from loadgen.custom.recorder import Orders
+from loadgen.journey.client import JourneyClient, terms_of
+from loadgen.journey.file import JourneyFile
+from loadgen.journey.proof import Execute, Proof, run_commands, send_setup
+from loadgen.journey.session import Listener
+from loadgen.journey.site import Site
+from loadgen.journey.visitor import Ledger, Visitor
+
+
+class Trial:
+    """``say`` hears of each fact that is established, and ``listener`` of each response."""
+
+    def __init__(
+        self,
+        source: str,
+        file: JourneyFile,
+        orders: Orders,
+        say: Callable[[str], None] = lambda _: None,
+        listener: Listener = lambda *_: None,
+    ) -> None:
+        self.terms = terms_of(source, file)
+        self.setup_failures: list[str] = []
+        self._file = file
+        self._site = Site(lambda: orders)
+        self._say = say
+        self._listener = listener
+        self.visitor: Visitor
+
+    def prove(self, execute: Execute | None) -> None:
+        """Set the journey up, prove it, and delete its writes. Raises :class:`~loadgen.journey.proof.Unproven`.
+
+        Without ``execute``, the commands of its setup are left out.
+        """
+        if execute is not None:
+            self.setup_failures += run_commands(self._file, execute)
+        captured, failures = send_setup(self._file, self._site, self._listener)
+        self.setup_failures += failures
+        source = self.terms.source
+        client = JourneyClient({source: self._file}, self._site, {source: captured}, self._listener)
+        self.visitor = Visitor(client, Ledger(None))
+        proof = Proof(self.visitor, self.terms, self._say)
+        try:
+            proof.run()
+        finally:
+            proof.clean_up()

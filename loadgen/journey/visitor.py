@@ -1,0 +1,143 @@
+"""Performs the operations of the journey workload through a client, and records them."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import msgspec
+
+from blackstart.client import Client, Invocation
+from blackstart.workload import Completion
+from loadgen.custom.encoding import JsonEncoding
+from loadgen.custom.recorder import OUTSIDE, Recorder
+from loadgen.journey.site import Failed
+from loadgen.workloads.journey import Journeys, Terms, Written
+from reports.rundir.clock import boot_ns, boot_s
+from reports.rundir.history import CHANGE, JOURNEYS, REQUEST, HistoryWriter, Operation
+
+
+class Ledger:
+    """One process's values, and the history of what was seen of them. Without a ``path`` it records nothing.
+    Thread-safe."""
+
+    def __init__(self, path: Path | None) -> None:
+        self.workload = Journeys.of_this_process()
+        self._encoding = JsonEncoding(self.workload)
+        self._history = HistoryWriter(path, path.stem) if path else None
+        self._random = Random()
+        self._lock = threading.Lock()
+
+    def new_value(self, *, control: bool = False) -> str:
+        """A value to write, or a control: one that is never written."""
+        with self._lock:
+            return self.workload.next(self._random, read_only=control).key
+
+    def begin_write(self, value: str, terms: Terms) -> int:
+        return self._begin(Invocation("write", value, msgspec.to_builtins(terms)), boot_ns())
+
+    def end_write(self, number: int, completion: Completion) -> None:
+        self._end(number, "write", completion)
+
+    def looked(self, function: str, value: str, began_ns: int, completion: Completion) -> None:
+        """Record a read or a list that has ended. It changes nothing, so one that is never recorded does no harm."""
+        self._end(self._begin(Invocation(function, value), began_ns), function, completion)
+
+    def _begin(self, invocation: Invocation, began_ns: int) -> int:
+        op, key, value, _ = self._encoding.request(invocation)
+        with self._lock:
+            return self._history.invoke(op, JOURNEYS, key, value, t_ns=began_ns) if self._history else 0
+
+    def _end(self, number: int, function: str, completion: Completion) -> None:
+        outcome, value, error = self._encoding.answer(Invocation(function, ""), completion)
+        with self._lock:
+            if self._history:
+                self._history.complete(number, outcome, error=error, value=value)
+
+    def close(self) -> None:
+        with self._lock:
+            if self._history:
+                self._history.close()
+            self._history = None
+
+
+def writes_in(operations: Iterable[Operation]) -> list[Written]:
+    """The writes that ledgers have recorded."""
+    writes = []
+    known_terms: dict[str | None, Terms] = {}
+    for operation in operations:
+        if operation.table != JOURNEYS or operation.op != CHANGE:
+            continue
+        if operation.value not in known_terms:
+            known_terms[operation.value] = msgspec.convert(json.loads(str(operation.value))[1], Terms)
+        written = Written(operation.key, known_terms[operation.value])
+        if operation.outcome == "ok":
+            details = json.loads(operation.observed or "{}")
+            written = written._replace(details=details, acknowledged_s=operation.ended_ns / 1e9)
+        writes.append(written)
+    return writes
+
+
+class Visitor:
+    """One client's operations. Each raises :class:`Failed`. ``requests`` gets them as load, for availability."""
+
+    def __init__(self, client: Client, ledger: Ledger, requests: Recorder | None = None) -> None:
+        self.ledger = ledger
+        self._client = client
+        self._requests = requests
+
+    def write(self, terms: Terms, due_ns: int | None = None, value: str = "") -> Written:
+        written = Written(value or self.ledger.new_value(), terms)
+        number = self.ledger.begin_write(written.value, terms)
+        try:
+            details = self._perform(Invocation("write", written.value, written), terms.request, due_ns)
+        except Failed as error:
+            # Even after a refused connection, an earlier request of the write may have had its effect.
+            self.ledger.end_write(number, Completion("unknown", error=str(error)))
+            raise
+        self.ledger.end_write(number, Completion("ok", details))
+        return written._replace(details=details, acknowledged_s=boot_s())
+
+    def read(self, written: Written, value: str = "") -> bool:
+        """Whether the read for a write shows its value, or another ``value``."""
+        return self._recorded("read", written, value or written.value) > 0
+
+    def count(self, written: Written) -> int:
+        """How many items of the list show a write."""
+        return self._recorded("list", written, written.value)
+
+    def _recorded(self, function: str, written: Written, value: str) -> int:
+        began_ns = boot_ns()
+        try:
+            copies = self.look(function, written, value).get(value, 0)
+        except Failed as error:
+            self.ledger.looked(function, value, began_ns, Completion("fail", error=str(error)))
+            raise
+        if function == "read":
+            copies = min(copies, 1)
+        self.ledger.looked(function, value, began_ns, Completion("ok", copies))
+        return copies
+
+    def look(self, function: str, written: Written, value: str) -> Mapping[str, int]:
+        """Read or list without a record in the ledger. With an empty ``value``, a read goes through all pages."""
+        counts: Mapping[str, int] = self._perform(Invocation(function, value, written), written.terms.read)
+        return counts
+
+    def delete(self, written: Written) -> None:
+        self.ledger.workload.perform(self._client, Invocation("delete", written.value, written))
+
+    def _perform(self, invocation: Invocation, route: str, due_ns: int | None = None) -> Any:
+        if self._requests is None:
+            return self.ledger.workload.perform(self._client, invocation)
+        number = self._requests.invoke(OUTSIDE, REQUEST, route, due_ns=due_ns or boot_ns())
+        try:
+            result = self.ledger.workload.perform(self._client, invocation)
+        except Failed as error:
+            self._requests.complete(number, "unknown", error=str(error).removeprefix(f"{route}: "))
+            raise
+        self._requests.complete(number, "ok")
+        return result

@@ -1,0 +1,249 @@
+"""Is every write that an application has acknowledged there afterwards, exactly once?
+
+The fate of each value is decided in :mod:`reports.checkers.workloads.journey`. This module asks whether the reads can
+be believed, and says of each bad fate which request and which fault it belongs to.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from msgspec.structs import replace
+
+from blackstart.history import Anomaly, Call, Model, Undecided
+from loadgen.workloads.journey import Journeys
+from reports.checkers.evidence import FINDINGS_MAX, Check, History, conclude, seconds
+from reports.checkers.promises.strikes import Strike, strikes_of
+from reports.checkers.workloads.journey import DUPLICATED, EXACTLY_ONCE, FATES, LATE, LOST, NEVER_FINISHED
+from reports.phrases import counted, every, listed, shortened
+from reports.rundir import CheckResult, Finding, RunDir
+from reports.rundir.history import CHANGE, JOURNEYS, QUERY, Operation
+
+NAME = "journey"
+UNLISTED = "not-listed"
+"""The count of acknowledged writes that were not tested for duplicates."""
+_WORDS = {
+    LOST: ("was lost", "were lost"),
+    DUPLICATED: ("was duplicated", "were duplicated"),
+    NEVER_FINISHED: ("was never finished", "were never finished"),
+    LATE: ("was read late", "were read late"),
+}
+
+
+class Case(NamedTuple):
+    """A write with a bad fate."""
+
+    anomaly: Anomaly
+    write: Operation
+    terms: Mapping[str, Any]
+    shown_by: Operation
+
+
+@dataclass
+class Tally:
+    """What the operations of one journey, or of one class of Locust users, amount to."""
+
+    acknowledged: int = 0
+    unlisted: int = 0
+    has_list: bool = False
+    was_listed: bool = False
+    was_seen: bool = False
+    was_seen_at_last: bool = False
+    cases: list[Case] = field(default_factory=list)
+    doubts: Counter[str] = field(default_factory=Counter)
+    last_error: str = ""
+
+
+def check_run(run: RunDir, history: History) -> CheckResult:
+    return check(history, strikes_of(run, history.start_ns))
+
+
+def check(history: History, strikes: Sequence[Strike]) -> CheckResult:
+    tallies = _tallies(history.operations)
+    cases, doubts = [], []
+    for source, tally in tallies.items():
+        # A proxy without its application says "not found" of everything.
+        believed = [case for case in tally.cases if tally.was_seen_at_last or case.anomaly.kind == DUPLICATED]
+        cases += believed
+        doubts += [f"{source}: {doubt}" for doubt in _doubts(tally, disbelieved=len(tally.cases) - len(believed))]
+    if why := _why_unproven(history.operations, tallies):
+        cases, doubts = [], [why]
+    fates = Counter(case.anomaly.kind for case in cases)
+    counts = {fate: fates[fate] for fate in FATES} | {UNLISTED: sum(tally.unlisted for tally in tallies.values())}
+    acknowledged = sum(tally.acknowledged for tally in tallies.values())
+    findings = [_finding(case, strikes, history.start_ns) for case in cases]
+    result = conclude(
+        NAME, history, acknowledged, findings,
+        unsure=shortened(doubts), fine=all_there(acknowledged, counts), bad=lambda _: _by_cause(findings),
+    )  # fmt: skip
+    carried = []
+    for fate in FATES:
+        carried += [finding for finding in findings if finding["fate"] == fate][:FINDINGS_MAX]
+    return replace(result, findings=carried, counts=counts)
+
+
+def why_unproven(operations: Sequence[Operation]) -> str:
+    """Why the reads so far do not show that they can tell a written value from another; empty if they do."""
+    return _why_unproven(operations, _tallies(operations))
+
+
+def _why_unproven(operations: Sequence[Operation], tallies: Mapping[str, Tally]) -> str:
+    if not any(tally.acknowledged for tally in tallies.values()):
+        return "no write was acknowledged"
+    for source, tally in tallies.items():
+        if tally.acknowledged and not tally.was_seen:
+            cause = f" ({tally.last_error})" if tally.last_error else ""
+            return f"{source}: no read, which has a session of its own, has shown a written value{cause}"
+    controls = [operation for operation in operations if _is_control(operation) and operation.outcome == "ok"]
+    if any(control.observed != "0" for control in controls):
+        return "a read shows a value that was never written: it may only echo its request"
+    return "" if controls else "no read has been tried with a value that was never written"
+
+
+def _is_control(operation: Operation) -> bool:
+    """Their numbers begin with 0, and those of written values never do."""
+    return operation.table == JOURNEYS and operation.key[-10:].startswith("0")
+
+
+def _tallies(operations: Iterable[Operation]) -> dict[str, Tally]:
+    by_value: defaultdict[str, list[Operation]] = defaultdict(list)
+    for operation in operations:
+        if operation.table == JOURNEYS:
+            by_value[operation.key].append(operation)
+    tallies: defaultdict[str, Tally] = defaultdict(Tally)
+    for of_value in by_value.values():
+        write = next((operation for operation in of_value if operation.op == CHANGE), None)
+        if write is not None:
+            terms = _terms(write.value)
+            _add(tallies[terms["source"]], write, terms, of_value)
+    return tallies
+
+
+def _add(tally: Tally, write: Operation, terms: Mapping[str, Any], operations: Sequence[Operation]) -> None:
+    calls = [_call(number, operation) for number, operation in enumerate(operations)]
+    sightings = [call for call in calls if call.f != "write" and call.value]
+    tally.was_seen |= bool(sightings)
+    tally.was_seen_at_last |= any(call.final and call.f == "read" for call in sightings)
+    tally.has_list |= terms.get("listed", False)
+    tally.was_listed |= any(call.f == "list" and call.outcome == "ok" for call in calls)
+    for operation in operations:
+        if operation.error and operation is not write:
+            tally.last_error = operation.error
+    try:
+        anomalies = Journeys.check(calls, Model(EXACTLY_ONCE))
+    except Undecided as why:
+        anomalies = []
+        tally.doubts[str(why)] += 1
+    tally.cases += [Case(anomaly, write, terms, operations[anomaly.involved[-1]]) for anomaly in anomalies]
+    if write.outcome == "ok":
+        tally.acknowledged += 1
+        is_gone = any(anomaly.kind in (LOST, NEVER_FINISHED) for anomaly in anomalies)
+        tally.unlisted += not is_gone and not any(call.f == "list" for call in sightings)
+
+
+@lru_cache(maxsize=256)
+def _terms(recorded: str) -> Mapping[str, Any]:
+    _, terms = json.loads(recorded)
+    return dict(terms)
+
+
+def _call(number: int, operation: Operation) -> Call:
+    """As :func:`reports.histories.runs.calls_of` reads it, without the indexes that only an export needs."""
+    value: Any = None
+    if operation.op == CHANGE:
+        function, value = "write", _terms(operation.value)
+    else:
+        function = "list" if operation.op == QUERY else "read"
+        if operation.observed is not None:
+            value = int(operation.observed)
+    times = (operation.invoked_ns, operation.ended_ns)
+    return Call(number, number, number, function, value, *times, operation.outcome, operation.key, operation.is_final)
+
+
+def _doubts(tally: Tally, disbelieved: int) -> Iterator[str]:
+    cause = f" (the last error: {tally.last_error})" if tally.last_error else ""
+    if unread := tally.doubts.total():
+        yield f"{counted(unread, 'acknowledged write has', 'acknowledged writes have')} no final read{cause}"
+    if disbelieved:
+        missing = counted(disbelieved, "write is", "writes are")
+        yield f"{missing} missing, but the final reads show no value at all, not even a new one"
+    if tally.has_list and tally.acknowledged and not tally.was_listed and not unread:
+        yield f"the list could not be read{cause}"
+
+
+def _finding(case: Case, strikes: Sequence[Strike], start_ns: int) -> Finding:
+    anomaly, write, terms, shown_by = case
+    sent_s = (write.invoked_ns - start_ns) / 1e9
+    strike, when = _blamed(write, strikes)
+    answer = "was acknowledged" if write.outcome == "ok" else "got no acknowledgement"
+    return {
+        "what": f"{terms['request']} of {write.key} at {sent_s:.2f} s, {when}, {answer}; {anomaly.what}",
+        "fate": anomaly.kind,
+        "request": terms["request"],
+        "value": write.key,
+        "fault": strike.name if strike else None,
+        "invoked_s": seconds(write.invoked_ns, start_ns),
+        "ended_s": seconds(write.ended_ns, start_ns),
+        "read_s": seconds(shown_by.invoked_ns, start_ns),
+        "operation": write.name,
+    }
+
+
+def _blamed(write: Operation, strikes: Sequence[Strike]) -> tuple[Strike | None, str]:
+    """The fault that was active during a write, or else the next one, or else the last; and that in words."""
+    for strike in strikes:
+        if strike.began_ns <= write.answered_ns and write.invoked_ns <= strike.healed_ns:
+            return strike, f"during '{strike.name}'"
+    for strike in strikes:
+        if strike.began_ns > write.invoked_ns:
+            return strike, f"{(strike.began_ns - write.invoked_ns) / 1e9:.2f} s before '{strike.name}'"
+    if strikes:
+        return strikes[-1], f"{(write.invoked_ns - strikes[-1].healed_ns) / 1e9:.2f} s after '{strikes[-1].name}'"
+    return None, "without any fault"
+
+
+def _by_cause(findings: Sequence[Finding]) -> str:
+    """All findings in a few clauses, one for each fate, request and fault."""
+    times: defaultdict[tuple[str, str, str | None], list[float]] = defaultdict(list)
+    for finding in findings:
+        times[finding["fate"], finding["request"], finding["fault"]].append(finding["invoked_s"])
+    clauses = []
+    for (fate, request, fault), sent_s in sorted(times.items(), key=lambda group: FATES.index(group[0][0])):
+        first, last = f"{min(sent_s):.1f} s", f"{max(sent_s):.1f} s"
+        period = f"at {first}" if first == last else f"from {first} to {last}"
+        around = f"around '{fault}'" if fault else "without any fault"
+        clauses.append(f"{_in_words(fate, len(sent_s))} ({request}, {period}, {around})")
+    return "; ".join(clauses)
+
+
+def _in_words(fate: str, count: int) -> str:
+    one, many = _WORDS[fate]
+    return counted(count, f"write {one}", f"writes {many}")
+
+
+def fates_in_words(counts: Mapping[str, int]) -> str:
+    """Such as ``3 writes were lost and 1 write was read late``."""
+    return listed([_in_words(fate, counts[fate]) for fate in FATES if counts.get(fate)])
+
+
+def all_there(acknowledged: int, counts: Mapping[str, int]) -> str:
+    """The clause for a history without anomalies."""
+    there = f"{every(acknowledged, 'acknowledged write is', 'acknowledged writes are')} there"
+    if counts[UNLISTED] == acknowledged:
+        return f"{there} (duplicates are untested: nothing lists them)"
+    if counts[UNLISTED]:
+        return f"{there} (the list lacks {counts[UNLISTED]:,} of them, whose duplicates are untested)"
+    return f"{there} exactly once"
+
+
+CHECK = Check(
+    check_run,
+    title="Every confirmed write is there, once",
+    meaning="A unique value in each write is read back in time, again at the end, and counted in a list.",
+    proof="every acknowledged write is there",
+)

@@ -1,0 +1,15 @@
+import threading
+
+import pytest
+
+from tests.helpers.servers.shop import Shop
+
+
+@pytest.fixture
+def shop(monkeypatch):
+    for name, value in {"proof.GRACE_S": 0.3, "proof.POLL_S": 0.02, "final_reads.PAUSES_S": (0.02, 0.05)}.items():
+        monkeypatch.setattr(f"loadgen.journey.{name}", value)
+    with Shop() as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        yield server
+        server.shutdown()

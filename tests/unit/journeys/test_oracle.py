@@ -1,0 +1,103 @@
+"""The fate of a value, against an enumeration of all that the application could have done with it."""
+
+import itertools
+import random
+from collections import Counter
+
+import pytest
+
+from blackstart.history import NEVER_NS, Call, Undecided
+from reports.checkers import journey as run_check
+from reports.checkers.evidence import History
+from reports.checkers.promises.strikes import Strike
+from reports.checkers.workloads.journey import check
+from tests.helpers.oracles.journeys import history_of
+
+MOMENTS = 16
+
+
+def random_calls(chance):
+    """A write and some looks at it. Their times are even and distinct; a value is due at an odd one."""
+    times = sorted(chance.sample(range(0, 2 * MOMENTS, 2), 2 * chance.randint(1, 5)))
+    outcome = chance.choice(["ok", "ok", "ok", "unknown"])
+    terms = {"within_s": chance.choice([0, 0, 5e-9, 11e-9])}
+    calls = [Call(0, 0, 0, "write", terms, times[0], times[1] if outcome == "ok" else NEVER_NS, outcome)]
+    final_from = chance.choice(times)
+    for number, (began, ended) in enumerate(zip(times[2::2], times[3::2], strict=True), 1):
+        function = chance.choice(["read", "read", "read", "list"])
+        result = chance.choice([0, 1, 1, 2] if function == "list" else [0, 1])
+        outcome = chance.choice(["ok", "ok", "ok", "fail"])
+        value = result if outcome == "ok" else None
+        calls.append(Call(number, number, number, function, value, began, ended, outcome, final=began >= final_from))
+    return calls
+
+
+def can_be_kept(calls):
+    """Whether one copy that appears in time, and then stays, explains all answers. Before it is due, it may come and
+    go; a list may leave it out."""
+    write, *looks = calls
+    answered = [look for look in looks if look.outcome == "ok"]
+    due = write.ended_ns + round(write.value["within_s"] * 1e9)
+    for shown in itertools.product([0, 1], repeat=len(answered)):
+        for moments in itertools.product(*((look.invoked_ns, look.ended_ns) for look in answered)):
+            in_time = all(copies or moment < due for copies, moment in zip(shown, moments, strict=True))
+            as_seen = all(
+                look.value == copies or (look.f, look.value) == ("list", 0)
+                for look, copies in zip(answered, shown, strict=True)
+            )
+            if in_time and as_seen:
+                return True
+    return False
+
+
+def last_word(calls):
+    """What the last final look says that can say anything: True if the value is there."""
+    write, *looks = calls
+    due = write.ended_ns + round(write.value["within_s"] * 1e9)
+    for look in reversed(looks):
+        if look.final and look.outcome == "ok" and (look.value or (look.f == "read" and look.invoked_ns >= due)):
+            return bool(look.value)
+    return None
+
+
+def test_it_agrees_with_brute_force():
+    chance, met = random.Random(58), Counter()
+    for _ in range(6000):
+        calls = random_calls(chance)
+        is_open = calls[0].outcome == "ok" and last_word(calls) is None
+        try:
+            fates = {anomaly.kind for anomaly in check(calls)}
+        except Undecided:
+            assert is_open, calls
+            met["undecided"] += 1
+            continue
+        met.update(fates or ["kept"])
+        assert bool(fates) != can_be_kept(calls), calls
+        assert fates or not is_open, calls
+        is_gone = calls[0].outcome == "ok" and last_word(calls) is False
+        assert is_gone == (not fates.isdisjoint({"lost", "never-finished"})), calls
+        assert ("duplicated" in fates) == any(call.value == 2 for call in calls), calls
+        assert "never-finished" not in fates or not any(call.value for call in calls[1:]), calls
+    assert set(met) == {"kept", "undecided", "lost", "duplicated", "never-finished", "read-late"}
+    assert min(met.values()) > 50
+
+
+def test_each_finding_has_its_request_its_time_and_its_fault():
+    history = History(history_of(100, lost=[39, 40, 41], duplicated=[70]))
+    strikes = [Strike("power-off", int(0.0415e9), int(0.042e9), int(0.05e9), "cut")]
+    strikes.append(Strike("response-lost", int(0.06e9), int(0.061e9), int(0.08e9), "mute"))
+    result = run_check.check(history, strikes)
+    facts = [
+        (finding["fate"], finding["request"], finding["invoked_s"], finding["fault"]) for finding in result.findings
+    ]
+    assert facts == [
+        *(("lost", "POST /orders", at_s, "cut") for at_s in (0.039, 0.04, 0.041)),
+        ("duplicated", "POST /orders", 0.07, "mute"),
+    ]
+    assert result.why.startswith("3 writes were lost (POST /orders, at 0.0 s, around 'cut'); 1 write was")
+
+
+@pytest.mark.parametrize("control", [None, "1"])
+def test_without_a_control_that_finds_nothing_no_read_is_believed(control):
+    assert run_check.check(History(history_of(5)), []).result == "ok"
+    assert run_check.check(History(history_of(5, control=control)), []).result == "unknown"
